@@ -5,11 +5,11 @@ import type { Log } from "../../log/log.js";
 import { canonicalIp } from "../../model/address.js";
 import { type GossipKey, GossipKeys } from "./gossip-keys.js";
 import { GossipSockets } from "./gossip-sockets.js";
-import { GOSSIP_PORT, type GossipGroup, type GroupMember } from "./group.js";
+import { GOSSIP_PORT, type GroupMember, type TableGroup } from "./group.js";
 import type { Member } from "./swim/member-table.js";
 import { type Output, SwimMachine } from "./swim/swim-machine.js";
 import { MAX_STREAM_BYTES, openDatagram, openStream, sealDatagram, sealStream } from "./wire/encryption.js";
-import { encodeMessage, type Peer } from "./wire/messages.js";
+import { type Endpoint, encodeMessage, type Peer } from "./wire/messages.js";
 import { decodeDatagram, decodeStream, encodeStream, MAX_DATAGRAM_PAYLOAD_BYTES } from "./wire/packets.js";
 
 export interface GossipNodeOptions {
@@ -29,7 +29,7 @@ export interface GossipNodeOptions {
 
 const BIND_RETRY = { firstMs: 1000, maxMs: 60_000 };
 
-export class GossipNode implements GossipGroup {
+export class GossipNode implements TableGroup {
   readonly #options: GossipNodeOptions;
   readonly #self: Peer;
   readonly #keys: GossipKeys;
@@ -45,6 +45,7 @@ export class GossipNode implements GossipGroup {
   #timer: NodeJS.Timeout | undefined;
   #wakeMs: number | undefined;
   #isStopped = false;
+  #userState: () => Uint8Array | undefined = () => undefined;
 
   constructor(options: GossipNodeOptions) {
     this.#options = options;
@@ -57,6 +58,10 @@ export class GossipNode implements GossipGroup {
     if (this.#machine) return undefined;
     if (this.#sockets) return "no manager has sent the gossip keys yet";
     return this.#bindProblem ?? "gossip is not running";
+  }
+
+  get incarnation(): number {
+    return this.#machine?.incarnation ?? 0;
   }
 
   /** Binds the port. It never fails: a port that cannot be bound is one warning, and is tried again. */
@@ -96,14 +101,26 @@ export class GossipNode implements GossipGroup {
 
   send(address: string, payload: Uint8Array): void {
     const keys = this.#keys.ring;
-    const to = { address: canonical(address), port: this.#self.port };
-    if (!keys || !this.#sockets || to.address === "") return;
-    if (payload.length <= MAX_DATAGRAM_PAYLOAD_BYTES) {
-      this.#sockets.sendDatagram(to, sealDatagram(keys, encodeMessage({ kind: "user", payload })));
-      return;
-    }
+    const to = this.#endpointAt(address);
+    if (payload.length > MAX_DATAGRAM_PAYLOAD_BYTES) this.deliver(address, payload, () => {});
+    else if (keys && to) this.#sockets?.sendDatagram(to, sealDatagram(keys, encodeMessage({ kind: "user", payload })));
+  }
+
+  deliver(address: string, payload: Uint8Array, failed: () => void): void {
+    const keys = this.#keys.ring;
+    const to = this.#endpointAt(address);
+    if (!keys || !to) return;
     const content = encodeStream({ kind: "user", payload });
-    if (this.#fits(content, MAX_STREAM_BYTES)) this.#sockets.deliver(to, sealStream(keys, content));
+    if (this.#fits(content, MAX_STREAM_BYTES)) this.#sockets?.deliver(to, sealStream(keys, content), failed);
+  }
+
+  pushPull(address: string): void {
+    const to = this.#endpointAt(address);
+    if (to) this.#step((machine) => machine.pushPull(to));
+  }
+
+  shareState(state: () => Uint8Array | undefined): void {
+    this.#userState = state;
   }
 
   broadcast(key: string, payload: Uint8Array): void {
@@ -115,6 +132,11 @@ export class GossipNode implements GossipGroup {
   sealedPing(name: string): Uint8Array | undefined {
     const keys = this.#keys.ring;
     return keys && sealDatagram(keys, encodeMessage({ kind: "ping", sequence: 0, name, source: undefined }));
+  }
+
+  #endpointAt(host: string): Endpoint | undefined {
+    const address = canonical(host);
+    return address === "" ? undefined : { address, port: this.#self.port };
   }
 
   #fits({ length }: Uint8Array, maxBytes: number): boolean {
@@ -181,7 +203,7 @@ export class GossipNode implements GossipGroup {
     if (this.#machine || !this.#sockets || !this.#keys.ring) return;
     const seeds = () => Array.from(this.#options.seeds(), canonical).filter((address) => address !== "");
     const options = { self: this.#self, seeds, random: Math.random, epochMs: performance.timeOrigin };
-    this.#machine = new SwimMachine(options, performance.now());
+    this.#machine = new SwimMachine({ ...options, userState: () => this.#userState() }, performance.now());
     this.#setTimer();
   }
 
@@ -222,7 +244,7 @@ export class GossipNode implements GossipGroup {
           output.timeoutMs,
           (bytes) =>
             this.#step((machine, nowMs) =>
-              machine.receiveAnswer(decodeStream(openStream(this.#keys.ring!, bytes)), nowMs),
+              machine.receiveAnswer(decodeStream(openStream(this.#keys.ring!, bytes)), nowMs, output.to.address),
             ),
         );
         return;

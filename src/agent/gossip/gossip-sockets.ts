@@ -34,7 +34,7 @@ export class GossipSockets {
   readonly #tcp: Server;
   readonly #streams = new Set<Socket>();
   readonly #incomingByHost = new Map<string, number>();
-  readonly #waiting: { readonly to: Endpoint; readonly bytes: Uint8Array }[] = [];
+  readonly #waiting: { readonly to: Endpoint; readonly bytes: Uint8Array; readonly failed: () => void }[] = [];
   #deliveries = 0;
   #unsentBytes = 0;
   #receivedBytes = 0;
@@ -87,14 +87,15 @@ export class GossipSockets {
     });
   }
 
-  /** Sends a stream that has no answer. It is dropped when too many wait. */
-  deliver(to: Endpoint, bytes: Uint8Array): void {
+  /** Sends a stream that has no answer. It is dropped when too many wait. @param failed is called unless the receiver has read it all */
+  deliver(to: Endpoint, bytes: Uint8Array, failed: () => void = () => {}): void {
     if (this.#waiting.length === MAX_WAITING_DELIVERIES || this.#unsentBytes + bytes.length > MAX_BUFFERED_BYTES) {
       this.#handlers.failed(new Error("too many streams wait to be sent"), to.address);
+      failed();
       return;
     }
     this.#unsentBytes += bytes.length;
-    this.#waiting.push({ to, bytes });
+    this.#waiting.push({ to, bytes, failed });
     this.#deliverNext();
   }
 
@@ -104,7 +105,8 @@ export class GossipSockets {
     this.#deliveries++;
     const socket = this.#connect(next.to, STREAM_TIMEOUT_MS);
     socket.end(next.bytes).resume();
-    socket.once("close", () => {
+    socket.once("close", (hadError) => {
+      if (hadError || !socket.readableEnded) next.failed();
       this.#deliveries--;
       this.#unsentBytes -= next.bytes.length;
       this.#deliverNext();

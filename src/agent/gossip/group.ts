@@ -29,3 +29,15 @@ export interface GossipGroup {
   /** Calls `listener` with each user message and the address that it came from. */
   onMessage(listener: (payload: Uint8Array, from: string) => void): void;
 }
+
+/** What the tables of NetworkDB need of the group besides that. */
+export interface TableGroup extends GossipGroup {
+  /** Rises when this member refutes a rumour about itself. */
+  readonly incarnation: number;
+  /** Sends a user message to one host over TCP, and calls `failed` if it may not have arrived. */
+  deliver(address: string, payload: Uint8Array, failed: () => void): void;
+  /** Exchanges member tables and user states with one host. */
+  pushPull(address: string): void;
+  /** Sets the source of the user state in push/pulls. That of the other side arrives as a user message. */
+  shareState(state: () => Uint8Array | undefined): void;
+}

@@ -6,7 +6,7 @@ import { sandboxNamespace } from "../../../overlay/names.js";
 import { GossipMessage } from "../../api/generated/tswarm/v1/gossip.js";
 import type { Log } from "../../log/log.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
-import type { Endpoint } from "../cluster-view.js";
+import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { AmendedDirectory } from "../link/amended-directory.js";
 import type { RelayDirectory } from "../link/relay-directory.js";
 import type { GossipGroup } from "./group.js";
@@ -21,7 +21,8 @@ export interface PeersOptions {
   readonly tunnelAddress: string;
   readonly identity: Pick<TlsIdentity, "current" | "subject">;
   /** A directory that has no rows yet. */
-  readonly relay: RelayDirectory;
+  readonly source: Required<EndpointDirectory>;
+  readonly relay: Pick<RelayDirectory, "followPaths" | "reportPaths">;
   readonly group: GossipGroup;
   readonly networks: () => PathSources["networks"];
   readonly tasks: () => PathSources["tasks"];
@@ -39,10 +40,10 @@ export class Peers {
   readonly #receiver: StateReceiver;
 
   constructor(options: PeersOptions) {
-    const { nodeId, tunnelAddress, identity, relay, group, networks, tasks, log } = options;
+    const { nodeId, tunnelAddress, identity, source, relay, group, networks, tasks, log } = options;
     this.#options = options;
-    const rows = () => relay.view().endpoints;
-    this.directory = new AmendedDirectory(relay, (row) => this.#amend(row));
+    const rows = () => source.view().endpoints;
+    this.directory = new AmendedDirectory(source, (row) => this.#amend(row));
     this.#sender = new StateSender({ nodeId, tunnelAddress, rows, group, certificate: () => identity.current });
     const onChange = (ownerId: string) => this.directory.reconsider(new Set([ownerId]));
     this.#receiver = new StateReceiver({ nodeId, identity, rows, onChange, now: Date.now, log });
@@ -59,7 +60,7 @@ export class Peers {
       log,
     });
     relay.followPaths(() => this.#prober.monitor.report(performance.now()));
-    relay.onChange((update) => {
+    source.onChange((update) => {
       this.#receiver.amendments.prune(rows());
       this.#sender.rowsChanged(update);
     });

@@ -6,6 +6,7 @@
  */
 import type {
   AgentMessage,
+  DockerNodes_Node,
   Endpoint,
   ManagerMessage,
   ObserveRequest,
@@ -36,11 +37,30 @@ export class AgentRelayMachine {
   readonly #own = new Map<string, Endpoint>();
   #subscription: ReadonlySet<string> = new Set();
   #linked = false;
+  #isComplete = false;
+  #dockerNodes: readonly DockerNodes_Node[] | undefined = [];
+  /** Whether the present link has named Docker's nodes. */
+  #hasNamedDockerNodes = false;
 
   constructor(readonly identity: RelayIdentity) {}
 
   get linked(): boolean {
     return this.#linked;
+  }
+
+  /** Whether the present link has delivered all rows. */
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** Docker's nodes as a leader has named them last; undefined when there are some, and no leader has named them since. */
+  get dockerNodes(): readonly DockerNodes_Node[] | undefined {
+    return this.#dockerNodes;
+  }
+
+  /** Records that the cluster has nodes of Docker, which was not learned from a leader. */
+  metDocker(): void {
+    this.#dockerNodes = undefined;
   }
 
   /** Loads the rows of an earlier run, so that a restart while no manager is reachable changes nothing. */
@@ -52,6 +72,7 @@ export class AgentRelayMachine {
 
   linkUp(): AgentRelayOutput {
     this.#linked = true;
+    this.#isComplete = this.#hasNamedDockerNodes = false;
     this.rows.revision = 0;
     return {
       ...NOTHING,
@@ -64,7 +85,7 @@ export class AgentRelayMachine {
   }
 
   linkDown(): void {
-    this.#linked = false;
+    this.#linked = this.#isComplete = false;
   }
 
   subscribe(networkIds: ReadonlySet<string>): AgentRelayOutput {
@@ -94,8 +115,14 @@ export class AgentRelayMachine {
       case "rows": {
         const update = this.#withoutOwn(message.message.value);
         this.rows.apply(update, (endpoint) => this.#own.has(endpoint.id));
+        this.#isComplete ||= update.complete;
+        if (update.complete && !this.#hasNamedDockerNodes) this.#dockerNodes = [];
         return { ...NOTHING, updates: [update] };
       }
+      case "dockerNodes":
+        this.#dockerNodes = message.message.value.nodes;
+        this.#hasNamedDockerNodes = true;
+        return NOTHING;
       case "applied":
         return {
           ...NOTHING,

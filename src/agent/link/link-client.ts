@@ -3,7 +3,7 @@
  * the link breaks.
  */
 
-import type { ClientDuplexStream } from "@grpc/grpc-js";
+import { type ClientDuplexStream, status } from "@grpc/grpc-js";
 import type { AgentMessage, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import type { CallConnection, CallServer } from "../access/call-server.js";
@@ -53,18 +53,19 @@ export class LinkClient {
   #timer: NodeJS.Timeout | undefined;
   #backoffMs = INITIAL_BACKOFF_MS;
   #disconnectedAtMs = 0;
-  #isStarted = false;
   #stopped = false;
 
   constructor(options: LinkClientOptions) {
     this.#options = options;
   }
 
-  /** Starts to connect; further calls have no effect. */
+  /** Connects at once, unless a link is open. A new session calls for that: under Docker's lead the backoff has grown, and the leader may be another. */
   start(): void {
-    if (this.#isStarted || this.#stopped) return;
-    this.#isStarted = true;
+    if (this.#stopped) return;
+    this.#backoffMs = INITIAL_BACKOFF_MS;
     this.#disconnectedAtMs = performance.now();
+    if (this.#current) return;
+    clearTimeout(this.#timer);
     this.#dial();
   }
 
@@ -121,7 +122,11 @@ export class LinkClient {
       if (message.message?.$case === "call") calls.take(message.message.value, () => link.connect());
       else directory.received(message);
     });
-    stream.on("error", (error: Error) => end(error.message, link.isConnected() ? "refused" : "silent"));
+    stream.on("error", (error: Error & { readonly code?: status }) => {
+      // Every manager of tswarm has the service, so this one or the leader behind it is Docker's.
+      if (error.code === status.UNIMPLEMENTED && !ended && !this.#stopped) directory.metDocker();
+      end(error.message, link.isConnected() ? "refused" : "silent");
+    });
     stream.on("end", () => end("closed by the manager", "refused"));
     directory.linkUp({ send: (message) => stream.write(message) });
   }

@@ -1,6 +1,7 @@
 /** Implements EndpointDirectory with the manager's relay: a shell around {@link AgentRelayMachine}. */
 import type {
   AgentMessage,
+  DockerNodes_Node,
   ManagerMessage,
   ObserveRequest,
   ObserveResult,
@@ -26,6 +27,7 @@ export class RelayDirectory implements EndpointDirectory {
   readonly #listeners = new Set<(update: RowUpdate) => void>();
   /** The publications that wait until every node has applied them, by endpoint id. */
   readonly #publications = new Map<string, Set<Publication>>();
+  readonly #standingListeners: (() => void)[] = [];
   #link: RelayLink | undefined;
   #appliedRevision = 0;
   #pathReport: (() => PathReport) | undefined;
@@ -37,6 +39,27 @@ export class RelayDirectory implements EndpointDirectory {
 
   get linked(): boolean {
     return this.#machine.linked;
+  }
+
+  /** Whether the present link has delivered all rows. */
+  get isComplete(): boolean {
+    return this.#machine.isComplete;
+  }
+
+  /** Docker's nodes as a leader has named them last; undefined when there are some, and no leader has named them since. */
+  get dockerNodes(): readonly DockerNodes_Node[] | undefined {
+    return this.#machine.dockerNodes;
+  }
+
+  /** Records that the cluster has nodes of Docker, which was not learned from a leader. */
+  metDocker(): void {
+    this.#machine.metDocker();
+    this.#notifyStanding();
+  }
+
+  /** Calls `listener` when {@link isComplete} or {@link dockerNodes} may have changed without an update of rows. */
+  onStanding(listener: () => void): void {
+    this.#standingListeners.push(listener);
   }
 
   restore(snapshot: RowUpdate): void {
@@ -58,10 +81,12 @@ export class RelayDirectory implements EndpointDirectory {
   linkDown(): void {
     this.#link = undefined;
     this.#machine.linkDown();
+    this.#notifyStanding();
   }
 
   received(message: ManagerMessage): void {
     this.#perform(this.#machine.received(message));
+    if (message.message?.$case === "dockerNodes") this.#notifyStanding();
   }
 
   subscribe(networkIds: ReadonlySet<string>): void {
@@ -139,6 +164,10 @@ export class RelayDirectory implements EndpointDirectory {
 
   #notify(update: RowUpdate): void {
     for (const listener of this.#listeners) listener(update);
+  }
+
+  #notifyStanding(): void {
+    for (const listener of this.#standingListeners) listener();
   }
 
   #answer(request: ObserveRequest): void {

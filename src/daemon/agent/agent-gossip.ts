@@ -1,13 +1,24 @@
 /** Assembles a node's part in gossip: its membership of the group, and what it learns about its peers. */
 import { GossipNode } from "../../agent/gossip/gossip-node.js";
 import { GOSSIP_PORT } from "../../agent/gossip/group.js";
+import { TableGossip } from "../../agent/gossip/networkdb/table-gossip.js";
 import { Peers, type PeersOptions } from "../../agent/gossip/peers.js";
+import { MergedDirectory } from "../../agent/link/merged-directory.js";
+import type { RelayDirectory } from "../../agent/link/relay-directory.js";
+import type { NetworkFacts } from "../../agent/network/network-facts.js";
 import type { MembersView } from "../../agent/probe/members.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EncryptionKey, WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { wireguardPort } from "../../model/data-path.js";
+import { serviceRowOfTask } from "../../model/service-row.js";
 import type { AgentSettings } from "./agent-options.js";
 
-export interface AgentGossipOptions extends Omit<PeersOptions, "group" | "onUnreachable"> {
+export interface AgentGossipOptions extends Omit<PeersOptions, "source" | "group" | "onUnreachable"> {
+  /** A directory that has no rows yet. */
+  readonly relay: RelayDirectory;
+  readonly networks: () => ReadonlyMap<string, NetworkFacts>;
+  /** Returns the tasks that are assigned to this node. */
+  readonly assigned: () => readonly Task[];
   readonly stateDir: string;
   /** Why the node must leave the gossip port alone. */
   readonly obstacle: string | undefined;
@@ -37,16 +48,31 @@ export function gossipObstacle(
 export class AgentGossip {
   readonly #options: AgentGossipOptions;
   readonly #group: GossipNode;
+  readonly #tables: TableGossip;
+  readonly #rows: MergedDirectory;
   readonly #peers: Peers;
   #managers: readonly WeightedPeer[] = [];
 
   constructor(options: AgentGossipOptions) {
-    const { nodeId, tunnelAddress, stateDir, onManagerUnreachable, log } = options;
+    const { nodeId, tunnelAddress, stateDir, relay, networks, assigned, onManagerUnreachable, log } = options;
     this.#options = options;
-    const seeds = () => this.tunnelPeers;
+    const seeds = () => this.#seeds();
     this.#group = new GossipNode({ name: nodeId, address: tunnelAddress, stateDir, seeds, log });
+    this.#tables = new TableGossip({
+      ...{ nodeId, tunnelAddress, networks, log, group: this.#group },
+      dockerNodes: () => relay.dockerNodes,
+      hasRelay: () => relay.isComplete,
+    });
+    this.#rows = new MergedDirectory({
+      ...{ nodeId, relay, gossip: this.#tables },
+      serviceOf: ({ taskId, networkId }) => {
+        const task = assigned().find(({ id }) => id === taskId);
+        return task && serviceRowOfTask(task, networkId);
+      },
+    });
     this.#peers = new Peers({
       ...options,
+      source: this.#rows,
       group: this.#group,
       onUnreachable: (peerId) => {
         for (const { peer } of this.#managers) if (peer?.nodeId === peerId) onManagerUnreachable(peer.addr);
@@ -60,10 +86,22 @@ export class AgentGossip {
 
   /** The tunnel addresses of the other nodes that this node shares networks with. */
   get tunnelPeers(): ReadonlySet<string> {
-    const { nodeId, relay } = this.#options;
+    const { nodeId } = this.#options;
     const addresses = new Set<string>();
-    for (const row of relay.view().endpoints.values()) if (row.nodeId !== nodeId) addresses.add(row.tunnelAddress);
+    for (const row of this.#rows.view().endpoints.values()) if (row.nodeId !== nodeId) addresses.add(row.tunnelAddress);
     return addresses;
+  }
+
+  /** Whether the node knows where the tasks of all other nodes are. */
+  get knowsPeers(): boolean {
+    return this.#rows.isComplete;
+  }
+
+  /** Why this node's tasks and those of Docker's nodes cannot reach each other; at most one line. */
+  get problems(): readonly string[] {
+    const problem = this.#options.obstacle ?? this.#group.problem;
+    if (!problem || !this.#rows.isMixed) return [];
+    return [`tasks on Docker's nodes are found only by gossip, and this node does not gossip: ${problem}`];
   }
 
   view(): MembersView {
@@ -83,17 +121,33 @@ export class AgentGossip {
     this.#managers = managers;
   }
 
-  /** Starts. The node's sandboxes and rows of an earlier run must have been restored. */
+  /** Starts. The node's sandboxes, rows and tasks of an earlier run must have been restored. */
   async start(): Promise<void> {
     const { obstacle, log } = this.#options;
     if (obstacle) log(`${obstacle}, so this node does not gossip`, "warning");
     else await this.#group.start();
+    this.#tables.start();
     this.#peers.start();
   }
 
   /** @param leave whether the node leaves the cluster */
   async stop(leave: boolean): Promise<void> {
     this.#peers.stop();
+    this.#tables.stop(leave);
     await this.#group.stop({ leave });
+  }
+
+  /** Without a relay only the managers are known at first. A node may gossip at another of its addresses, so members are left out by name. */
+  #seeds(): Iterable<string> {
+    if (!this.#rows.isMixed) return this.tunnelPeers;
+    const { nodeId, relay } = this.#options;
+    const live = this.#group.members().filter(({ state }) => state === "alive" || state === "suspect");
+    const present = new Set([nodeId, ...live.map(({ name }) => name)]);
+    const seeds = new Set(relay.dockerNodes?.map(({ address }) => address));
+    for (const row of this.#rows.view().endpoints.values()) if (!present.has(row.nodeId)) seeds.add(row.tunnelAddress);
+    for (const { peer } of this.#managers) {
+      if (peer && !present.has(peer.nodeId)) seeds.add(peer.addr.replace(/:\d+$|[[\]]/g, ""));
+    }
+    return seeds;
   }
 }

@@ -153,6 +153,7 @@ export class Agent {
       relay: this.#relay,
       networks: () => this.#network.networks,
       tasks: () => this.#network.tasks,
+      assigned: () => this.#worker.tasks(),
       onManagerUnreachable: (address) => this.#managers.suspect(address),
     });
     const { directory } = this.#gossip;
@@ -312,6 +313,11 @@ export class Agent {
     return this.#gossip.tunnelPeers;
   }
 
+  /** Whether the node knows where the tasks of all other nodes are. */
+  get knowsPeers(): boolean {
+    return this.#gossip.knowsPeers;
+  }
+
   /** Whether the node is attached to at least one network of the cluster. */
   get isNetworked(): boolean {
     return this.#network.networks.size > 0;
@@ -322,14 +328,15 @@ export class Agent {
     return encryptionsOf(this.#network.networks.values());
   }
 
-  /** Conflicts between overlay subnets and the host's routes, which keep tasks from reaching other machines; one line each. */
+  /** What keeps tasks from reaching other machines, such as a conflict between an overlay subnet and the host's routes; one line each. */
   get networkProblems(): readonly string[] {
     const subnets = [...this.#network.networks.values()].map(({ name, subnet, ingress }) => ({
       network: name,
       subnet,
       isIngress: ingress,
     }));
-    return subnetClashes(formatRoutes(hostRoutes(GATEWAY_BRIDGE)), subnets).map(describeClash);
+    const clashes = subnetClashes(formatRoutes(hostRoutes(GATEWAY_BRIDGE)), subnets);
+    return [...clashes.map(describeClash), ...this.#gossip.problems];
   }
 
   get facts(): DataPlaneFacts {
@@ -382,12 +389,12 @@ export class Agent {
 
   async #begin(): Promise<void> {
     await this.#network.start();
-    await this.#gossip.start();
     this.#transfers.start();
     this.#processes.start();
     this.#containers?.start();
     for (const { logs } of this.#executors) await logs?.start?.();
     await this.#worker.start();
+    await this.#gossip.start();
     const taskIds = this.#worker.tasks().map((task) => task.id);
     await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
     // So a new node is ready for containers once it is ready. One with tasks must not risk being taken for dead.

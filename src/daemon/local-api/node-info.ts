@@ -57,6 +57,7 @@ export async function nodeInfo(
     hostname: node.hostname,
     dataPathPort: node.dataPathPort,
     networkProblems: [...node.networkProblems],
+    knowsPeers: node.knowsPeers,
     encryptions: [...node.encryptions],
     engine: node.engineLabels[ENGINE_LABEL] ?? "",
     engineProblem: node.engineLabels[ENGINE_PROBLEM_LABEL] ?? "",

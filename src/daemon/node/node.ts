@@ -262,6 +262,10 @@ export class ClusterNode {
     return this.#agent?.engineLabels ?? {};
   }
 
+  get knowsPeers(): boolean {
+    return this.#agent?.knowsPeers ?? false;
+  }
+
   /** What this node's networks are encrypted with. */
   get encryptions(): ReadonlySet<Encryption> {
     return this.#agent?.encryptions ?? new Set();

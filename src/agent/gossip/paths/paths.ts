@@ -49,6 +49,8 @@ export function findPaths(sources: PathSources): readonly Path[] {
     const network = sources.networks.get(row.networkId);
     const sandboxIds = senders.get(row.networkId);
     if (!network || !sandboxIds || row.nodeId === sources.nodeId) continue;
+    // Docker learns rows by gossip, at no certain time, so its silence would prove nothing.
+    if (row.isDocker) continue;
     // The node of a task that is only connected may not have set up its encryption yet.
     const isTarget = network.ingress
       ? row.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY

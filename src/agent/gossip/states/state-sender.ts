@@ -92,7 +92,8 @@ export class StateSender {
     const certificate = this.#options.certificate();
     const members = new Map<string, string>();
     for (const row of rows().values()) {
-      if (row.networkId === networkId && row.nodeId !== nodeId) members.set(row.nodeId, row.tunnelAddress);
+      if (row.networkId === networkId && row.nodeId !== nodeId && !row.isDocker)
+        members.set(row.nodeId, row.tunnelAddress);
     }
     if (!certificate || members.size === 0) return;
     const version = { revision: this.#revision, sequence: ++this.#sequence };

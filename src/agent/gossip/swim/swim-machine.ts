@@ -33,6 +33,8 @@ export interface SwimOptions {
   readonly random: Random;
   /** The Unix time in milliseconds at which the monotonic time is 0. */
   readonly epochMs: number;
+  /** Returns the application's part of a push/pull, if it has one. */
+  readonly userState?: () => Uint8Array | undefined;
 }
 
 /** Connect, send the request, and give the answer to {@link SwimMachine.receiveAnswer}. A failure needs no report. */
@@ -100,6 +102,10 @@ export class SwimMachine {
     return Math.min(this.#prober.deadlineMs, this.#membership.deadlineMs, this.#gossipAtMs);
   }
 
+  get incarnation(): number {
+    return this.#membership.alive.incarnation;
+  }
+
   /** Returns the other members, including those that died or left recently. */
   members(): Member[] {
     return this.#table.all();
@@ -144,20 +150,25 @@ export class SwimMachine {
     if (message.kind === "user") this.#outputs.push({ ...message, from });
     if (message.kind === "ping" && this.#isAddressed(message)) return { kind: "ack", sequence: message.sequence };
     if (message.kind !== "pushPull") return undefined;
-    this.#merge(message, nowMs);
+    this.#merge(message, from, nowMs);
     return this.#state(message.isJoin);
   }
 
   /** Takes the answer of an {@link Exchange}. */
-  receiveAnswer(message: StreamMessage, nowMs: number): void {
+  receiveAnswer(message: StreamMessage, nowMs: number, from = ""): void {
     if (message.kind === "ack") this.#prober.answered(message);
-    if (message.kind === "pushPull") this.#merge(message, nowMs);
+    if (message.kind === "pushPull") this.#merge(message, from, nowMs);
   }
 
   /** Queues a user message that fits into a datagram, in place of the one with the same key. */
   broadcast(key: string, payload: Uint8Array, nowMs: number): void {
     this.#queue.add(`user ${key}`, encodeMessage({ kind: "user", payload }));
     this.#planGossip(nowMs);
+  }
+
+  /** Exchanges member tables and user states with one member. */
+  pushPull(to: Endpoint, isJoin = false): void {
+    this.#outputs.push({ kind: "exchange", to, request: () => this.#state(isJoin), timeoutMs: STREAM_TIMEOUT_MS });
   }
 
   /** Announces that this member leaves for good. The machine must get no input afterwards. */
@@ -168,12 +179,12 @@ export class SwimMachine {
 
   #state(isJoin: boolean): PushPull {
     const members = [{ ...this.#membership.alive, state: "alive" as const }, ...this.#table.all()];
-    return { kind: "pushPull", isJoin, members, userState: NO_USER_STATE };
+    return { kind: "pushPull", isJoin, members, userState: this.#options.userState?.() ?? NO_USER_STATE };
   }
 
-  /** The user state is not read: tswarm has no tables that it would synchronize. */
-  #merge({ members }: PushPull, nowMs: number): void {
+  #merge({ members, userState }: PushPull, from: string, nowMs: number): void {
     this.#membership.merge(members, nowMs);
+    if (userState.length > 0) this.#outputs.push({ kind: "user", payload: userState, from });
     this.#planGossip(nowMs);
   }
 
@@ -205,7 +216,7 @@ export class SwimMachine {
     if (this.#periods++ % slowdown(groupSize) === 0) this.#contactSeeds(nowMs);
     if (nowMs < this.#pushPullAtMs) return;
     this.#pushPullAtMs = nowMs + pushPullIntervalMs(groupSize);
-    for (const member of this.#table.sample(1, ({ state }) => state === "alive")) this.#pushPull(member, false);
+    for (const member of this.#table.sample(1, ({ state }) => state === "alive")) this.pushPull(member);
   }
 
   #contactSeeds(nowMs: number): void {
@@ -215,15 +226,11 @@ export class SwimMachine {
     const missing = [...seeds()].filter((address) => !present.has(address));
     for (const address of this.#seeds.choose(missing, this.#membership.groupSize, nowMs)) {
       const to = { address, port: self.port };
-      this.#pushPull(to, true);
+      this.pushPull(to, true);
       // This datagram joins the two where only UDP is open. Nothing rides on it, since it is probably lost.
       const parts = [this.#membership.alive, this.#prober.ping("")].map(encodeMessage);
       this.#outputs.push({ kind: "datagram", to, content: encodeDatagram(parts) });
     }
-  }
-
-  #pushPull(to: Endpoint, isJoin: boolean): void {
-    this.#outputs.push({ kind: "exchange", to, request: () => this.#state(isJoin), timeoutMs: STREAM_TIMEOUT_MS });
   }
 
   #planGossip(nowMs: number): void {
