@@ -100,6 +100,24 @@ test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disab
   t.false(host.logged.some((line) => line.includes(key.slice(9)) || line.includes(another.slice(9))));
 });
 
+test("a key that changes without its version, as under Docker's leader, replaces the old one", async (t) => {
+  const group = await ManagerGroup.start(t, 1);
+  const [host] = group.hosts as [ManagerHost];
+  const sealings = () => host.logged.filter((line) => line.includes("encrypted with the unlock key")).length;
+  await autolock(host, true);
+  await group.until("the keys are sealed", () => sealings() === 1);
+  const key = Buffer.alloc(32, 9);
+  await host.manager.store.update((tx) => {
+    const cluster = tx.all("cluster")[0]!;
+    tx.update("cluster", { ...cluster, unlockKeys: [{ ...cluster.unlockKeys[0]!, key }] });
+  });
+  await group.until("the keys are sealed anew", () => sealings() === 2);
+  await host.stop();
+  await host.start();
+  await unlock(host, formatUnlockKey(key));
+  t.is(host.manager.phase, "running");
+});
+
 test("every manager locks itself, also one that was away and one that joins later; a locked one holds up nobody", async (t) => {
   const group = await ManagerGroup.start(t, 3);
   const [one, two] = await group.followers();

@@ -13,7 +13,7 @@ import { freePort } from "./free-port.js";
 const PATIENCE_MS = 30_000;
 const PAUSE_MS = 50;
 
-const CONFIG = {
+export const CFSSL_CONFIG = {
   signing: {
     default: { usages: ["signing", "key encipherment", "server auth", "client auth"], expiry: "2160h" },
     profiles: {
@@ -62,7 +62,7 @@ export class CfsslServer {
   static async start(t: ExecutionContext, root: CertifiedKey, member: NodeCertificate): Promise<CfsslServer> {
     const openssl = new OpenSsl(t);
     serverCertificate(openssl, root, "server");
-    openssl.write("config.json", JSON.stringify(CONFIG));
+    openssl.write("config.json", JSON.stringify(CFSSL_CONFIG));
     const port = await freePort();
     const child = spawn(
       "cfssl",
