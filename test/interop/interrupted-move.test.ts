@@ -51,7 +51,7 @@ class Trial {
     await cluster.until("the nodes are as before", isAsBefore);
     await hosts.docker("m", "node", "update", "--label-add", `side=${side}`, "w");
     await cluster.until("the worker reaches the database", () =>
-      hosts.exec("w", "client", "wget -T 2 -qO- http://db/starts").then(
+      hosts.exec("w", "client", "timeout 3 wget -qO- http://db/starts").then(
         (text) => text.startsWith("started"),
         () => false,
       ),
