@@ -16,7 +16,7 @@ import { Identities } from "./identities.js";
 import { withHosts } from "./with-hosts.js";
 
 test.serial("Docker's nodes renew, rotate and lock under our leader", (t) =>
-  withHosts(t, "ia", { hosts: ["t", "d", "w"] }, async (cluster, swarm) => {
+  withHosts(t, "za", { hosts: ["t", "d", "w"] }, async (cluster, swarm) => {
     const ids = new Identities(cluster, swarm, "d");
     const tsctl = async (...args: readonly string[]) => (await cluster.controlMeanwhile(args)).trim();
     await cluster.startDaemon("t");
@@ -72,7 +72,7 @@ function untilSealed(ids: Identities, cluster: Cluster, host: string, unlockKey:
 }
 
 test.serial("our node renews, rotates and locks under Docker's leader, in each role", (t) =>
-  withHosts(t, "ib", { hosts: ["d", "t"] }, async (cluster, swarm) => {
+  withHosts(t, "zb", { hosts: ["d", "t"] }, async (cluster, swarm) => {
     const ids = new Identities(cluster, swarm, "d");
     const rotate = () => ids.docker("swarm", "ca", "--rotate", "--quiet");
     await swarm.init("d", "--autolock");
@@ -152,7 +152,7 @@ for (const [what, isExternal] of [
   ["an external CA", true],
 ] as const) {
   test.serial(`a swarm that was rotated to ${what} takes us by the manager token, and we take over its CA`, (t) =>
-    withHosts(t, "ic", { hosts: ["d", "t"] }, async (cluster, swarm) => {
+    withHosts(t, "zc", { hosts: ["d", "t"] }, async (cluster, swarm) => {
       const ids = new Identities(cluster, swarm, "d");
       await swarm.init("d");
       await ids.docker("swarm", "ca", "--rotate", "--quiet", ...(await ownRoot(t, cluster, ids, isExternal)));
