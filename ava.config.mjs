@@ -38,10 +38,14 @@ const DEEPER = [
   "raft/storage/crash",
   "{simulation,simulation-orchestration,simulation-cluster/volumes}/simulation",
 ].map((name) => `build/test/${name}.test.js`);
-/** The released state folder has private keys, so it is kept beside the repository, and a clone without it leaves its test out. */
-const unavailable = existsSync(new URL("../shared/released", import.meta.url))
-  ? []
-  : ["build/test/daemon/released-state.test.js"];
+/** Recorded state folders have private keys, so they are kept beside the repository, and a clone without them leaves their tests out. */
+const RECORDED = {
+  released: ["daemon/released-state"],
+  "wire/docker-29": ["daemon/recorded-import", "migrate/docker-state/recorded"],
+};
+const unavailable = Object.entries(RECORDED)
+  .filter(([folder]) => !existsSync(new URL(`../shared/${folder}`, import.meta.url)))
+  .flatMap(([, names]) => names.map((name) => `build/test/${name}.test.js`));
 const chosen = process.env.TEST_SERIES;
 
 /** Some tests build a release from the repository's history, which a shallow clone lacks. */

@@ -71,6 +71,7 @@ main() {
   check "the sources are linted" node_modules/.bin/biome check --diagnostic-level=error .
   check "nothing is left on the machine" node build/test/leaks/leaks.js compare "$work/before"
   [ -d ../shared/released ] || echo "  - the released state directories were not tested: ../shared/released is absent"
+  [ -d ../shared/wire/docker-29 ] || echo "  - the recordings of Docker 29 were not tested: ../shared/wire/docker-29 is absent"
   echo
   echo "$passed passed, $failed failed"
   [ "$failed" = 0 ]
