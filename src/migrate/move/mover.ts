@@ -127,7 +127,7 @@ export class Mover {
     const own =
       host.side === "docker"
         ? { manages: dockerManages(host), isConnected: host.engineInfo.Swarm.LocalNodeState === "active" }
-        : { manages: await tswarmManages(daemon, host.daemon!), isConnected: host.daemon!.knowsPeers !== false };
+        : { manages: await tswarmManages(daemon, host.daemon!), isConnected: host.daemon!.knowsPeers === true };
     return [
       { ...own, side: host.side!, containers: containers.length },
       { node: this.#nodeIn(nodes), standIn: nodes.find(({ id }) => id === record.standIn?.id), tasks },

@@ -38,7 +38,10 @@ function nodeOf(
     role: role === "worker" ? NodeRole.WORKER : NodeRole.MANAGER,
     spec: { availability, desiredRole: role === "worker" || role === "demoted" ? NodeRole.WORKER : NodeRole.MANAGER },
     status: { state },
-    description: { hostname: id, engine: { labels: side === "tswarm" ? { [LOAD_BALANCER_LABEL]: "ipvs" } : {} } },
+    description: {
+      hostname: id,
+      engine: { engineVersion: "29.7.2", labels: side === "tswarm" ? { [LOAD_BALANCER_LABEL]: "ipvs" } : {} },
+    },
     ...(role !== "worker" && role !== "promoted" && { managerStatus: { reachability } }),
   });
 }
