@@ -196,6 +196,7 @@ export class Manager implements ServingManager {
       },
       noLeaderText: () => served.noLeaderText,
       isForced,
+      nodeUnderDocker: () => served.dockerLeader && served.store.view((read) => read.get("node", this.nodeId)),
     });
   }
 

@@ -26,9 +26,6 @@ export interface ManagersOptions {
   readonly onSilent: (address: string) => void;
 }
 
-/** How long SwarmKit's calls are used with a manager that lacks tswarm's stream. It is long because only an upgrade of the manager changes that. */
-const TRY_STREAM_AGAIN_MS = 600_000;
-
 /** How long a manager whose host answers no probes has to answer a call. Leaving one that was only slow costs a new session, and nothing else. */
 const SUSPECT_TIMEOUT_MS = 1000;
 
@@ -47,10 +44,6 @@ export class Managers {
   readonly #forLink: ManagerPicker;
   readonly #uses = new Set<ManagerUse>();
   #sessionAddress: string | undefined;
-  /**
-   * Managers that do not know tswarm's stream, each with the time until which the stream is not tried again: they may be replaced by newer ones.
-   */
-  readonly #withoutStream = new Map<string, number>();
 
   constructor(options: ManagersOptions) {
     this.#options = options;
@@ -81,10 +74,8 @@ export class Managers {
       this.#forSession.failed(address, failure.silent ? "silent" : "refused", now());
       if (failure.silent) onSilent(address);
     });
-    const transport =
-      now() < (this.#withoutStream.get(address) ?? 0)
-        ? calls
-        : streamTransport(client, calls, () => this.#withoutStream.set(address, now() + TRY_STREAM_AGAIN_MS));
+    // The stream is tried each time: whether a manager has it changes with the kind of the leader, and when its host moves between Docker and tswarm.
+    const transport = streamTransport(client, calls);
     return {
       session: (sessionId, description, handlers) => {
         end = handlers.end;

@@ -30,7 +30,7 @@ const INSTANCE = randomUUID();
 export function streamTransport(
   client: Client,
   fallback: DispatcherTransport,
-  onUnimplemented: () => void,
+  onUnimplemented: () => void = () => {},
 ): DispatcherTransport {
   return new StreamTransport(client, fallback, onUnimplemented);
 }

@@ -1,7 +1,7 @@
 /** Tells whether a node runs containers, and why not. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 
 export interface NodeEngine {
   /** The engine and its version: "docker 28.5.2"; empty when no engine answers. */
@@ -12,13 +12,18 @@ export interface NodeEngine {
 
 export const NO_ENGINE: NodeEngine = { engine: "", engineProblem: "" };
 
-export function engineOf({ description }: Node): NodeEngine {
-  const { labels = {}, plugins = [], engineVersion = "" } = description?.engine ?? {};
-  // A node of Docker's own is itself an engine; a node that names no network drivers is neither Docker's nor tswarm's.
-  if (!isTswarmAgent(description) && plugins.some(({ type }) => type === "Network")) {
-    return { engine: `docker ${engineVersion}`, engineProblem: "" };
-  }
+export function engineOf(node: Node): NodeEngine {
+  const { labels = {}, engineVersion = "" } = node.description?.engine ?? {};
+  // A node of Docker's own is itself an engine.
+  if (agentOf(node) === "docker") return { engine: `docker ${engineVersion}`, engineProblem: "" };
   return { engine: labels[ENGINE_LABEL] ?? "", engineProblem: labels[ENGINE_PROBLEM_LABEL] ?? "" };
+}
+
+/** Names the program that runs a node's part of the cluster; empty for a node that has never registered. */
+export function agentOf({ description }: Node): "docker" | "tswarm" | "" {
+  // A node that names no network drivers is neither Docker's nor tswarm's.
+  if (isDockerNode(description) && description?.engine?.plugins.some(({ type }) => type === "Network")) return "docker";
+  return isTswarmAgent(description) ? "tswarm" : "";
 }
 
 /** Formats the result for people: "docker 28.5.2", "no", or "no: …" with the reason. */

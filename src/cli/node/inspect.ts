@@ -21,7 +21,7 @@ import {
 import { genericText } from "../service/spec/generic-resource.js";
 import { renderTasks } from "../task/columns.js";
 import { nodeCertificates } from "./certificate.js";
-import { containersText, engineOf } from "./containers.js";
+import { agentOf, containersText, engineOf } from "./containers.js";
 import { diskProblem, encryptionText, networkProblems } from "./problems.js";
 
 /** Implements `tsctl node inspect NODE…`. */
@@ -81,6 +81,7 @@ function describe(
     ["Resources", resourcesText(description?.resources)],
     ["Generic resources", (description?.resources?.generic ?? []).map(genericText).join(", ")],
     ["Certificate expires", certificateExpires],
+    ["Agent", agentOf(node) === "docker" ? "docker (Swarm mode)" : ""],
     ["Version", description?.engine?.engineVersion ?? ""],
     ["Containers", containersText(engineOf(node))],
     ["Host access", deniesHostAccess(description) ? "disabled (--no-host-access)" : ""],

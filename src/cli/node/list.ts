@@ -11,7 +11,7 @@ import { addListFlags, printList, printRemarks, shortId } from "../render/list.j
 import { availability, capital, formatEnum, managerStatus, nodeState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
-import { engineOf, unfitEngine } from "./containers.js";
+import { agentOf, engineOf, unfitEngine } from "./containers.js";
 import { diskProblem, networkProblems } from "./problems.js";
 
 const RECOVERING =
@@ -55,6 +55,7 @@ export const listNodesCommand: Action = async (invocation) => {
       { title: "MANAGER STATUS", value: (node) => capital(managerStatus(node, local)) },
       { title: "ADDRESS", value: nodeAddress },
       { title: "CERT EXPIRES", value: (node) => certificate(node).text },
+      ...(found.some((node) => agentOf(node) === "docker") ? [{ title: "AGENT", value: agentOf }] : []),
       { title: "VERSION", value: (node) => node.description?.engine?.engineVersion ?? "" },
       // The reason why a node runs no containers is too long for a table, so it follows below.
       { title: "CONTAINERS", value: (node) => (engineOf(node).engineProblem === "" && engineOf(node).engine) || "no" },
@@ -62,6 +63,7 @@ export const listNodesCommand: Action = async (invocation) => {
     fields: {
       ID: ({ id }) => id,
       Self: isSelf,
+      Agent: agentOf,
       EngineVersion: (node) => engineVersionOf(node.description),
       TLSStatus: (node) => TLS_STATUSES[certificate(node).state],
     },
@@ -75,6 +77,7 @@ export const listNodesCommand: Action = async (invocation) => {
       role: formatEnum(NodeRole, node.role),
       managerStatus: managerStatus(node, local),
       address: nodeAddress(node),
+      agent: agentOf(node),
       version: node.description?.engine?.engineVersion ?? "",
       ...engineOf(node),
       certificateExpires: isoTime(certificate(node).expiresMs),

@@ -139,12 +139,18 @@ export class Dispatcher {
     }
     this.#leader.detach();
     if (!this.#isServing || this.#cancelLeaderlessTimeout) return;
-    this.#cancelLeaderlessTimeout = this.#options.clock.after(this.#leaderlessTimeoutMs, () => {
-      this.#cancelLeaderlessTimeout = undefined;
-      this.#isServing = false;
-      this.#sessions.endAll(LEADERLESS);
-      for (const nodeId of [...this.#agentSessions.keys()]) this.#closeAgentSession(nodeId);
-    });
+    this.#cancelLeaderlessTimeout = this.#options.clock.after(this.#leaderlessTimeoutMs, () =>
+      this.withdraw(LEADERLESS),
+    );
+  }
+
+  /** Ends all sessions, and accepts none until there is a link to a leader again. */
+  withdraw(reason: Error): void {
+    this.#cancelLeaderlessTimeout?.();
+    this.#cancelLeaderlessTimeout = undefined;
+    this.#isServing = false;
+    this.#sessions.endAll(reason);
+    for (const nodeId of [...this.#agentSessions.keys()]) this.#closeAgentSession(nodeId);
   }
 
   /** Sends the managers, roots and keys to all nodes if they have changed. */

@@ -1,6 +1,7 @@
 /** Keeps a manager's dispatcher connected to the leader: directly when this manager leads, and through the relay otherwise. */
 import type { Log } from "../../log/log.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
+import { unavailable } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Dispatcher } from "./dispatcher.js";
 import type { Registrar } from "./registrar.js";
@@ -26,6 +27,8 @@ const MAX_RETRY_MS = 1000;
 /** The retry delay for a leader that does not implement the relay. It is long because only an upgrade of that leader helps. */
 const UNIMPLEMENTED_RETRY_MS = 60_000;
 
+const NO_RELAY = unavailable("the new leader holds all sessions itself: start another one");
+
 interface Connection {
   /** The registrar, or the client that is connected to the other manager. */
   readonly to: object | undefined;
@@ -39,6 +42,8 @@ export class LeaderConnector {
   #connection: Connection = DISCONNECTED;
   #pauseMs = MIN_RETRY_MS;
   #cancelRetry: () => void = () => {};
+  /** The client of the last leader that was reported to have no relay. */
+  #withoutRelay: object | undefined;
   #stopped = false;
 
   constructor(options: LeaderConnectorOptions) {
@@ -91,8 +96,11 @@ export class LeaderConnector {
       superseded: (nodeIds) => dispatcher.superseded(nodeIds),
       lost: (reason, isUnknown) => {
         this.#disconnect();
-        if (isUnknown)
-          log(`dispatcher: the leader did not accept a relay, forwarding agent requests instead: ${reason}`, "warning");
+        if (isUnknown) dispatcher.withdraw(NO_RELAY);
+        if (isUnknown && client !== this.#withoutRelay) {
+          this.#withoutRelay = client;
+          log(`dispatcher: the leader did not accept a relay, forwarding agent requests instead: ${reason}`);
+        }
         this.#scheduleRetry(isUnknown ? UNIMPLEMENTED_RETRY_MS : this.#nextPauseMs());
       },
     });

@@ -30,6 +30,7 @@ import { LeaderRoute } from "../leadership/leader-route.js";
 import { LeaderTerm } from "../leadership/leader-term.js";
 import { Terms } from "../leadership/terms.js";
 import { withComputedStatuses } from "../membership/computed-statuses.js";
+import { StandIns } from "../serving/docker-leader/stand-ins.js";
 import { dispatcherServices, ServedMember } from "../serving/served-member.js";
 import { StoreWatch } from "../watch/watch-service.js";
 import { RaftSettingsWatcher } from "./raft-settings-watcher.js";
@@ -115,6 +116,7 @@ export class RunningMember {
     });
     const dispatcher = this.#dispatcher;
     const context = this.#controlContext();
+    const leader = () => route.target();
     this.served = new ServedMember({
       store,
       raft,
@@ -122,8 +124,9 @@ export class RunningMember {
       route,
       dispatcher,
       dispatcherServices: dispatcherServices(dispatcher, log),
-      control: withComputedStatuses(controlService(context), { store, raft, leader: () => route.target() }),
+      control: withComputedStatuses(controlService(context), { store, raft, leader }),
       serviceImages: serviceImageMethods(context),
+      standIns: new StandIns({ context, identity, nodeId, leader }),
     });
     this.#watch = new StoreWatch(store, log);
     this.watch = this.#watch.service().implementation;

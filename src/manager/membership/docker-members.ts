@@ -19,5 +19,6 @@ export function dockerMembers(store: Store, raft: MemberSource): readonly Member
 /** Returns the leader if it is one of Docker's managers. */
 export function dockerLeader(store: Store, raft: MemberSource): Member | undefined {
   const { leader } = raft.leadership;
-  return leader === raft.id ? undefined : dockerMembers(store, raft).find(({ raftId }) => raftId === leader);
+  if (leader === raft.id) return undefined;
+  return dockerMembers(store, raft).find(({ raftId }) => raftId === leader);
 }

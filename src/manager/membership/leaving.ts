@@ -1,6 +1,9 @@
 /** This module removes a manager from the cluster's managers at its own request. */
 import { Metadata, type ServiceError } from "@grpc/grpc-js";
+import { ControlService, type UpdateNodeRequest } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/raft.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Raft, RaftError } from "../../raft/node/raft.js";
 import { callUnary } from "../../rpc/client-call.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
@@ -22,6 +25,8 @@ export interface LeavingOptions {
   readonly leader: () => Promise<ProxyTarget | undefined>;
   readonly noLeaderText: () => string;
   readonly isForced: boolean;
+  /** Returns this manager's node while the leader is one of Docker's. */
+  readonly nodeUnderDocker?: () => Node | undefined;
 }
 
 /** Resolves once this manager is no longer a member. @throws StatusError */
@@ -59,7 +64,7 @@ export async function giveUpLeadership(raft: Pick<Raft<unknown>, "leadership" | 
   }
 }
 
-async function ask({ raft, leader, noLeaderText, isForced }: LeavingOptions): Promise<void> {
+async function ask({ raft, leader, noLeaderText, isForced, nodeUnderDocker }: LeavingOptions): Promise<void> {
   const target = await leader();
   if (!target) {
     const votes = raft.status().members.some(({ isSelf, isVoter }) => isSelf && isVoter);
@@ -68,12 +73,19 @@ async function ask({ raft, leader, noLeaderText, isForced }: LeavingOptions): Pr
   const metadata = new Metadata();
   const node = { raftId: raft.id, nodeId: "", addr: "", status: undefined };
   const settings = { timeoutMs: CALL_TIMEOUT_MS, metadata: isForced ? withForce(metadata) : metadata };
+  const own = nodeUnderDocker?.();
   try {
-    await callUnary(target.client, RaftMembershipService.leave, { node }, settings);
+    // Docker's Leave removes only the member. The node would remain a manager that Docker refuses to demote.
+    if (own) await callUnary(target.client, ControlService.updateNode, demotionOf(own), settings);
+    else await callUnary(target.client, RaftMembershipService.leave, { node }, settings);
   } catch (error) {
     const { code, details } = error as ServiceError;
     throw new StatusError(code, details);
   }
+}
+
+function demotionOf({ id, meta, spec }: Node): UpdateNodeRequest {
+  return { nodeId: id, nodeVersion: meta?.version, spec: spec && { ...spec, desiredRole: NodeRole.WORKER } };
 }
 
 function removal(raft: Raft<unknown>) {

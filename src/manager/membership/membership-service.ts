@@ -17,6 +17,7 @@ import { failedPrecondition, invalidArgument, notFound, permissionDenied } from 
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
+import { checkDockerManager } from "../docker-support.js";
 import { writing } from "../write-error.js";
 import { dockerMembers } from "./docker-members.js";
 import { writeStatuses } from "./manager-status-reconciler.js";
@@ -67,8 +68,8 @@ export class MembershipService {
     const { nodeId, peer } = identity.identify(context);
     const address = peerAddress(addr, peer);
     // The role manager would remove a member again whose node is not supposed to be a manager.
-    await this.#checkWanted(nodeId);
     const hasEmptyLog = context.metadata.get(EMPTY_LOG_KEY)[0] === "true";
+    await this.#checkWanted(nodeId, !hasEmptyLog && !raft.members().some((member) => member.nodeId === nodeId));
     const isMixed = dockerMembers(store, raft).length > 0;
     const options = hasEmptyLog ? { hasEmptyLog, ...(isMixed && { asLearner: false }) } : { isSwarmKit: true };
     const { id, members, removed } = await raft.join(nodeId, address, options);
@@ -80,9 +81,10 @@ export class MembershipService {
 
   /**
    * Checks that the node's desired role is manager.
-   * @throws StatusError (PERMISSION_DENIED) for a node that the cluster does not want as a manager at this moment
+   * @param isNewDocker whether it is one of Docker's, and no member yet
+   * @throws StatusError (PERMISSION_DENIED, FAILED_PRECONDITION) for a node that the cluster does not want as a manager at this moment
    */
-  #checkWanted(nodeId: string): Promise<void> {
+  #checkWanted(nodeId: string, isNewDocker: boolean): Promise<void> {
     return this.#options.store.update((tx) => {
       if (isRemoved(tx, nodeId)) throw permissionDenied(`node ${nodeId} was removed from the cluster`);
       const node = tx.get("node", nodeId);
@@ -90,6 +92,7 @@ export class MembershipService {
       if (node.spec?.desiredRole !== NodeRole.MANAGER) {
         throw permissionDenied(`node ${nodeId} has the worker role: promote it first`);
       }
+      if (isNewDocker) checkDockerManager(tx, node);
     });
   }
 

@@ -1,5 +1,5 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
-import type { Metadata, UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Metadata, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Log } from "../../log/log.js";
 import type { Member, Raft } from "../../raft/node/raft.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
@@ -14,6 +14,7 @@ import { LeaderWait } from "../leadership/leader-wait.js";
 import { noLeaderText } from "../leadership/no-leader.js";
 import type { Terms } from "../leadership/terms.js";
 import { dockerLeader } from "../membership/docker-members.js";
+import type { StandIns } from "./docker-leader/stand-ins.js";
 import type { LeaderRetryHooks } from "./leader-retry.js";
 
 /** The handlers of both services that agents use. */
@@ -38,6 +39,7 @@ export interface ServedMemberOptions {
   readonly control: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.ServiceImages. */
   readonly serviceImages?: UntypedServiceImplementation;
+  readonly standIns?: StandIns;
 }
 
 /** A call waits for a leader for this many election timeouts: one to notice the loss, and the others for split votes. */
@@ -57,6 +59,7 @@ export class ServedMember implements LeaderRetryHooks {
   readonly reads: UntypedServiceImplementation;
   readonly #dispatcherServices: DispatcherServices;
   readonly #serviceImages: UntypedServiceImplementation | undefined;
+  readonly #standIns: StandIns | undefined;
   readonly #terms: Terms<LeaderTerm>;
   readonly #route: LeaderRoute;
   readonly #wait: LeaderWait;
@@ -70,6 +73,7 @@ export class ServedMember implements LeaderRetryHooks {
     this.#dispatcherServices = dispatcherServices;
     this.reads = Object.fromEntries(Object.entries(control).filter(([name]) => /^(?:get|list)[A-Z]/.test(name)));
     this.#serviceImages = options.serviceImages;
+    this.#standIns = options.standIns;
     this.#terms = terms;
     this.#route = route;
     const { tickMs, electionTicks } = raft.status();
@@ -99,6 +103,11 @@ export class ServedMember implements LeaderRetryHooks {
   /** The leader, while that is one of Docker's managers. */
   get dockerLeader(): Member | undefined {
     return dockerLeader(this.store, this.raft);
+  }
+
+  /** Returns the handlers that stand in for methods of the leader; undefined unless that is one of Docker's managers. */
+  standIns(definition: ServiceDefinition): UntypedServiceImplementation | undefined {
+    return this.dockerLeader && this.#standIns?.of(definition);
   }
 
   get noLeaderText(): string {

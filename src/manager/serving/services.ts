@@ -291,7 +291,9 @@ export class Services {
       const { phase, member } = manager;
       const refusal = refusalOf(phase);
       if (refusal) return refusing(definition, refusal);
-      return member ? pick(member) : refusing(definition, refusalOf("starting")!);
+      if (!member) return refusing(definition, refusalOf("starting")!);
+      const standIns = member.standIns(definition);
+      return standIns ? { ...standIns, ...pick(member) } : pick(member);
     };
     return switchable(definition, here, proxy);
   }

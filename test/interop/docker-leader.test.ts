@@ -1,0 +1,170 @@
+/** A dockerd joins a tswarm cluster as a manager, and leads it for a while. */
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { joinTokens } from "../../scripts/fabric/control-client.js";
+import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { localSockets } from "../../src/model/local-sockets.js";
+import { callUnary, openChannel } from "../../src/rpc/client-call.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
+import { MixedManagers } from "./mixed-managers.js";
+import { withHosts } from "./with-hosts.js";
+
+const IMAGE = "talker:1";
+/** Five of them make a snapshot that is larger than one of gRPC's messages. */
+const CONFIG_BYTES = 900_000;
+const CONFIGS = ["c1", "c2", "c3", "c4", "c5"];
+const STACK = `
+services:
+  app:
+    image: ${IMAGE}
+    networks: [back]
+    secrets: [key]
+    deploy: { placement: { constraints: [node.hostname==t2] } }
+networks:
+  back:
+secrets:
+  key: { file: ./key.txt }
+`;
+
+interface Scene {
+  readonly t: ExecutionContext;
+  readonly cluster: Cluster;
+  readonly swarm: DockerSwarm;
+  readonly mixed: MixedManagers;
+}
+
+test("dockerd joins after a compaction, leads, and hands back everything that only tswarm knows", (t) =>
+  withHosts(t, "il", { hosts: ["t1", "t2", "d"] }, async (cluster, swarm) => {
+    const mixed = new MixedManagers(cluster, swarm);
+    const scene = { t, cluster, swarm, mixed };
+    await createObjects(scene);
+    const before = await ownObjects(scene, "t1");
+
+    await swarm.join("d", "t1", (await joinTokens(cluster.socket))!.manager);
+    await mixed.untilStatuses(["t1", "d"], { d: "Reachable", t1: "Leader", t2: "" });
+    const agents = await mixed.run("t1", "node", "ls", "--format", "{{.Hostname}} {{.Agent}}");
+    t.is(agents, "d docker\nt1 tswarm\nt2 tswarm");
+    // Docker's follower forwards this write, and must apply the entries that follow.
+    await mixed.until("d", ["swarm", "update", "--snapshot-interval", "10"]);
+
+    await mixed.until("t1", ["debug", "transfer", "d"]);
+    await mixed.untilStatuses(["t1", "d"], { d: "Leader", t1: "Reachable", t2: "" });
+    t.is(await mixed.run("d", "config", "ls", "--format", "{{.Name}}"), CONFIGS.join("\n"));
+    await changeServices(scene);
+    await deployStack(scene);
+    await refuseFeatures(scene);
+
+    // Docker has no entry from before it joined, so this manager gets a snapshot that Docker has built from its own store.
+    await mixed.until("t1", ["node", "promote", "t2"]);
+    await mixed.until("t2", ["node", "inspect", "t2", "--format", "{{.Spec.Role}}"], (role) => role === "manager");
+    t.deepEqual(await ownObjects(scene, "t2"), before);
+    await mixed.until("t2", ["debug", "transfer", "t2"]);
+    await mixed.untilStatuses(["t1", "t2", "d"], { d: "Reachable", t1: "Reachable", t2: "Leader" });
+    t.deepEqual(await ownObjects(scene, "t2"), before);
+
+    await mixed.until("t2", ["node", "demote", "d"]);
+    await mixed.untilStatuses(["t1", "t2"], { d: "", t1: "Reachable", t2: "Leader" });
+    await mixed.until("t1", ["exec", "db.1", "true"]);
+  }));
+
+async function createObjects({ cluster, mixed }: Scene): Promise<void> {
+  const config = { Cmd: ["sh", "-c", "echo hello; exec sleep 1000000"], StopSignal: "SIGKILL" };
+  await cluster.engines.load(makeImage({ tags: [IMAGE], config }));
+  await cluster.startDaemon("t1");
+  await cluster.startDaemon("t2");
+  await mixed.untilStatuses(["t1"], { t1: "Leader", t2: "" });
+  const file = join(cluster.directory, "config");
+  writeFileSync(file, randomBytes(CONFIG_BYTES));
+  for (const name of CONFIGS) await mixed.run("t1", "config", "create", name, file);
+  await mixed.run("t1", "cluster", "client-certificate", "--output", join(cluster.directory, "anna.pem"), "anna");
+  await mixed.run("t1", "network", "create", "shop");
+  const volume = ["--mount", "type=volume,source=data,target=/data", "--constraint", "node.hostname==t2"];
+  await mixed.run("t1", "service", "create", "--name", "db", "--network", "shop", ...volume, "--image", IMAGE);
+  await mixed.until("t1", ["volume", "ls"], (output) => /data .*t2.*pinned/.test(output));
+  await mixed.run("t1", "debug", "snapshot");
+}
+
+/** Describes what Docker does not understand, and the task that must outlive both changes of the leader. */
+async function ownObjects({ cluster, mixed }: Scene, host: string): Promise<object> {
+  return {
+    pins: await pinsOf(cluster, host),
+    certificates: await mixed.run(host, "cluster", "client-certificate", "--quiet"),
+    service: JSON.parse(await mixed.run(host, "service", "inspect", "db", "--format", "{{json .Spec}}")) as object,
+    tasks: await mixed.run(host, "service", "ps", "db", "--quiet"),
+    configs: await mixed.run(host, "config", "ls", "--quiet"),
+  };
+}
+
+async function pinsOf(cluster: Cluster, host: string): Promise<readonly object[]> {
+  const client = openChannel(grpcTarget(cluster.socketOf(host)), skipVerifyCredentials(), true);
+  const call = callUnary(client, VolumePinsService.listPins, {}, { timeoutMs: 60_000 });
+  return (await call.finally(() => client.close())).pins;
+}
+
+/** Each of these commands waits until the tasks run, so the agents' sessions work too. */
+async function changeServices({ t, cluster, swarm, mixed }: Scene): Promise<void> {
+  const tsctl = (...args: readonly string[]) => mixed.run("t1", ...args);
+  const events = cluster.spawn("t1", ["docker", "-H", dockerHost(cluster), "events", "--since", "0"]);
+  let seen = "";
+  events.stdout!.on("data", (text: Buffer) => {
+    seen += text.toString();
+  });
+  const ours = ["--constraint", "node.hostname!=d"];
+  await tsctl("service", "create", "--name", "web", "--network", "shop", ...ours, "--image", IMAGE);
+  const first = await tsctl("service", "ps", "web", "--quiet");
+  await tsctl("service", "scale", "web=2");
+  t.true((await tsctl("service", "ps", "web", "--quiet", "--filter", "desired-state=running")).includes(first));
+  await mixed.until("t1", ["service", "logs", "web"], (output) => output.match(/hello/g)?.length === 2);
+  await swarm.docker("t1", ["-H", dockerHost(cluster), "service", "scale", "--detach", "web=1"]);
+  await tsctl("service", "update", "--env-add", "A=1", "web");
+  await tsctl("service", "rollback", "web");
+  t.notRegex(await tsctl("service", "inspect", "web", "--format", "{{json .Spec}}"), /A=1/);
+  t.regex(await tsctl("info"), /Managers: +2/);
+  await tsctl("service", "rm", "web");
+  await cluster.until("the removal is an event", () => /service remove .*name=web/.test(seen));
+  events.kill();
+}
+
+async function deployStack({ t, cluster, mixed }: Scene): Promise<void> {
+  const file = join(cluster.directory, "stack.yaml");
+  writeFileSync(file, STACK);
+  writeFileSync(join(cluster.directory, "key.txt"), "secret");
+  const deploy = async () => {
+    await mixed.run("t1", "stack", "deploy", "--compose-file", file, "shop");
+    return mixed.run("t1", "service", "ps", "shop_app", "--quiet");
+  };
+  t.is(await deploy(), await deploy(), "an unchanged stack keeps its task");
+}
+
+async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
+  const refusal = async (...args: readonly string[]) => {
+    const { status, stderr } = await cluster.outcomeMeanwhile(args, "t1");
+    t.not(status, 0, args.join(" "));
+    return stderr;
+  };
+  const needsOurLeader = [
+    ["exec", "db.1", "true"],
+    ["net", "inspect", "shop"],
+    ["volume", "move", "data", "--to", "t1"],
+    ["service", "rebalance", "db"],
+    ["cluster", "rotate-network-keys"],
+  ];
+  for (const args of needsOurLeader) {
+    t.regex(await refusal(...args), /^[^\n]*Docker's managers is the leader: run "tsctl debug transfer t1"[^\n]*\n$/);
+  }
+  const ignoredByDocker = [
+    ["service", "create", "--name", "process", "--", "sleep", "1000"],
+    ["service", "update", "--label-add", "tswarm.at-most-one=true", "db"],
+    ["network", "create", "--opt", "encryption=wireguard", "private"],
+  ];
+  for (const args of ignoredByDocker) t.regex(await refusal(...args), /needs tswarm on all managers.* on d first/);
+}
+
+function dockerHost(cluster: Cluster): string {
+  return `unix://${localSockets(cluster.socketOf("t1")).docker}`;
+}
