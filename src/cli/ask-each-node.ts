@@ -2,6 +2,7 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Connection, TimeoutError } from "../client/connection.js";
+import { isDockerLeaderRefusal } from "../client/docker-leader.js";
 import { ClientError } from "../client/failure.js";
 import { findNode, listNodes, nodeName } from "../client/objects.js";
 
@@ -29,7 +30,7 @@ export async function nodesToAsk(connection: Connection, argument: string | unde
  * Calls each node that is not down.
  * @param call its ClientError becomes the node's problem
  * @returns the replies, in any order
- * @throws ClientError when the manager cannot be reached
+ * @throws ClientError when the manager cannot be reached, or cannot ask any node
  */
 export async function askEachNode<Answer>(
   nodes: readonly Node[],
@@ -55,7 +56,8 @@ async function ask<Answer>(
     return { location, answer: await call(node, name) };
   } catch (error) {
     if (error instanceof TimeoutError) return { location, problem: `node ${name} did not respond in time` };
-    if (!(error instanceof ClientError) || error.name === "UnreachableError") throw error;
+    if (!(error instanceof ClientError) || error.name === "UnreachableError" || isDockerLeaderRefusal(error))
+      throw error;
     const { message } = error;
     return { location, problem: message.includes(`node ${name}`) ? message : `node ${name}: ${message}` };
   }

@@ -4,6 +4,7 @@ import { listNodes, nodeName } from "../client/objects.js";
 import { packageVersion } from "../host/installation.js";
 import type { CommandDefinition } from "./command-maker.js";
 import type { Action } from "./invocation.js";
+import { agentOf } from "./node/containers.js";
 import { printJson } from "./render/list.js";
 import { renderSections, type Section } from "./render/sections.js";
 import { visible } from "./render/table.js";
@@ -47,11 +48,11 @@ type ServerVersion =
   | { readonly socket: string; readonly version: string; readonly manager: string }
   | { readonly socket: string; readonly error: string };
 
-/** Finds the server's version. The API has no call for it, so it is taken from the leading manager's description of its node. */
+/** Finds the server's version. The API has no call for it, so it is taken from the leading manager's description of its node, or from another's while Docker leads. */
 async function serverVersion(connection: Connection): Promise<ServerVersion> {
   const socket = connection.address;
   try {
-    const nodes = await listNodes(connection);
+    const nodes = (await listNodes(connection)).filter((node) => agentOf(node) !== "docker");
     const leader = nodes.find((node) => node.managerStatus?.leader) ?? nodes.find((node) => node.managerStatus);
     return {
       socket,

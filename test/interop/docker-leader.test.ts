@@ -60,16 +60,14 @@ test("dockerd joins after a compaction, leads, and hands back everything that on
     await refuseFeatures(scene);
 
     // Docker has no entry from before it joined, so this manager gets a snapshot that Docker has built from its own store.
-    await mixed.until("t1", ["node", "promote", "t2"]);
+    await promoteWithDelay(scene);
     await mixed.until("t2", ["node", "inspect", "t2", "--format", "{{.Spec.Role}}"], (role) => role === "manager");
     t.deepEqual(await ownObjects(scene, "t2"), before);
     await mixed.until("t2", ["debug", "transfer", "t2"]);
     await mixed.untilStatuses(["t1", "t2", "d"], { d: "Reachable", t1: "Reachable", t2: "Leader" });
     t.deepEqual(await ownObjects(scene, "t2"), before);
 
-    await mixed.until("t2", ["node", "demote", "d"]);
-    await mixed.untilStatuses(["t1", "t2"], { d: "", t1: "Reachable", t2: "Leader" });
-    await mixed.until("t1", ["exec", "db.1", "true"]);
+    await loseDockerLeader(scene);
   }));
 
 async function createObjects({ cluster, mixed }: Scene): Promise<void> {
@@ -150,6 +148,8 @@ async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
   const needsOurLeader = [
     ["exec", "db.1", "true"],
     ["net", "inspect", "shop"],
+    ["net", "members"],
+    ["volume", "ls"],
     ["volume", "move", "data", "--to", "t1"],
     ["service", "rebalance", "db"],
     ["cluster", "rotate-network-keys"],
@@ -163,6 +163,29 @@ async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
     ["network", "create", "--opt", "encryption=wireguard", "private"],
   ];
   for (const args of ignoredByDocker) t.regex(await refusal(...args), /needs tswarm on all managers.* on d first/);
+}
+
+/** Until the node has entered Raft, Docker refuses to demote it. */
+async function promoteWithDelay({ t, cluster, mixed }: Scene): Promise<void> {
+  const open = cluster.block("t2", { port: 2377, direction: "in", reject: true });
+  await mixed.until("t1", ["node", "promote", "t2"]);
+  const { stderr } = await cluster.outcomeMeanwhile(["node", "demote", "t2"], "t1");
+  t.regex(stderr, /demoting a node whose manager has never started .*"tsctl debug transfer t1"/);
+  open();
+}
+
+async function loseDockerLeader({ cluster, mixed }: Scene): Promise<void> {
+  // After a transfer that has timed out, either of tswarm's managers may lead.
+  await cluster.until("Docker leads", async () => {
+    const leader = await cluster.leaderName();
+    if (leader) await cluster.outcomeMeanwhile(["debug", "transfer", "d"], leader);
+    return (await mixed.run("t1", "node", "ls")).match(/ d .* Leader /) !== null;
+  });
+  cluster.cut("d");
+  // This needs one of tswarm's managers to lead, and the agent to be linked to it.
+  await mixed.until("t1", ["exec", "db.1", "true"]);
+  await mixed.until("t2", ["node", "demote", "d"]);
+  await mixed.until("t1", ["info"], (output) => /Managers: +2/.test(output));
 }
 
 function dockerHost(cluster: Cluster): string {

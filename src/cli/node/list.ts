@@ -77,13 +77,13 @@ export const listNodesCommand: Action = async (invocation) => {
       role: formatEnum(NodeRole, node.role),
       managerStatus: managerStatus(node, local),
       address: nodeAddress(node),
-      agent: agentOf(node),
       version: node.description?.engine?.engineVersion ?? "",
       ...engineOf(node),
       certificateExpires: isoTime(certificate(node).expiresMs),
       certificateState: certificate(node).state,
       labels: node.spec?.annotations?.labels ?? {},
       networkProblems: problems(node),
+      agent: agentOf(node),
     }),
   });
   const recovering = new Set(local?.peers.flatMap((peer) => (peer.recovering ? [peer.nodeId] : [])));

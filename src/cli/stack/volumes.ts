@@ -1,5 +1,6 @@
 /** Tells the user about the volumes of a stack. */
 import type { Connection } from "../../client/connection.js";
+import { isDockerLeaderRefusal } from "../../client/docker-leader.js";
 import { listNodes, listServices } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volume-use.js";
@@ -15,7 +16,11 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
   const external = (stack.externalVolumes ?? []).filter((name) => mounted.includes(name));
   if (external.length === 0) return [];
   const [nodes, { pins }] = await Promise.all([listNodes(connection), listPins(connection)]);
-  const { volumes, problems } = await findVolumes(connection, nodes);
+  const listing = await findVolumes(connection, nodes).catch((error: unknown) => {
+    if (!isDockerLeaderRefusal(error)) throw error;
+  });
+  if (!listing) return [`external volumes are not checked while Docker leads: ${external.join(", ")}`];
+  const { volumes, problems } = listing;
   const known = new Set([...volumes, ...pins.filter(({ hasData }) => hasData)].map(({ name }) => name));
   const where = problems.length === 0 ? "no node has" : "no reachable node has";
   return external

@@ -11,6 +11,8 @@ export class Switchboard {
   delayMs = 1;
   /** Messages of these kinds get lost. */
   readonly lost = new Set<MessageType>();
+  /** The addresses of the members that pass for SwarmKit's managers. */
+  readonly swarmKit = new Set<string>();
   /** How many of each kind were sent so far. */
   readonly sent = new Map<MessageType, number>();
 
@@ -105,7 +107,7 @@ export class BoardTransport implements Transport {
       queuedMessages: 0,
       queuedBytes: 0,
       droppedMessages: 0,
-      protocol: "stream",
+      protocol: this.#board.swarmKit.has(address) ? "rpc" : "stream",
     }));
   }
 
@@ -124,7 +126,9 @@ export class BoardTransport implements Transport {
     } else if (target.handler.isRemoved(this.id)) {
       this.handler.removedByPeers(target.id);
     } else if (isSnapshot) {
-      this.#deliverSnapshot(target, message);
+      const deliver = () => this.#deliverSnapshot(target, message);
+      if (!board.swarmKit.has(address)) deliver();
+      else this.handler.snapshotWith!(target.id).then(deliver, () => this.handler.snapshotSent(target.id, false));
     } else {
       target.handler.receive(this.id, this.address, [message]);
     }

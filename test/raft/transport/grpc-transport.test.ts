@@ -207,6 +207,22 @@ test("a host that takes the connection and never answers is tried again", async 
   t.pass("old connections are closed");
 });
 
+test("a peer that always needs longer for its handshake than the first limit is connected in the end", async (t) => {
+  const address = await serve(t, {
+    definition: RaftTransportService,
+    implementation: {
+      messages(call: ServerDuplexStream<RaftBatch, RaftBatchReceipt>) {
+        const greeting = setTimeout(() => call.write({ batches: 0 }), 300);
+        call.on("error", () => undefined).on("cancelled", () => clearTimeout(greeting));
+      },
+    },
+  });
+  const a = await startMember(t, "1", { limits: { connectTimeoutMs: 250 } });
+  a.transport.setPeer("2", address);
+  await until(() => isConnected(a, "2"));
+  t.true(a.logged.some((line) => line.includes("no handshake within 250 ms")));
+});
+
 test("a removed member is told so, on its stream and when it is itself being removed", async (t) => {
   const removed = new Set<string>();
   const a = await startMember(t, "1");

@@ -17,6 +17,7 @@ import {
 } from "../../../api/generated/tswarm/v1/planner.js";
 import { VolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
+import { dockerLeaderText } from "../../../client/docker-leader.js";
 import type { Method } from "../../../rpc/proxy/raw-service.js";
 import { unary } from "../../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, unimplemented } from "../../../rpc/status-error.js";
@@ -25,7 +26,7 @@ import { NODE_SERVICES } from "../../access/node-calls.js";
 import { type ControlContext, control } from "../../control/context.js";
 import { checkChanges } from "../../control/dry-run.js";
 import { compareSecret } from "../../control/payloads.js";
-import { checkServiceUnderDocker, dockerWarnings } from "../../docker-support.js";
+import { checkServiceUnderDocker } from "../../docker-support.js";
 import { imageNeedsService } from "../../images/image-needs.js";
 import { ServiceChecks } from "../../volumes/service-checks.js";
 import type { Survey } from "../../volumes/survey.js";
@@ -67,7 +68,7 @@ export class StandIns {
     const checkService = control(context, ({ serviceId, spec }: CheckServiceRequest) => {
       if (!spec) throw invalidArgument("invalid argument: service spec is missing");
       store.view((read) => checkServiceUnderDocker(read, serviceId, spec));
-      return { warnings: store.view((read) => dockerWarnings(read, serviceId, spec)) };
+      return { warnings: [] };
     });
     const explain = (what: string) => this.#explain(what);
     this.#add(ControlService, checkedWrites({ control: context, volumeChecks: checks, leader, explain }));
@@ -118,7 +119,7 @@ export class StandIns {
   #explain(what: string): string {
     const { context, nodeId } = this.#options;
     const own = context.store.view((read) => read.get("node", nodeId))?.description?.hostname || nodeId;
-    return `${what} is not possible while one of Docker's managers is the leader: run "tsctl debug transfer ${own}" on ${own} to make it the leader`;
+    return dockerLeaderText(what, own);
   }
 }
 
