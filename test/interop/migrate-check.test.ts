@@ -57,7 +57,7 @@ class Operator {
   }
 }
 
-test("check names what stands in the way, and holds keep a volume without restarting its task", (t) =>
+test.serial("check names what stands in the way, and holds keep a volume without restarting its task", (t) =>
   withHosts(t, "mc", { hosts: ["m", "w"] }, async (cluster, swarm) => {
     const operator = new Operator(cluster, swarm);
     await cluster.engines.load(makeImage({ tags: ["idle:1"], config: { Cmd } }));
@@ -135,4 +135,29 @@ test("check names what stands in the way, and holds keep a volume without restar
     await move("back", "m");
     t.deepEqual(await holds(), ["db m false", "queue w false"]);
     t.deepEqual(await operator.containers("w", "queue"), queue, "nor for a new hold");
-  }));
+  }),
+);
+
+test.serial("an only host is checked for its import, and a follower sees that another manager is lost", (t) =>
+  withHosts(t, "mq", { hosts: ["m", "f", "x"] }, async (cluster, swarm) => {
+    const operator = new Operator(cluster, swarm);
+    await swarm.init("m", "--autolock");
+    for (const host of ["m", "f"]) await cluster.startWaiting(host);
+    await until("the only host can move", async () => (await operator.tsctl("migrate check")).exitCode === 0, SLOWLY);
+
+    await operator.tsctl(`init --advertise-addr ${cluster.host("f").address}`, "f");
+    const back = await operator.tsctl("migrate check --back", "f");
+    t.is(back.exitCode, 1);
+    t.regex(back.all, /has no saved state/);
+    await operator.tsctl("leave --force", "f");
+
+    for (const host of ["f", "x"]) await swarm.join(host, "m", await swarm.token("m", "manager"));
+    await until("all can move", async () => (await operator.tsctl("migrate check", "f")).exitCode === 0, SLOWLY);
+    await cluster.engines.powerOff("x");
+    const isLost = async () => /Unreachable/.test(await operator.docker("node ls"));
+    await until("the leader misses x", isLost, SLOWLY);
+    const report = await operator.tsctl("migrate check", "f");
+    t.is(report.exitCode, 1);
+    t.regex(report.all, /host x\n +- this manager is not reachable/);
+  }),
+);

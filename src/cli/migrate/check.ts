@@ -2,8 +2,10 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { nodeName } from "../../client/objects.js";
 import { assessHost, assessMigration } from "../../migrate/check/assess.js";
 import { type Finding, isRefusal } from "../../migrate/check/findings.js";
+import { MoveFolder } from "../../migrate/move/move-folder.js";
+import { restoreFindings } from "../../migrate/move/prepare.js";
 import { commandFor, SIDE_NAMES } from "../../migrate/move/steps.js";
-import { hostOrder, isUp } from "../../migrate/order.js";
+import { hostOrder, hostsOf, isUp } from "../../migrate/order.js";
 import type { Side } from "../../migrate/survey.js";
 import type { ThisHost } from "../../migrate/this-host.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -37,7 +39,13 @@ async function check(invocation: Invocation, host: ThisHost, goal: Side): Promis
     if (invocation.settings.format !== "json") print(invocation, findingLines(findings, columnsOf(invocation)));
     throw new CommandError("this host is a worker, which cannot see the cluster: run the check on a manager");
   }
-  const findings = await assessMigration(survey, host, goal);
+  const isRestore = goal === "docker" && host.side === "tswarm" && hostsOf(survey).length === 1;
+  const findings = [
+    ...(await assessMigration(survey, host, goal)),
+    ...(isRestore
+      ? restoreFindings(survey, new MoveFolder(host.daemon!.stateDir), { goal, discardsChanges: false })
+      : []),
+  ];
   const order = hostOrder(survey, goal);
   const canMove = !findings.some(isRefusal);
   if (invocation.settings.format === "json") {
