@@ -32,12 +32,12 @@ import type { TaskLogs } from "../task-logs.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";
 import { ContainerLogs } from "./container-logs.js";
 import { imagesOf, readContainerTask } from "./container-task.js";
+import { DeclaredFacts } from "./declared-facts.js";
 import { defaultRuntime, followDefaultRuntime } from "./default-runtime.js";
-import { engineLabels, enginePlugins } from "./engine-facts.js";
+import { enginePlugins } from "./engine-facts.js";
 import { EngineFitness } from "./engine-fitness.js";
 import { evidentProblem } from "./engine-problems.js";
 import { EngineProof, PROOF_TASK } from "./engine-proof.js";
-import { engineResources } from "./engine-resources.js";
 import { imageLookUp } from "./image-look-up.js";
 import { LogLimits } from "./log-limit.js";
 
@@ -90,8 +90,7 @@ export class DockerExecutor implements Executor {
   readonly #taskListeners = new Set<(taskIds: readonly string[]) => void>();
   /** Tasks that had containers when they were last listed. */
   #seen: ReadonlySet<string> = new Set();
-  /** The labels of the engine's owner. They are kept while the engine is away, or tasks with constraints on them would be evicted. */
-  #ownLabels: Readonly<Record<string, string>> = {};
+  readonly #declared: DeclaredFacts;
 
   constructor(options: DockerExecutorOptions) {
     const {
@@ -108,6 +107,7 @@ export class DockerExecutor implements Executor {
     } = options;
     this.#options = options;
     this.#client = new EngineClient(socketPath);
+    this.#declared = new DeclaredFacts(runDir, log);
     this.#watch = new EngineWatch({
       client: this.#client,
       label: `${NODE_LABEL}=${nodeId}`,
@@ -117,6 +117,7 @@ export class DockerExecutor implements Executor {
       onChange: () => this.#changed(),
       onInfo: (info) => {
         followDefaultRuntime(stateDir, defaultRuntime(info));
+        this.#declared.observe(info);
         this.#fitness?.observe(info, this.#watch.backMs);
       },
       onContainers: (containers) => this.#reportTasks(tasksOf(containers)),
@@ -241,22 +242,23 @@ export class DockerExecutor implements Executor {
 
   describe(): RuntimeDescription {
     const { state } = this.#watch;
+    const { labels, generic } = this.#declared.last;
     if (state.kind === "away") {
       return {
         problem: state.reason,
+        ...(!this.#watch.wasAsked && generic.length > 0 && { generic }),
         plugins: [],
-        labels: { ...this.#ownLabels, [ENGINE_PROBLEM_LABEL]: state.reason },
+        labels: { ...labels, [ENGINE_PROBLEM_LABEL]: state.reason },
       };
     }
     const { ServerVersion: version, CDISpecDirs: cdiFolders } = state.info;
     const { allowed } = this.#options;
-    this.#ownLabels = engineLabels(state.info);
     const problem = this.#problem(state.info);
     const named = (type: string, names: readonly string[] | null | undefined): PluginDescription[] =>
       (names ?? []).map((name) => ({ type, name }));
     return {
       problem,
-      generic: engineResources(state.info),
+      generic,
       plugins: [
         ...enginePlugins(state.info),
         ...(Number.parseInt(version, 10) >= FIRST_WITH_IMAGE_MOUNTS ? named("Volume", [IMAGE_VOLUME_DRIVER]) : []),
@@ -265,7 +267,7 @@ export class DockerExecutor implements Executor {
         ...(this.#options.apiSockets ? [SOCKET_PLUGIN] : []),
       ],
       labels: {
-        ...this.#ownLabels,
+        ...labels,
         [ENGINE_LABEL]: `docker ${version}`,
         ...(problem && { [ENGINE_PROBLEM_LABEL]: problem }),
       },
