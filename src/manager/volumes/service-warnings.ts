@@ -162,8 +162,10 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   const start = holder ? `the copy on node ${holder} is used` : "it starts empty";
   if (before?.hasData && nodeId !== before.nodeId)
     return `volume ${name} was removed from node ${before.nodeName}: ${start}`;
-  if (before?.nodeId || before?.serviceIds.includes(service.id) || survey.silent.size === 0) return undefined;
-  const nodes = [...survey.silent].slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
+  // Docker's nodes have a warning of their own.
+  const silent = [...survey.silent].filter((id) => !isDockerNode(read.get("node", id)?.description));
+  if (before?.nodeId || before?.serviceIds.includes(service.id) || silent.length === 0) return undefined;
+  const nodes = silent.slice(0, MAX_NODES).map((id) => nodeNameOf(read, id));
   return `node ${nodes.join(", ")} did not report whether it has volume ${name}: ${start}`;
 }
 

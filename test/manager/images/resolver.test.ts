@@ -271,3 +271,11 @@ test("the services of a deployment share a look-up, and the next deployment make
   t.deepEqual(new Set((await world.resolver.preview(writes)).map(({ image }) => image)), new Set([`${TAG}@${sha(3)}`]));
   t.is(world.asked.length, before + 1);
 });
+
+test("a tag that one of Docker's nodes may have is not refused", async (t) => {
+  const world = await World.of("a");
+  const description = { hostname: "d", engine: { engineVersion: "29.7.2" } };
+  await world.store.update((tx) => tx.create("node", Node.fromPartial({ id: "d", description })));
+  world.registry = "denies";
+  t.is(await world.write({}), "tag!");
+});
