@@ -3,10 +3,12 @@
 import { writeFileSync } from "node:fs";
 import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import { addLink, type RouteOperation, setLink } from "../native-bindings/route/index.js";
+import { parseNamespaceName } from "../netns/names.js";
 import { createNamespace, inNamespace, removeNamespace } from "../netns/namespace.js";
 import { sysctlFile } from "../netns/sysctl.js";
 import { type ApplyReport, describeNamespace, refusedStep, type StepFailure, skippedStep } from "./apply-report.js";
 import { dropReceived } from "./cleartext-drop.js";
+import { removeDockerVxlans } from "./docker-leftovers.js";
 import { isIpv6 } from "./ipv6.js";
 import { HOST, type NamespaceKey } from "./kernel-objects.js";
 import { ETHERNET_MTU } from "./mtu.js";
@@ -208,7 +210,7 @@ class StepExecutor {
   }
 
   /**
-   * Removes this node's stale devices with the VNI, or waits for a device that is being deleted.
+   * Removes the stale devices with the VNI that this node or its former dockerd has left, or waits for a device that is being deleted.
    * @returns when another attempt is worthwhile
    * @throws VniTakenError when another program's device has the VNI, or the time to wait is used up
    */
@@ -216,9 +218,10 @@ class StepExecutor {
     { vni, port, place, underlay = HOST }: Extract<Step, { readonly kind: "create-vxlan" }>,
     refusal: NetlinkError,
   ): void {
-    const holders = inNamespace(this.#handles.get(underlay).fd, () =>
-      findVniHolders(this.#nodeId, vni, port, underlay),
-    );
+    const { fd } = this.#handles.get(underlay);
+    const networkId = parseNamespaceName(place)?.id;
+    if (networkId !== undefined && inNamespace(fd, () => removeDockerVxlans(networkId, vni, port))) return;
+    const holders = inNamespace(fd, () => findVniHolders(this.#nodeId, vni, port, underlay));
     const stale = holders.filter((holder) => holder.ours && holder.place !== place);
     if (stale.length > 0) {
       for (const holder of stale) removeVniHolder(holder);

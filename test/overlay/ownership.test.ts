@@ -1,4 +1,6 @@
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { namespacePrefix } from "../../netns/names.js";
 import { listNamespaces, NAMESPACE_FOLDER } from "../../netns/namespace.js";
 import { InvalidWantedError } from "../../overlay/errors.js";
@@ -35,6 +37,33 @@ kernelTest("a VNI that a stale namespace of this node holds is taken over", { ne
   t.deepEqual(host!.reconcile(wanted!).drift, []);
   t.false(existsSync(`${NAMESPACE_FOLDER}/${stale}`));
 });
+
+kernelTest(
+  "a VNI that dockerd has left in its namespace of the same network is taken over",
+  { needs: ["vxlan", "bridge"] },
+  (t) => {
+    const bed = HostBed.of(t, { hosts: 1 });
+    const [host] = bed.hosts;
+    const [wanted] = sampleCluster(bed.hosts, { networks: 1 }).wanted;
+    const folder = mkdtempSync(join(tmpdir(), "tswarm-docker-netns-"));
+    t.teardown(() => rmSync(folder, { recursive: true }));
+    const [other, same] = ["1-other", `1-${wanted!.networks[0]!.id}`.slice(0, 12)].map((name) => {
+      const path = join(folder, name);
+      writeFileSync(path, "");
+      run("unshare", `--net=${path}`, "true");
+      t.teardown(() => void run("umount", path));
+      return path;
+    });
+    const device = ["type", "vxlan", "id", "4096", "dstport", "4789"];
+    run("ip", "-n", host!.namespace, "link", "add", "vxlan0", "netns", same!, ...device);
+    run("ip", "-n", host!.namespace, "link", "add", "vxlan0", "netns", other!, ...device.with(3, "4097"));
+    t.deepEqual(host!.reconcile(wanted!).drift, []);
+    t.deepEqual(
+      [other, same].map((path) => run("nsenter", `--net=${path}`, "ip", "link").includes("vxlan0")),
+      [true, false],
+    );
+  },
+);
 
 kernelTest("another program's device keeps its VNI, and the error names both", { needs: ["vxlan", "bridge"] }, (t) => {
   const bed = HostBed.of(t, { hosts: 1 });
