@@ -54,6 +54,8 @@ export interface ClusterOptions {
   readonly managerUser?: string;
   /** The daemon.json of a Docker Engine for each host, {} for the defaults. Without it, hosts have no engine. */
   readonly engines?: EngineSettings;
+  /** Gives each tswarmd a session, as each dockerd has, because Linux shares the CPU among sessions. It needs `engines`, which end what is left. */
+  readonly ownSessions?: boolean;
   /** Additional flags for every tswarmd. */
   readonly daemonArguments?: readonly string[];
   /** The build folder of another version of tswarm, which all hosts run until {@link Cluster.install}. */
@@ -234,7 +236,7 @@ export class Cluster {
       ...flags,
     ];
     const [program, ...args] = this.engines.command(host, command);
-    const child = spawn(program!, args, { stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn(program!, args, { stdio: ["ignore", "pipe", "pipe"], detached: this.#options.ownSessions });
     const log = createWriteStream(logFile, { flags: "a" });
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });

@@ -57,7 +57,7 @@ export class LoadedSwarm {
   readonly #slowness: number;
   readonly #moved = new Set<string>();
 
-  /** @param cluster hosts with engines that are in no swarm yet */
+  /** @param cluster hosts with engines and `ownSessions` that are in no swarm yet */
   constructor(cluster: Cluster, options: LoadedSwarmOptions) {
     this.#cluster = cluster;
     this.#options = options;
@@ -187,7 +187,8 @@ export class LoadedSwarm {
   async #run(host: string, words: readonly string[], screen?: Screen): Promise<string> {
     const cluster = this.#cluster;
     const tsctl = [process.execPath, TSCTL, "-s", cluster.socketOf(host), ...words];
-    const [program, ...args] = cluster.engines.command(cluster.host(host), tsctl);
+    // It has a session of its own, as after a login: see ClusterOptions.ownSessions.
+    const [program, ...args] = cluster.engines.command(cluster.host(host), ["setsid", ...tsctl]);
     const env = cluster.engines.clientEnvironment(host);
     const limits = { signal: this.#options.signal, timeout: COMMAND_LIMIT_MS * this.#slowness };
     const command = promisify(execFile)(program!, args, { env, ...limits });

@@ -67,7 +67,7 @@ export function writeStack(options: StackOptions): string {
   const web = {
     image: "web:1",
     // The managers choose the second port.
-    ports: [`${WEB_PORT}:80`, "81"],
+    ports: [`${WEB_PORT}:80`, "80"],
     secrets: ["password"],
     configs: ["greeting"],
     healthcheck: {

@@ -24,7 +24,7 @@ export async function withHosts(
 ): Promise<void> {
   // This timeout is generous because every wait has its own.
   t.timeout(3_600_000);
-  const cluster = Cluster.prepare({ ...setting, tag: `${tag}${process.pid % 10000}`, engines: {} });
+  const cluster = Cluster.prepare({ ...setting, tag: `${tag}${process.pid % 10000}`, engines: {}, ownSessions: true });
   try {
     await cluster.engines.start(cluster.hosts);
     await work(cluster, new DockerSwarm(cluster)).catch((error: unknown) => {
