@@ -41,7 +41,7 @@ const DEEPER = [
 /** Recorded state folders have private keys, so they are kept beside the repository, and a clone without them leaves their tests out. */
 const RECORDED = {
   released: ["daemon/released-state"],
-  "wire/docker-29": ["daemon/recorded-import", "migrate/docker-state/recorded"],
+  "wire/docker-29": ["daemon/recorded-import", "migrate/docker-state/recorded", "migrate/docker-state/recorded-leader"],
 };
 const unavailable = Object.entries(RECORDED)
   .filter(([folder]) => !existsSync(new URL(`../shared/${folder}`, import.meta.url)))
