@@ -22,7 +22,7 @@ import { inNamespace, openNamespace } from "./namespace.js";
 const SOL_RAW = 255;
 const ICMP_FILTER = 1;
 const ALL_BUT_ECHO_REPLIES = ~1;
-export const TOKEN_BYTES = 6;
+const TOKEN_BYTES = 6;
 /** The kernel's default size of a receive buffer. */
 const BUFFER_BYTES = 208 * 1024;
 /** About what the kernel charges to the buffer for a packet, besides its length. */

@@ -46,7 +46,15 @@ export class Peers {
     this.directory = new AmendedDirectory(source, (row) => this.#amend(row));
     this.#sender = new StateSender({ nodeId, tunnelAddress, rows, group, certificate: () => identity.current });
     const onChange = (ownerId: string) => this.directory.reconsider(new Set([ownerId]));
-    this.#receiver = new StateReceiver({ nodeId, identity, rows, onChange, now: Date.now, log });
+    this.#receiver = new StateReceiver({
+      nodeId,
+      identity,
+      rows,
+      onChange,
+      now: Date.now,
+      steady: () => performance.now(),
+      log,
+    });
     this.#prober = new PathProber({
       paths: () =>
         findPaths({ nodeId, endpoints: this.directory.view().endpoints, networks: networks(), tasks: tasks() }),

@@ -2,6 +2,7 @@
  * Judges one path by the probes that were sent through it and the answers. It counts unanswered probes as well as time, so a node that was stalled
  * itself accuses nobody. The class is pure.
  */
+import { exponentialBackoffMs } from "../../../async/exponential-backoff.js";
 
 export type PathState =
   /** No probe has been answered yet. The path is used. */
@@ -24,8 +25,7 @@ const MAX_LAG_MS = 1000;
 /** How much of the longest delay is remembered after each answer. */
 const LAG_DECAY = 0.9;
 /** How long a path must answer before it is used again. The time doubles with each failure, up to the maximum. */
-const HOLD_MS = 1000;
-const MAX_HOLD_MS = 32_000;
+const HOLD = { firstMs: 1000, maxMs: 32_000 };
 /** Failures are forgotten when a path has been in use for this long. */
 const STABLE_MS = 60_000;
 /** The number of unanswered probes whose late answers still count. */
@@ -102,7 +102,7 @@ export class PathHealth<Probe extends { readonly sentMs: number }> {
     this.#pending = this.#pending.slice(this.#pending.indexOf(probe) + 1);
     this.#silentSinceMs = this.#pending[0]?.sentMs;
     this.#lagMs = Math.min(MAX_LAG_MS, Math.max(checkedMs - probe.sentMs, this.#lagMs * LAG_DECAY));
-    const holdMs = Math.min(MAX_HOLD_MS, HOLD_MS * 2 ** (this.#failures - 1));
+    const holdMs = exponentialBackoffMs(HOLD, this.#failures - 1);
     if (!this.#hasAnswered) this.#enter("reachable", nowMs);
     else if (this.#state === "unreachable") this.#enter("recovering", nowMs);
     else if (this.#state === "recovering" && nowMs - this.#sinceMs >= holdMs) this.#enter("reachable", nowMs);

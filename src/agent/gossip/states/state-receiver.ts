@@ -1,6 +1,7 @@
 /** Takes the states that other nodes send, as far as their owners have signed them. */
 import { EndpointStates, type SignedStates, type StatesReceipt } from "../../../api/generated/tswarm/v1/gossip.js";
 import type { Log } from "../../../log/log.js";
+import { AttemptLimiter } from "../../../security/attempt-limiter.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { verifyStates } from "./signatures.js";
@@ -15,29 +16,31 @@ export interface StateReceiverOptions {
   readonly onChange: (nodeId: string) => void;
   /** Returns the time in milliseconds since 1970. */
   readonly now: () => number;
+  /** Returns the milliseconds of a monotonic clock. */
+  readonly steady: () => number;
   readonly log: Log;
 }
 
-/** An address that sends a wrong signature is not heard for this long, because verifying takes time. */
-const PENALTY_MS = 10_000;
-/** The most addresses that are not heard. */
-const MAX_PENALIZED = 1024;
+/** An address that sends a wrong signature is not heard for a while, because verifying takes time. */
+const PENALTY = { burst: 1, refillMs: 10_000, addresses: 1024 };
 
 export class StateReceiver {
   readonly amendments = new StateAmendments();
   readonly #options: StateReceiverOptions;
-  /** When each of these addresses was penalized, oldest first. */
-  readonly #penalized = new Map<string, number>();
+  readonly #penalties: AttemptLimiter;
 
   constructor(options: StateReceiverOptions) {
     this.#options = options;
+    this.#penalties = new AttemptLimiter(PENALTY, options.steady);
   }
 
   /** Takes a message. @returns the receipt; undefined when the message is refused */
   receive(signed: SignedStates, from: string): StatesReceipt | undefined {
     const { nodeId, identity, rows, onChange, now, log } = this.#options;
     const rootPem = identity.current?.rootPem;
-    if (rootPem === undefined || Math.abs(now() - (this.#penalized.get(from) ?? 0)) < PENALTY_MS) return undefined;
+    // The limiter would take all nodes of one IPv6 network for one client.
+    const sender = `node at ${from}`;
+    if (rootPem === undefined || this.#penalties.isBarred(sender)) return undefined;
     let states: EndpointStates;
     try {
       states = EndpointStates.decode(signed.states);
@@ -51,15 +54,9 @@ export class StateReceiver {
       }
     } catch (error) {
       log(`ignored the task states that ${from} sent by gossip: ${(error as Error).message}`, "warning");
-      this.#penalize(from);
+      this.#penalties.note(sender);
       return undefined;
     }
     return { nodeId, networkId: states.networkId, revision: states.revision, sequence: states.sequence };
-  }
-
-  #penalize(address: string): void {
-    this.#penalized.delete(address);
-    this.#penalized.set(address, this.#options.now());
-    if (this.#penalized.size > MAX_PENALIZED) this.#penalized.delete(this.#penalized.keys().next().value!);
   }
 }

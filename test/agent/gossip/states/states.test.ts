@@ -46,7 +46,13 @@ class Receiver {
   readonly directory = new AmendedDirectory(this.relay, (row) => this.states.amendments.amend(row));
   nowMs = Date.now();
   readonly states: StateReceiver = new StateReceiver({
-    ...{ nodeId: ME, identity, now: () => this.nowMs, log: (line: string) => void this.warnings.push(line) },
+    ...{
+      nodeId: ME,
+      identity,
+      now: () => this.nowMs,
+      steady: () => this.nowMs,
+      log: (line: string) => void this.warnings.push(line),
+    },
     rows: () => this.relay.view().endpoints,
     onChange: (nodeId) => this.directory.reconsider(new Set([nodeId])),
   });
