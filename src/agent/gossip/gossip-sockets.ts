@@ -15,13 +15,21 @@ export interface SocketHandlers {
   readonly failed: (error: Error, peer: string) => void;
 }
 
+interface Delivery {
+  readonly to: Endpoint;
+  readonly bytes: Uint8Array;
+  readonly failed: () => void;
+}
+
 const MAX_INCOMING = 128;
 /** One host cannot take all places. */
 export const MAX_INCOMING_PER_HOST = 32;
 /** The limit on all bytes of streams that are not complete yet, and again on those that wait to be sent. */
-const MAX_BUFFERED_BYTES = 16 << 20;
+const MAX_BUFFERED_BYTES = 32 << 20;
 /** The limit on deliveries in progress. The rate of exchanges is limited by the machine. */
-const MAX_DELIVERIES = 16;
+const MAX_DELIVERIES = 32;
+/** A host that does not answer cannot take all places. */
+const MAX_DELIVERIES_PER_HOST = 4;
 const MAX_WAITING_DELIVERIES = 4096;
 /** Allows for one lost SYN. */
 const CONNECT_TIMEOUT_MS = 2500;
@@ -34,8 +42,8 @@ export class GossipSockets {
   readonly #tcp: Server;
   readonly #streams = new Set<Socket>();
   readonly #incomingByHost = new Map<string, number>();
-  readonly #waiting: { readonly to: Endpoint; readonly bytes: Uint8Array; readonly failed: () => void }[] = [];
-  #deliveries = 0;
+  readonly #deliveries = new Set<Delivery>();
+  #waiting: Delivery[] = [];
   #unsentBytes = 0;
   #receivedBytes = 0;
 
@@ -100,24 +108,43 @@ export class GossipSockets {
   }
 
   #deliverNext(): void {
-    const next = this.#deliveries < MAX_DELIVERIES && this.#waiting.shift();
-    if (!next) return;
-    this.#deliveries++;
+    if (this.#deliveries.size === MAX_DELIVERIES) return;
+    const open = new Map<string, number>();
+    for (const { to } of this.#deliveries) open.set(to.address, (open.get(to.address) ?? 0) + 1);
+    const index = this.#waiting.findIndex(({ to }) => open.get(to.address) !== MAX_DELIVERIES_PER_HOST);
+    if (index < 0) return;
+    const next = this.#waiting.splice(index, 1)[0]!;
+    this.#deliveries.add(next);
     const socket = this.#connect(next.to, STREAM_TIMEOUT_MS);
     socket.end(next.bytes).resume();
     socket.once("close", (hadError) => {
-      if (hadError || !socket.readableEnded) next.failed();
-      this.#deliveries--;
+      this.#deliveries.delete(next);
       this.#unsentBytes -= next.bytes.length;
+      if (hadError || !socket.readableEnded) {
+        next.failed();
+        this.#dropWaiting(next.to.address);
+      }
       this.#deliverNext();
     });
+  }
+
+  /** Gives up what waits for a host that has failed, each of which would take as long to fail. */
+  #dropWaiting(address: string): void {
+    const dropped = this.#waiting.filter(({ to }) => to.address === address);
+    this.#waiting = this.#waiting.filter(({ to }) => to.address !== address);
+    for (const { bytes, failed } of dropped) {
+      this.#unsentBytes -= bytes.length;
+      failed();
+    }
   }
 
   #connect({ address, port }: Endpoint, timeoutMs: number): Socket {
     const isBound = !["0.0.0.0", "::"].includes(this.#local.address);
     const socket = connect({ host: address, port, localAddress: isBound ? this.#local.address : undefined });
     this.#watch(socket, address, timeoutMs);
-    socket.setTimeout(CONNECT_TIMEOUT_MS, () => socket.destroy()).once("connect", () => socket.setTimeout(0));
+    // After a stall Node.js runs timers before it learns that the connection stands.
+    const giveUp = () => setImmediate(() => socket.connecting && socket.destroy());
+    socket.setTimeout(CONNECT_TIMEOUT_MS, giveUp).once("connect", () => socket.setTimeout(0));
     return socket;
   }
 

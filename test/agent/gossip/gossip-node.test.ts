@@ -105,6 +105,17 @@ test("a burst of streams to one host arrives whole", async (t) => {
   t.is(new Set(b.received).size, 100);
 });
 
+test("every delivery to a closed port is reported as failed, and one that arrives is not", async (t) => {
+  const host = group(t);
+  const [a, b] = await Promise.all([host(1).start(), host(2).start()]);
+  const failed: string[] = [];
+  for (const { address } of [b, ...Array(10).fill(host(3))])
+    a.node.deliver(address, Buffer.from("hello"), () => failed.push(address));
+  await b.hears(a, "hello");
+  await until("ten have failed", () => failed.length >= 10);
+  t.false(failed.includes(b.address));
+});
+
 test("members that are one rotation apart understand each other, and a key that was rotated out is refused", async (t) => {
   const host = group(t);
   const [a, b] = await Promise.all([host(1).start(), host(2).start()]);

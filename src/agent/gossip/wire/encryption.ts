@@ -22,7 +22,7 @@ export const KEY_BYTES = 16;
 export const ENCRYPTION_OVERHEAD_BYTES: number = 1 + NONCE_BYTES + TAG_BYTES;
 export const STREAM_HEADER_BYTES = 5;
 /** The limit on the content of a stream, also after expansion. The push/pull of a full member table takes about half of it. */
-export const MAX_STREAM_BYTES: number = 2 << 20;
+export const MAX_STREAM_BYTES: number = 8 << 20;
 
 export function sealDatagram({ sending }: Keyring, content: Uint8Array, header = new Uint8Array()): Buffer {
   const nonce = randomBytes(NONCE_BYTES);

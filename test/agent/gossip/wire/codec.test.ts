@@ -246,7 +246,7 @@ test("LZW goes on with a full table and after a clear code, and stops at its lim
   const output = Uint8Array.from([...literals, 3837 % 251, 3838 % 251, 7, 7, 7]);
   t.deepEqual(expandLzw(packed, output.length), output);
   t.throws(() => expandLzw(packed, output.length - 1), { message: /expands to more than/ });
-  const bomb = packCodes([0, ...Array.from({ length: 3800 }, (_, at) => 258 + at), 257]);
+  const bomb = packCodes([0, ...Array.from({ length: 3800 }, (_, at) => 258 + at), ...Array(400).fill(4057), 257]);
   t.throws(() => decodeStream(Buffer.concat([Uint8Array.of(9), encodeRecord({ Algo: 0, Buf: bomb })])), {
     message: /expands to more than/,
   });
