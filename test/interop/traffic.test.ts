@@ -83,10 +83,11 @@ class Traffic extends MixedManagers {
   }
 }
 
-test("names, virtual IPs and published ports work across both kinds, and no request is lost when tasks, agents or leaders change", (t) =>
+test("names, virtual IPs and published ports work across both kinds, and no request is lost when tasks, keys or leaders change", (t) =>
   withHosts(t, "it", { hosts: HOSTS }, async (cluster, swarm) => {
     const traffic = new Traffic(cluster, swarm);
-    await swarm.init("d");
+    // On a busy machine a restart outlasts the default, and the node's tasks would be replaced.
+    await swarm.init("d", "--dispatcher-heartbeat", "60s");
     await cluster.engines.load(makeImage({ tags: [IMAGE] }));
     for (const host of ["t", "u"]) await traffic.joinDocker(host, "d");
     for (const host of ["t", "u"]) await traffic.untilKnowsPeers(host);
@@ -100,19 +101,31 @@ test("names, virtual IPs and published ports work across both kinds, and no requ
     await traffic.run("d", ...create, "--name", "client", "--network", "shop", "--init", IMAGE, "sleep", "3600");
     await traffic.findClients();
     await traffic.untilServedBy(HOSTS);
+
+    t.log("an agent is away until Docker has dropped its rows");
+    await cluster.stopDaemon("u");
+    await traffic.untilLines("d", "nslookup -type=a tasks.web. | grep -c '^Name'", ["2"]);
+    await cluster.startDaemon("u");
+    await traffic.untilKnowsPeers("u");
+    await traffic.untilServedBy(HOSTS);
     for (const host of HOSTS) await traffic.shell(host, LOAD, "--detach");
 
-    t.log("Docker leads: a standalone container, an update, and a restart of an agent");
+    t.log("Docker leads: a standalone container, and an update");
     await traffic.run("d", "run", "-d", "--name", "alone", "-h", "one", "--network", "shop", IMAGE, "sh", "-c", SERVE);
     await traffic.untilLines("u", "timeout 2 wget -qO- alone", ["one"]);
     await traffic.until("d", ["node", "promote", "t"]);
     await traffic.untilStatuses(["d", "t"], { d: "Leader", t: "Reachable", u: "" });
     await traffic.replaceTasks();
 
-    t.log("tswarm leads");
+    t.log("tswarm leads: new keys, and an update");
     await traffic.until("d", ["node", "demote", "d"]);
     await traffic.untilStatuses(["t"], { d: "", t: "Leader", u: "" });
     await traffic.untilDockerWorker("d");
+    // Docker's key for sending is then one that was made here.
+    for (const _ of [1, 2]) {
+      await traffic.run("t", "cluster", "rotate-network-keys");
+      await traffic.untilServedBy(HOSTS);
+    }
     await traffic.replaceTasks();
 
     t.log("Docker leads again");
@@ -126,14 +139,8 @@ test("names, virtual IPs and published ports work across both kinds, and no requ
       const lines = await traffic.shell(host, "touch /stop; until [ -e /done ]; do sleep 0.1; done; sort -u /done");
       t.deepEqual(lines.split("\n"), ["web-d", "web-t", "web-u"], `the answers on ${host}`);
     };
-    // A node's resolver is away while its agent restarts.
-    await stopLoad("u");
-    await cluster.stopDaemon("u");
-    await cluster.startDaemon("u");
-    await traffic.untilKnowsPeers("u");
-    await traffic.untilServedBy(HOSTS);
-
     t.log("a node leaves");
+    await stopLoad("u");
     await new NodeClient(cluster.nodeSocketOf("u")).leave();
     await traffic.untilServedBy(["d", "t"]);
     for (const host of ["d", "t"]) await stopLoad(host);

@@ -67,7 +67,7 @@ export class NetworkZone {
 
   /** Returns the name of the task or service that has an address. */
   reverse(address: string): string | undefined {
-    return this.#taskByAddress.get(address)?.taskName ?? this.#serviceByAddress.get(address)?.name;
+    return this.#taskByAddress.get(address)?.taskName || this.#serviceByAddress.get(address)?.name;
   }
 
   get size(): number {

@@ -1,5 +1,5 @@
 /**
- * The relay's rows with what this node has learned without the managers: newer states from their owners, and which nodes it cannot reach. An amendment
+ * A directory's rows with what this node has learned without the managers: newer states from their owners, and which nodes it cannot reach. An amendment
  * may change or hide a row, and never adds one.
  */
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";

@@ -31,9 +31,16 @@ export interface MergedDirectoryOptions {
   readonly gossip: RowGossip;
   /** Returns the service of one of this node's rows, as its task knows it. */
   readonly serviceOf: (row: Endpoint) => TaskRow["service"];
+  /** Returns the milliseconds of a monotonic clock. */
+  readonly now: () => number;
 }
 
-/** How long old rows are used without a relay although gossip does not confirm them. Their agent may be restarting, or the managers electing a leader. */
+interface OldRows {
+  readonly rows: Rows;
+  readonly sinceMs: number;
+}
+
+/** How long old rows are used although gossip does not confirm them. Their agent may be restarting, or the managers electing a leader. */
 const OLD_ROWS_MS = 30_000;
 const NO_ROWS: Rows = { endpoints: new Map(), services: new Map() };
 
@@ -44,9 +51,10 @@ export class MergedDirectory implements EndpointDirectory {
   /** Undefined while the cluster has no nodes of Docker. */
   #merged: Rows | undefined;
   #own = new Map<string, TaskRow>();
-  #old = NO_ROWS;
-  /** Since when the relay has not delivered. */
-  #oldSinceMs: number | undefined;
+  /** What the relay had delivered when it stopped; undefined while it delivers. */
+  #lastRelayed: OldRows | undefined;
+  /** The rows of Docker's nodes that an earlier run has saved, until gossip has caught up. */
+  #saved: OldRows | undefined;
 
   constructor(options: MergedDirectoryOptions) {
     this.#options = options;
@@ -90,11 +98,11 @@ export class MergedDirectory implements EndpointDirectory {
   }
 
   restore(rows: RowUpdate): void {
-    const { relay } = this.#options;
+    const { relay, now } = this.#options;
     const ofDocker = rows.endpoints.filter(({ isDocker }) => isDocker);
     relay.restore({ ...rows, endpoints: rows.endpoints.filter(({ isDocker }) => !isDocker) });
     if (ofDocker.length === 0) return;
-    this.#old = { ...NO_ROWS, endpoints: new Map(ofDocker.map((row) => [row.id, row])) };
+    this.#saved = { rows: { ...NO_ROWS, endpoints: new Map(ofDocker.map((row) => [row.id, row])) }, sinceMs: now() };
     relay.metDocker();
   }
 
@@ -128,8 +136,7 @@ export class MergedDirectory implements EndpointDirectory {
     const before = this.#merged;
     if (!before) return;
     if (relay.isComplete && relay.dockerNodes?.length === 0) {
-      this.#merged = this.#oldSinceMs = undefined;
-      this.#old = NO_ROWS;
+      this.#merged = this.#lastRelayed = this.#saved = undefined;
       this.#own.clear();
       gossip.setWanted(false);
     } else this.#merged = this.#merge();
@@ -143,9 +150,8 @@ export class MergedDirectory implements EndpointDirectory {
     const own = this.#ownRows();
     gossip.setOwn(this.#networkIds, own);
     const gossiped = gossip.rows();
-    this.#old = unreplaced(this.#usableOld(), own, gossiped);
     const relayed = relay.isComplete ? copyOf(relay.view()) : undefined;
-    return mergeRows({ own, relayed, gossiped, old: this.#old });
+    return mergeRows({ own, relayed, gossiped, old: this.#oldRows(own, gossiped) });
   }
 
   /** A task that the managers have withdrawn is unknown while it drains, so a row keeps the service that it had. */
@@ -165,23 +171,21 @@ export class MergedDirectory implements EndpointDirectory {
     return [...own.values()];
   }
 
-  #usableOld(): Rows {
-    const { nodeId, relay, gossip } = this.#options;
-    const nowMs = performance.now();
-    // Rows of Docker are old only after a restart, until gossip has caught up.
-    const ofDocker = gossip.isInSync ? [] : [...this.#old.endpoints].filter(([, row]) => row.isDocker);
-    if (relay.isComplete) {
-      this.#oldSinceMs = undefined;
-      return { ...NO_ROWS, endpoints: new Map(ofDocker) };
+  #oldRows(own: readonly TaskRow[], gossiped: GossipedRows): Rows {
+    const { nodeId, relay, gossip, now } = this.#options;
+    const remaining = ({ rows, sinceMs }: OldRows, mayExpire: boolean): OldRows => {
+      const isExpired = mayExpire && now() - sinceMs > OLD_ROWS_MS;
+      return { rows: isExpired ? NO_ROWS : unreplaced(rows, own, gossiped), sinceMs };
+    };
+    this.#saved = this.#saved && !gossip.isInSync ? remaining(this.#saved, true) : undefined;
+    if (relay.isComplete) this.#lastRelayed = undefined;
+    else {
+      this.#lastRelayed ??= { rows: copyOf(relay.view(), nodeId), sinceMs: now() };
+      // A node that hears nobody has nothing better.
+      this.#lastRelayed = remaining(this.#lastRelayed, gossiped.knownNodeIds.size > 0);
     }
-    if (this.#oldSinceMs === undefined) {
-      this.#oldSinceMs = nowMs;
-      this.#old = copyOf(relay.view());
-    }
-    const isExpired = gossip.isInSync && nowMs - this.#oldSinceMs > OLD_ROWS_MS;
-    if (isExpired) return NO_ROWS;
-    const others = [...this.#old.endpoints].filter(([, row]) => !row.isDocker && row.nodeId !== nodeId);
-    return { ...this.#old, endpoints: new Map([...others, ...ofDocker]) };
+    const { endpoints, services } = this.#lastRelayed?.rows ?? NO_ROWS;
+    return { endpoints: new Map([...endpoints, ...(this.#saved?.rows.endpoints ?? [])]), services };
   }
 
   #notify(update: RowUpdate): void {
@@ -189,8 +193,10 @@ export class MergedDirectory implements EndpointDirectory {
   }
 }
 
-function copyOf({ endpoints, services }: Rows): Rows {
-  return { endpoints: new Map(endpoints), services: new Map(services) };
+/** @param withoutNodeId a node whose rows are left out */
+function copyOf({ endpoints, services }: Rows, withoutNodeId?: string): Rows {
+  const kept = [...endpoints].filter(([, { nodeId }]) => nodeId !== withoutNodeId);
+  return { endpoints: new Map(kept), services: new Map(services) };
 }
 
 function difference(before: Rows, after: Rows): Omit<RowUpdate, "revision" | "complete"> {

@@ -64,7 +64,7 @@ export class AgentGossip {
       hasRelay: () => relay.isComplete,
     });
     this.#rows = new MergedDirectory({
-      ...{ nodeId, relay, gossip: this.#tables },
+      ...{ nodeId, relay, gossip: this.#tables, now: () => performance.now() },
       serviceOf: ({ taskId, networkId }) => {
         const task = assigned().find(({ id }) => id === taskId);
         return task && serviceRowOfTask(task, networkId);

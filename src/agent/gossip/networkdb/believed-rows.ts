@@ -1,16 +1,17 @@
 /** Decides which members' entries count as rows. The module is pure. */
+
 import type { DockerNodes_Node } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
-import { isDockerMember, type TableChange } from "./messages.js";
+import type { TableChange } from "./messages.js";
 import type { TableMember } from "./networkdb-machine.js";
-import { rowsOf, type TaskRow } from "./tables.js";
+import { isOpenToDocker, rowsOf, type TableNetwork, type TaskRow } from "./tables.js";
 
 export interface Beliefs {
   readonly tunnelAddress: string;
   readonly members: readonly TableMember[];
-  readonly networkIds: readonly string[];
-  readonly ingressId: string | undefined;
+  readonly networks: readonly TableNetwork[];
   /** Docker's nodes as the managers name them; undefined while no manager does, so that every member is believed. */
   readonly dockerNodes: readonly DockerNodes_Node[] | undefined;
 }
@@ -18,7 +19,7 @@ export interface Beliefs {
 const decoded = new WeakMap<readonly TableChange[], readonly TaskRow[]>();
 
 export function believedRows(beliefs: Beliefs): GossipedRows {
-  const { tunnelAddress, members, networkIds } = beliefs;
+  const { tunnelAddress, members, networks } = beliefs;
   const taken = new Set(members.filter(({ state }) => state === "alive").map(({ address }) => address));
   const rows: TaskRow[] = [];
   const knownNodeIds = new Set<string>();
@@ -28,7 +29,8 @@ export function believedRows(beliefs: Beliefs): GossipedRows {
     if (isGone || member.hasSynced) knownNodeIds.add(member.name);
     const isDocker = isDockerMember(member.name);
     if (isGone || (isDocker && !isNamed(member, beliefs))) continue;
-    for (const row of networkIds.flatMap((networkId) => rowsOn(member, networkId))) {
+    const shared = isDocker ? networks.filter(isOpenToDocker) : networks;
+    for (const row of shared.flatMap((network) => rowsOn(member, network))) {
       // Others may still have the rows of the Docker Engine that this node was.
       if (row.endpoint.tunnelAddress === tunnelAddress) continue;
       // Our nodes are probed through their tunnels. Docker's are not, and their tasks end with their daemon.
@@ -39,14 +41,15 @@ export function believedRows(beliefs: Beliefs): GossipedRows {
   return { rows, knownNodeIds };
 }
 
-function isNamed(member: TableMember, { dockerNodes, ingressId = "" }: Beliefs): boolean {
+function isNamed(member: TableMember, { dockerNodes, networks }: Beliefs): boolean {
   if (!dockerNodes || dockerNodes.some(({ address }) => address === member.address)) return true;
   // A host with several addresses may gossip from another one than it reaches the managers from.
-  const addresses = new Set(rowsOn(member, ingressId).map(({ endpoint }) => endpoint.address));
+  const rows = networks.filter(({ ingress }) => ingress).flatMap((network) => rowsOn(member, network));
+  const addresses = new Set(rows.map(({ endpoint }) => endpoint.address));
   return dockerNodes.some(({ ingressAddress }) => ingressAddress !== "" && addresses.has(ingressAddress));
 }
 
-function rowsOn(member: TableMember, networkId: string): readonly TaskRow[] {
-  const entries = member.entries.entriesOf(networkId);
+function rowsOn(member: TableMember, { id }: TableNetwork): readonly TaskRow[] {
+  const entries = member.entries.entriesOf(id);
   return getOrAdd(decoded, entries, () => rowsOf(entries));
 }

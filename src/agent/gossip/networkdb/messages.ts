@@ -29,11 +29,6 @@ export type Message = { readonly kind: "changes"; readonly changes: readonly Cha
 /** For how long Docker remembers a deleted entry, and that a member has left a network. */
 export const REAP_SECONDS = 1800;
 
-/** Docker names a member by twelve random hex digits at each start. Our members go by their node ids, which are longer. */
-export function isDockerMember(name: string): boolean {
-  return /^[0-9a-f]{12}$/.test(name);
-}
-
 /** Identifies an entry among those of one member on one network. */
 export function entryPath({ tableName, key }: Pick<TableEvent, "tableName" | "key">): string {
   return `${tableName}/${key}`;

@@ -2,19 +2,20 @@
  * One member of NetworkDB, as a pure machine: it is given the group's members, messages and the monotonic time, and says what to send. It sends
  * its own changes straight to every member that they concern, and passes on those of Docker's members. See docs/design/networkdb.md.
  */
+
 import {
   NetworkEvent_Type,
   NodeEvent_Type,
   TableEvent_Type,
 } from "../../../api/generated/docker/libnetwork/networkdb.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import type { GroupMember } from "../group.js";
 import { MemberEntries, type Room } from "./member-entries.js";
 import {
   type BulkSync,
   type Change,
   entryPath,
-  isDockerMember,
   type Message,
   type NetworkChange,
   type PushPull,
@@ -51,7 +52,7 @@ export type Output =
 
 const ROOM_BYTES = 64 << 20;
 /** How long the entries of a dead member are kept. That outlasts the restart of an agent, whose tasks run on. */
-export const DEAD_RETENTION_MS = 30_000;
+const DEAD_RETENTION_MS = 30_000;
 /** How often one member of each kind is synced without a reason. Docker's interval is the same. */
 const SYNC_INTERVAL_MS = 30_000;
 /** Docker tells a change to a dozen members and relies on them to pass it on. If each tells this many more, one in 100,000 is missed. */
@@ -82,10 +83,6 @@ export class NetworkDbMachine {
 
   get members(): readonly TableMember[] {
     return [...this.#members.values()];
-  }
-
-  get networkIds(): readonly string[] {
-    return this.#own.networkIds;
   }
 
   /** Whether the entries of other members have used nine tenths of their room. */

@@ -1,21 +1,22 @@
 /** The shell around the NetworkDB machine: it connects the machine to the group, and offers rows. It does nothing in a cluster without Docker's nodes. */
+
 import { type DockerNodes_Node, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../../log/log.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { RowGossip } from "../../link/merged-directory.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
-import type { NetworkFacts } from "../../network/network-facts.js";
 import type { TableGroup } from "../group.js";
 import { believedRows } from "./believed-rows.js";
-import { decodeMessage, encodeMessage, isDockerMember } from "./messages.js";
+import { decodeMessage, encodeMessage } from "./messages.js";
 import { isLive, NetworkDbMachine, type Output, type TableMember } from "./networkdb-machine.js";
-import { entriesOf, type TaskRow } from "./tables.js";
+import { entriesOf, type TableNetwork, type TaskRow } from "./tables.js";
 
 export interface TableGossipOptions {
   readonly nodeId: string;
   readonly tunnelAddress: string;
   readonly group: TableGroup;
-  readonly networks: () => ReadonlyMap<string, Pick<NetworkFacts, "id" | "subnet" | "ingress">>;
+  readonly networks: () => ReadonlyMap<string, TableNetwork>;
   /** Returns Docker's nodes as the managers name them; undefined while no manager does. */
   readonly dockerNodes: () => readonly DockerNodes_Node[] | undefined;
   /** Returns whether the relay delivers the rows of our nodes. */
@@ -117,9 +118,8 @@ export class TableGossip implements RowGossip {
 
   rows(): GossipedRows {
     const { tunnelAddress, networks, dockerNodes } = this.#options;
-    const { members = [], networkIds = [] } = this.#machine ?? {};
-    const ingressId = [...networks().values()].find(({ ingress }) => ingress)?.id;
-    return believedRows({ tunnelAddress, members, networkIds, ingressId, dockerNodes: dockerNodes() });
+    const members = this.#machine?.members ?? [];
+    return believedRows({ tunnelAddress, members, networks: [...networks().values()], dockerNodes: dockerNodes() });
   }
 
   spread({ networkId, state }: Endpoint, timeoutMs: number): Promise<"applied" | "deadline"> {
@@ -194,9 +194,9 @@ export class TableGossip implements RowGossip {
     const { networkIds, rows } = this.#own;
     const entries = [...networkIds]
       .flatMap((networkId) => networks().get(networkId) ?? [])
-      .map(({ id, subnet }) => {
-        const onNetwork = rows.filter(({ endpoint }) => endpoint.networkId === id);
-        return [id, entriesOf(nodeId, subnet, onNetwork)] as const;
+      .map((network) => {
+        const onNetwork = rows.filter(({ endpoint }) => endpoint.networkId === network.id);
+        return [network.id, entriesOf(nodeId, network, onNetwork)] as const;
       });
     this.#machine!.setOwn(new Map(entries));
     this.#send();

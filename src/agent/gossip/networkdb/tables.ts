@@ -1,4 +1,5 @@
 /** Maps rows to the entries of NetworkDB's tables, and back. The module is pure. */
+
 import { createHash } from "node:crypto";
 import {
   EndpointRecord,
@@ -17,9 +18,11 @@ import {
   type ServiceRow,
 } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress, withPrefixLength } from "../../../model/address.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import type { Endpoint } from "../../cluster-view.js";
+import type { NetworkFacts } from "../../network/network-facts.js";
 import { isBackend } from "../../network/rows/row-table.js";
-import { isDockerMember, type TableChange } from "./messages.js";
+import type { TableChange } from "./messages.js";
 import type { Entry } from "./own-entries.js";
 
 /** A row with the service that its task was created for. */
@@ -27,6 +30,8 @@ export interface TaskRow {
   readonly endpoint: Endpoint;
   readonly service: ServiceRow | undefined;
 }
+
+export type TableNetwork = Pick<NetworkFacts, "id" | "subnet" | "ingress" | "encryption">;
 
 const PEER_TABLE = "overlay_peer_table";
 const ENDPOINT_TABLE = "endpoint_table";
@@ -43,13 +48,21 @@ export function tablesOf(memberName: string): readonly string[] {
   return isDockerMember(memberName) ? DOCKER_TABLES : OWN_TABLES;
 }
 
+/** Docker knows no WireGuard, and would send the packets of such a network in clear text. */
+export function isOpenToDocker({ encryption }: TableNetwork): boolean {
+  return encryption !== "wireguard";
+}
+
 /** Returns the entries for a node's rows on one network. */
-export function entriesOf(nodeId: string, subnet: string, rows: readonly TaskRow[]): Entry[] {
-  const services = [...new Set(rows.flatMap(({ service }) => service ?? []))];
+export function entriesOf(nodeId: string, network: TableNetwork, rows: readonly TaskRow[]): Entry[] {
+  const services = [
+    ...new Map(rows.flatMap(({ service }) => (service ? [[service.serviceId, service]] : []))).values(),
+  ];
   const all = { ...RowUpdate.create(), complete: true, services, endpoints: rows.map(({ endpoint }) => endpoint) };
   const value = Buffer.from(RowUpdate.encode(all).finish());
+  const forDocker = isOpenToDocker(network) ? rows : [];
   return [
-    ...rows.flatMap((row) => [peerEntry(row.endpoint, subnet), ...endpointEntry(row)]),
+    ...forDocker.flatMap((row) => [peerEntry(row.endpoint, network.subnet), ...endpointEntry(row)]),
     { type: TableEvent_Type.CREATE, tableName: ROW_TABLE, key: nodeId, value },
   ];
 }

@@ -94,7 +94,7 @@ export class RowTable implements ClusterView {
   #putEndpoint(endpoint: Endpoint, change: ChangeRecorder): void {
     const before = this.endpoints.get(endpoint.id);
     if (before && !isNewer(endpoint, before)) return;
-    if (before && before.serviceId !== endpoint.serviceId) this.#removeEndpoint(endpoint.id, change);
+    if (before && serviceKey(before) !== serviceKey(endpoint)) this.#removeEndpoint(endpoint.id, change);
     this.endpoints.set(endpoint.id, endpoint);
     put(this.#endpointsByNetwork, endpoint.networkId, endpoint.id, endpoint);
     const key = serviceKey(endpoint);

@@ -2,8 +2,8 @@
 import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import type { GossipMember } from "../../../api/generated/tswarm/v1/members.js";
 import { wireguardPort } from "../../../model/data-path.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import { nameList } from "../prose.js";
-import { isDockerName } from "./docker-members.js";
 import { type AnsweredView, hasAnswered, isGossiping, type NodeView } from "./views.js";
 
 /** Names a member or a peer for people. @param hostnames by node id */
@@ -62,7 +62,7 @@ export function disagreements(nodes: readonly NodeView[], dataPathPort: number):
     if (!isGossiping(node)) continue;
     for (const member of node.view.members) {
       // The managers may know one of Docker's nodes by another address than gossip does.
-      if (hasDocker && isDockerName(member.name)) continue;
+      if (hasDocker && isDockerMember(member.name)) continue;
       const wording = oddity(member, byId.get(member.name));
       if (wording) members.add(wording, member.name, node.id);
     }

@@ -1,12 +1,9 @@
 /** Finds Docker's nodes among the members of a view. dockerd gossips under a random name, which is new at each of its starts. Pure. */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GossipMember } from "../../../api/generated/tswarm/v1/members.js";
+import { isDockerMember } from "../../../model/gossip-member.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
 import { hasAnswered, type NodeView } from "./views.js";
-
-export function isDockerName(name: string): boolean {
-  return /^[0-9a-f]{12}$/.test(name);
-}
 
 /** Names Docker's members by their nodes, and leaves out the members that a node was before it moved or restarted. */
 export function withDockerMembers(node: NodeView, nodes: readonly Node[]): NodeView {
@@ -16,7 +13,7 @@ export function withDockerMembers(node: NodeView, nodes: readonly Node[]): NodeV
   const idAt = new Map(docker.flatMap((one) => addressesOf(one).map((address) => [address, one.id] as const)));
   const current = new Map<string, GossipMember>();
   for (const member of node.view.members) {
-    const isTheirs = isDockerName(member.name);
+    const isTheirs = isDockerMember(member.name);
     const name = (isTheirs && idAt.get(member.address)) || member.name;
     const isFormer = isTheirs ? name === member.name && !isPresent(member) : dockerIds.has(name);
     if (!isFormer && (isPresent(member) || !current.has(name))) current.set(name, { ...member, name });
