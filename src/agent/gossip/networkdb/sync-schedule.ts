@@ -28,9 +28,11 @@ export class SyncSchedule {
     this.#pending.set(name, { attempts: 0, dueMs: -Infinity, awaitsPushPull: false });
   }
 
-  /** Begins a sync unless one is in progress. */
+  /** Begins a sync. One in progress keeps its backoff, but must check what was sent since its request too. */
   want(name: string): void {
-    if (!this.has(name)) this.restart(name);
+    const pending = this.#pending.get(name);
+    if (pending) pending.requestTime = undefined;
+    else this.restart(name);
   }
 
   end(name: string): void {

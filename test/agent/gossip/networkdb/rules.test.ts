@@ -98,6 +98,14 @@ test("a sync is repeated until Docker's answer has this node's entries, and agai
   t.false(member.isInSync);
 });
 
+test("the answer to a request does not make up for a later message that was lost", (t) => {
+  const member = new Member();
+  const request = member.request(0);
+  member.machine.deliveryFailed(D);
+  member.answered(request, request.changes);
+  t.false(member.isInSync);
+});
+
 test("what Docker holds of an earlier run is deleted with its value, and what it has deleted is outbid", (t) => {
   const member = new Member();
   const request = member.request(0);
