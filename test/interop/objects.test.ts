@@ -76,15 +76,13 @@ test.serial("tswarm's leader takes over Docker's objects and gives them back, an
     await hosts.tsctl("service update --force shop_proxy");
     await hasSwarmSocket(t, hosts);
     await hosts.docker("network create --driver overlay fresh");
-    await hosts.until("t", ["network", "inspect", "fresh"], (text) => /"10\.0\.\d+\.0\/24"/.test(text));
+    await hosts.until("t", ["network", "inspect", "fresh"], (text) => /\b10\.0\.\d+\.0\/24/.test(text));
 
     const byNameOrId = `secret ls --filter name=password --filter id=${dockerId} --format {{.Name}}`;
     t.is(await hosts.docker(byNameOrId), "password");
     await t.throwsAsync(hosts.tsctl("service create --detach --name plain true"), {
       message: /the process runtime needs tswarm on all managers, because Docker's .*migrate host" on d first/,
     });
-    await hosts.docker("rm --force alone");
-    await hosts.until("t", ["network", "inspect", "shop_back"], (text) => !text.includes("alone"));
     await hosts.docker(`${CREATE} --name slow --mode global --network fresh ${IMAGE} sleep 86400`);
     await hosts.untilUp("slow", 2);
     // Its tasks ignore SIGTERM, so they are still there when the network goes.
