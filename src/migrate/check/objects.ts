@@ -93,7 +93,7 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   // A check ends at its first failure, which must not hide a mount that no node can make.
   const mounts = workload.kind === "container" ? workload.spec.mounts : [];
   const invalid = failures(
-    () => checkServiceSpec(spec, [], spec),
+    () => checkServiceSpec(spec, []),
     () => checkNodeLocalUse(spec, read),
     ...mounts.map((mount) => () => checkContainerMounts([mount])),
   );
