@@ -7,7 +7,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { joinTokens } from "../../scripts/fabric/control-client.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { type VolumePin, VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { localSockets } from "../../src/model/local-sockets.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
@@ -43,7 +43,6 @@ test("dockerd joins after a compaction, leads, and hands back everything that on
     const mixed = new MixedManagers(cluster, swarm);
     const scene = { t, cluster, swarm, mixed };
     await createObjects(scene);
-    const before = await ownObjects(scene, "t1");
 
     await swarm.join("d", "t1", (await joinTokens(cluster.socket))!.manager);
     await mixed.untilStatuses(["t1", "d"], { d: "Reachable", t1: "Leader", t2: "" });
@@ -51,6 +50,12 @@ test("dockerd joins after a compaction, leads, and hands back everything that on
     t.is(agents, "d docker\nt1 tswarm\nt2 tswarm");
     // Docker's follower forwards this write, and must apply the entries that follow.
     await mixed.until("d", ["swarm", "update", "--snapshot-interval", "10"]);
+    await createPinned(scene, "cache", "scratch");
+    await createPinned(scene, "gone", "dropped");
+    await mixed.run("t1", "service", "rm", "gone");
+    await mixed.until("t1", ["volume", "rm", "--node", "t2", "dropped"]);
+    await cluster.until("the pin is removed", async () => (await pinsOf(cluster, "t1")).length === 2);
+    const before = await ownObjects(scene, "t1");
 
     await mixed.until("t1", ["debug", "transfer", "d"]);
     await mixed.untilStatuses(["t1", "d"], { d: "Leader", t1: "Reachable", t2: "" });
@@ -70,7 +75,8 @@ test("dockerd joins after a compaction, leads, and hands back everything that on
     await loseDockerLeader(scene);
   }));
 
-async function createObjects({ cluster, mixed }: Scene): Promise<void> {
+async function createObjects(scene: Scene): Promise<void> {
+  const { cluster, mixed } = scene;
   const config = { Cmd: ["sh", "-c", "echo hello; exec sleep 1000000"], StopSignal: "SIGKILL" };
   await cluster.engines.load(makeImage({ tags: [IMAGE], config }));
   await cluster.startDaemon("t1");
@@ -81,10 +87,15 @@ async function createObjects({ cluster, mixed }: Scene): Promise<void> {
   for (const name of CONFIGS) await mixed.run("t1", "config", "create", name, file);
   await mixed.run("t1", "cluster", "client-certificate", "--output", join(cluster.directory, "anna.pem"), "anna");
   await mixed.run("t1", "network", "create", "shop");
-  const volume = ["--mount", "type=volume,source=data,target=/data", "--constraint", "node.hostname==t2"];
-  await mixed.run("t1", "service", "create", "--name", "db", "--network", "shop", ...volume, "--image", IMAGE);
-  await mixed.until("t1", ["volume", "ls"], (output) => /data .*t2.*pinned/.test(output));
+  await createPinned(scene, "db", "data");
   await mixed.run("t1", "debug", "snapshot");
+}
+
+async function createPinned({ cluster, mixed }: Scene, service: string, volume: string): Promise<void> {
+  const place = ["--mount", `type=volume,source=${volume},target=/data`, "--constraint", "node.hostname==t2"];
+  await mixed.run("t1", "service", "create", "--name", service, "--network", "shop", ...place, "--image", IMAGE);
+  const hasData = (pin: VolumePin) => pin.name === volume && pin.hasData;
+  await cluster.until(`${volume} is pinned`, async () => (await pinsOf(cluster, "t1")).some(hasData));
 }
 
 /** Describes what Docker does not understand, and the task that must outlive both changes of the leader. */
@@ -98,10 +109,11 @@ async function ownObjects({ cluster, mixed }: Scene, host: string): Promise<obje
   };
 }
 
-async function pinsOf(cluster: Cluster, host: string): Promise<readonly object[]> {
+async function pinsOf(cluster: Cluster, host: string): Promise<readonly VolumePin[]> {
   const client = openChannel(grpcTarget(cluster.socketOf(host)), skipVerifyCredentials(), true);
   const call = callUnary(client, VolumePinsService.listPins, {}, { timeoutMs: 60_000 });
-  return (await call.finally(() => client.close())).pins;
+  const { pins } = await call.finally(() => client.close());
+  return [...pins].sort((a, b) => a.name.localeCompare(b.name));
 }
 
 /** Each of these commands waits until the tasks run, so the agents' sessions work too. */
