@@ -6,8 +6,7 @@ import { HostByHost } from "../../migrate/move/host-by-host.js";
 import { MoveFolder, type MoveRecord } from "../../migrate/move/move-folder.js";
 import { type MoveOutcome, Mover } from "../../migrate/move/mover.js";
 import { OnlyHost } from "../../migrate/move/only-host.js";
-import { type PreparedMove, prepareMove } from "../../migrate/move/prepare.js";
-import { commandFor, describeStep, otherSide, SIDE_NAMES, stepsOf } from "../../migrate/move/steps.js";
+import { commandFor, otherSide, SIDE_NAMES } from "../../migrate/move/steps.js";
 import type { Way } from "../../migrate/move/way.js";
 import { checkUnlocked } from "../../migrate/own-manager.js";
 import type { Side } from "../../migrate/survey.js";
@@ -17,9 +16,10 @@ import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { dockerSocket } from "../settings.js";
+import { agreedMove } from "./agreement.js";
 import { thisHost } from "./context.js";
-import { findingLines, indented, proseWidth } from "./findings-text.js";
-import { confirm, tokenSource, unlockKeySource } from "./questions.js";
+import { indented, proseWidth } from "./findings-text.js";
+import { tokenSource, unlockKeySource } from "./questions.js";
 import { StepDisplay } from "./step-display.js";
 
 export const MIGRATE_HOST_COMMAND: CommandDefinition = {
@@ -58,10 +58,6 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
       warnings,
     });
   }
-  const record = await agreedMove(invocation, host, goal, folder, hostByHost);
-  const askForUnlockKey = unlockKeySource(invocation);
-  const way: Way = record.isOnlyHost ? new OnlyHost({ daemon, folder, secretFolder, askForUnlockKey }) : hostByHost;
-  const display = new StepDisplay(invocation.terminal, record);
   const { terminal, settings } = invocation;
   const interrupted = new AbortController();
   const restore = terminal.onInterrupt(() => {
@@ -69,28 +65,30 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
     restore();
     interrupted.abort(new CommandError("interrupted", ExitCode.interrupted));
   });
-  terminal.outlastHangUp?.();
-  folder.saveRecord(record);
-  const progress = { reporter: display.reporter, signal: interrupted.signal, limitMs: settings.waitTimeoutMs };
   try {
-    const outcome = await new Mover({
-      ...progress,
-      now: terminal.now,
-      record,
-      folder,
-      way,
-      daemon,
-      engine: host.engine,
-    }).run();
+    const { signal } = interrupted;
+    const record = await agreedMove(invocation, { host, goal, folder, way: hostByHost, signal });
+    const askForUnlockKey = unlockKeySource(invocation);
+    const way: Way = record.isOnlyHost ? new OnlyHost({ daemon, folder, secretFolder, askForUnlockKey }) : hostByHost;
+    const display = new StepDisplay(terminal, record);
+    const progress = { reporter: display.reporter, signal, limitMs: settings.waitTimeoutMs, now: terminal.now };
+    terminal.outlastHangUp?.();
+    folder.saveRecord(record);
+    const mover = new Mover({ ...progress, record, folder, way, daemon, engine: host.engine });
+    const outcome = await mover.run().catch((error: unknown) => {
+      display.closeLine();
+      throw withAdvice(error, goal);
+    });
     return report(invocation, record, arrival(record, folder), outcome, display.ended);
-  } catch (error) {
-    display.closeLine();
-    if (!(error instanceof ClientError)) throw error;
-    const advice = `run "${commandFor(goal)}" to continue, or "${commandFor(otherSide(goal))}" to reverse the move`;
-    throw new CommandError(`${error.message}; ${advice}`, error instanceof CommandError ? error.exitCode : undefined);
   } finally {
     restore();
   }
+}
+
+function withAdvice(error: unknown, goal: Side): unknown {
+  if (!(error instanceof ClientError)) return error;
+  const advice = `run "${commandFor(goal)}" to continue, or "${commandFor(otherSide(goal))}" to reverse the move`;
+  return new CommandError(`${error.message}; ${advice}`, error instanceof CommandError ? error.exitCode : undefined);
 }
 
 /** Observes the host while no other command can move it. @throws ClientError for a host that cannot move at all */
@@ -103,51 +101,6 @@ async function lockedHost(invocation: Invocation): Promise<{ readonly host: This
   checkUnlocked(host);
   if (!host.side && !host.record) throw new CommandError("this host is in no swarm, so there is nothing to move");
   return { host, folder };
-}
-
-/** Shows the plan, and asks. @throws ClientError when the move is refused or declined */
-async function agreedMove(
-  invocation: Invocation,
-  host: ThisHost,
-  goal: Side,
-  folder: MoveFolder,
-  way: Way,
-): Promise<MoveRecord> {
-  const { terminal, flags } = invocation;
-  const interrupted = new Promise<never>((_, reject) => {
-    const restore = terminal.onInterrupt(() => {
-      restore();
-      reject(new CommandError("interrupted", ExitCode.interrupted));
-    });
-  });
-  const agreed = async () => {
-    const prepared = await prepareMove(host, { goal, discardsChanges: flags.discardChanges === true }, folder, way);
-    const isRefused = prepared.findings.some(({ level }) => level === "refusal");
-    const lines = isRefused
-      ? findingLines(prepared.findings, terminal.columns())
-      : planLines(host, prepared, terminal.columns());
-    terminal.writeError(`${lines.join("\n")}\n\n`);
-    if (isRefused) throw new CommandError(`this host cannot move to ${SIDE_NAMES[goal]} now; nothing was changed`);
-    if (host.record?.goal !== goal) await confirm(invocation);
-    return prepared.record;
-  };
-  try {
-    return await Promise.race([agreed(), interrupted]);
-  } catch (error) {
-    // A move that is under way keeps its temporary manager.
-    for (const line of host.record ? [] : await way.end()) terminal.writeError(`warning: ${line}\n`);
-    throw error;
-  }
-}
-
-function planLines(host: ThisHost, { record, findings }: PreparedMove, columns: number): readonly string[] {
-  const name = host.daemon!.hostname;
-  const [from, to] = [SIDE_NAMES[otherSide(record.goal)], SIDE_NAMES[record.goal]];
-  const found = findings.length > 0 ? ["", ...findingLines(findings, columns)] : [];
-  if (host.record?.goal === record.goal) return [`Continuing the move of ${name} to ${to}.`];
-  if (host.record) return [`The unfinished move of ${name} to ${from} will be reversed.`, ...found];
-  const steps = stepsOf(record).map((step, at) => `  ${String(at + 1).padStart(2)}. ${describeStep(step, record)}`);
-  return [`${name} will move from ${from} to ${to} in these steps:`, ...steps, ...found];
 }
 
 function arrival({ goal, isOnlyHost }: MoveRecord, folder: MoveFolder): string {

@@ -4,7 +4,8 @@ import { ClientError } from "../../client/failure.js";
 import { nodeName } from "../../client/objects.js";
 import { assessHost, assessMove } from "../check/assess.js";
 import { returnFindings } from "../check/back.js";
-import { type Finding, refusal, warning } from "../check/findings.js";
+import { type Finding, isRefusal, refusal, warning } from "../check/findings.js";
+import { readinessFindings } from "../check/readiness.js";
 import { connectAsManager } from "../own-manager.js";
 import { type Side, type Survey, takeSurvey } from "../survey.js";
 import { type ThisHost, trustedRoots } from "../this-host.js";
@@ -41,6 +42,18 @@ export async function prepareMove(
   const findings = host.record ? await assessReversal(survey, host) : await assessMove(survey, host, goal);
   const isRestore = record.isOnlyHost && goal === "docker";
   return { record, findings: [...findings, ...(isRestore ? restoreFindings(survey, folder, request) : [])] };
+}
+
+/**
+ * Checks again that the cluster is at rest, since the question may have waited for long. The temporary manager exists from now on, so of two hosts
+ * that begin at once at least one sees the other.
+ * @throws ClientError
+ */
+export async function checkStillReady(host: ThisHost, { goal, nodeId }: MoveRecord, hostByHost: Way): Promise<void> {
+  const survey = await takeSurvey(await hostByHost.connect(host));
+  const node = survey.nodes.find(({ id }) => id === nodeId);
+  const found = readinessFindings(survey, node, goal).find(isRefusal);
+  if (found) throw new ClientError(`${found.subject}: ${found.text}; nothing was changed`);
 }
 
 async function surveyFrom(host: ThisHost, hostByHost: Way): Promise<Survey> {

@@ -1,0 +1,58 @@
+/** Shows the plan of a move with its findings, and asks whether to begin. */
+import { once } from "node:events";
+import { isRefusal } from "../../migrate/check/findings.js";
+import type { MoveFolder, MoveRecord } from "../../migrate/move/move-folder.js";
+import { checkStillReady, type PreparedMove, prepareMove } from "../../migrate/move/prepare.js";
+import { describeStep, otherSide, SIDE_NAMES, stepsOf } from "../../migrate/move/steps.js";
+import type { Way } from "../../migrate/move/way.js";
+import type { Side } from "../../migrate/survey.js";
+import type { ThisHost } from "../../migrate/this-host.js";
+import { CommandError } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { findingLines } from "./findings-text.js";
+import { confirm } from "./questions.js";
+
+export interface Proposal {
+  readonly host: ThisHost;
+  readonly goal: Side;
+  readonly folder: MoveFolder;
+  /** Reaches a cluster of several hosts. */
+  readonly way: Way;
+  readonly signal: AbortSignal;
+}
+
+/** @throws ClientError when the move is refused or declined; the reason of the signal */
+export async function agreedMove(invocation: Invocation, proposal: Proposal): Promise<MoveRecord> {
+  const { host, way, signal } = proposal;
+  const interrupted = once(signal, "abort").then(() => Promise.reject(signal.reason));
+  try {
+    return await Promise.race([ask(invocation, proposal), interrupted]);
+  } catch (error) {
+    // A move that is under way keeps its temporary manager.
+    for (const line of host.record ? [] : await way.end()) invocation.terminal.writeError(`warning: ${line}\n`);
+    throw error;
+  }
+}
+
+async function ask(invocation: Invocation, { host, goal, folder, way }: Proposal): Promise<MoveRecord> {
+  const { terminal, flags } = invocation;
+  const prepared = await prepareMove(host, { goal, discardsChanges: flags.discardChanges === true }, folder, way);
+  const { record, findings } = prepared;
+  const isRefused = findings.some(isRefusal);
+  const lines = isRefused ? findingLines(findings, terminal.columns()) : planLines(host, prepared, terminal.columns());
+  terminal.writeError(`${lines.join("\n")}\n\n`);
+  if (isRefused) throw new CommandError(`this host cannot move to ${SIDE_NAMES[goal]} now; nothing was changed`);
+  if (host.record?.goal !== goal) await confirm(invocation);
+  if (!host.record && !record.isOnlyHost) await checkStillReady(host, record, way);
+  return record;
+}
+
+function planLines(host: ThisHost, { record, findings }: PreparedMove, columns: number): readonly string[] {
+  const name = host.daemon!.hostname;
+  const [from, to] = [SIDE_NAMES[otherSide(record.goal)], SIDE_NAMES[record.goal]];
+  const found = findings.length > 0 ? ["", ...findingLines(findings, columns)] : [];
+  if (host.record?.goal === record.goal) return [`Continuing the move of ${name} to ${to}.`];
+  if (host.record) return [`The unfinished move of ${name} to ${from} will be reversed.`, ...found];
+  const steps = stepsOf(record).map((step, at) => `  ${String(at + 1).padStart(2)}. ${describeStep(step, record)}`);
+  return [`${name} will move from ${from} to ${to} in these steps:`, ...steps, ...found];
+}
