@@ -65,7 +65,11 @@ export class MemberStarter {
     this.#options = options;
     this.#received = new RaftServices({
       resolveAddress: (id) => this.#raft?.members().find(({ raftId }) => raftId === id)?.address,
-      authorize: memberAuthorizer(options.identity, () => this.#raft?.members() ?? []),
+      authorize: memberAuthorizer(
+        options.identity,
+        () => this.#raft?.members() ?? [],
+        () => this.#raft?.membersAhead() ?? [],
+      ),
       isAway: (id) => this.#transport?.peers().some((peer) => peer.id === id && peer.isAway) ?? false,
       heardOf: (id) => this.#transport?.nudge(id),
       log: options.log,

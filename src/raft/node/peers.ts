@@ -34,6 +34,7 @@ export function isSwarmKitPeer({ isSwarmKit, protocol }: PeerStatus): boolean {
 export class Peers {
   readonly #deps: PeersDependencies;
   readonly #contacts = new Contacts();
+  #membersAtJoin: readonly RaftMember[] = [];
   #inbox: Inbox | undefined;
   #transport: Transport | undefined;
   #addresses: PeerAddressBook | undefined;
@@ -54,9 +55,14 @@ export class Peers {
     });
     this.#transport = makeTransport(self, this.#inbox);
     this.#addresses = new PeerAddressBook(self, this.#transport);
-    // A member that has just joined knows the others only from the response to its request.
-    const members = roster.raftMembers();
-    for (const member of members.length > 0 ? members : identity.members) this.#addresses.told(member);
+    this.#membersAtJoin = identity.members;
+    for (const member of [...roster.raftMembers(), ...this.membersAhead()]) this.#addresses.told(member);
+  }
+
+  /** Until a member's log has the entry that added it, it knows the present members only from the response to its request. */
+  membersAhead(): readonly RaftMember[] {
+    const { roster, self } = this.#deps;
+    return roster.get(self) ? [] : this.#membersAtJoin.filter(({ raftId }) => !roster.isRemoved(raftId));
   }
 
   send(messages: readonly Message[]): void {

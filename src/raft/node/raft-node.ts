@@ -2,6 +2,7 @@
  * A member of the replicated log, as its users see it. The core decides by Raft's rules; what follows from that is done by the replication,
  * the peers and the snapshots.
  */
+import type { RaftMember } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import type { ConfChange, Entry } from "../../api/generated/raftpb/raft.js";
 import type { Ticks } from "../core/config.js";
 import type { MemberId } from "../core/member-id.js";
@@ -233,6 +234,10 @@ export class RaftNode<Local> implements Raft<Local> {
 
   members(): readonly Member[] {
     return this.#roster.members();
+  }
+
+  membersAhead(): readonly RaftMember[] {
+    return this.#peers.membersAhead();
   }
 
   peers(): readonly PeerStatus[] {

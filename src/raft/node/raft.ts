@@ -177,6 +177,8 @@ export interface Raft<Local> {
   /** Sets a new address for this member. The others are told, and it is recorded in the log. */
   setAddress(address: string): void;
   members(): readonly Member[];
+  /** Returns the members that this one was told of when it joined, for as long as its own log is older than that. */
+  membersAhead(): readonly Pick<Member, "raftId" | "nodeId">[];
   /** Returns the state of the connections to the other members. */
   peers(): readonly PeerStatus[];
   removedMembers(): readonly MemberId[];

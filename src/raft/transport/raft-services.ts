@@ -163,18 +163,26 @@ export class RaftServices {
   }
 }
 
+interface NamedMember {
+  readonly raftId: MemberId;
+  readonly nodeId: string;
+}
+
 /**
  * Creates the `authorize` function of RaftServices. It ensures that a member of the log speaks only for itself: its messages must come with
  * the certificate of its node. A member that is not known here is accepted if its node is a manager: the others may have added it, or made
  * it their leader, and this member has not heard of it yet.
+ * @param membersAhead those that a new member was told of. It replays a history in which their nodes may be workers, and must accept them all the same
  */
 export function memberAuthorizer(
   callers: CallerIdentity,
-  members: () => readonly { readonly raftId: MemberId; readonly nodeId: string }[],
+  members: () => readonly NamedMember[],
+  membersAhead: () => readonly NamedMember[] = () => [],
 ): (context: CallContext, from: MemberId) => void {
   return (context, from) => {
     const { nodeId, role, forwardedBy } = callers.identify(context);
-    if (role !== NodeRole.MANAGER || forwardedBy !== undefined) throw unauthorizedRole("[swarm-manager]");
+    const isAhead = membersAhead().some((member) => member.raftId === from && member.nodeId === nodeId);
+    if ((role !== NodeRole.MANAGER && !isAhead) || forwardedBy !== undefined) throw unauthorizedRole("[swarm-manager]");
     const member = members().find(({ raftId }) => raftId === from);
     if (!member || member.nodeId === nodeId) return;
     throw permissionDenied(`Permission denied: node ${nodeId} cannot send as member ${BigInt(from).toString(16)}`);

@@ -214,3 +214,17 @@ for (const [title, caller, from, expected] of [
     else t.notThrows(() => authorize(context, from));
   });
 }
+
+test("a new member accepts the leader that it joined, although its own log still calls that node a worker", (t) => {
+  const caller = { nodeId: "promoted", role: NodeRole.WORKER, peer: "" };
+  const callers = { identify: () => caller, origin: () => t.fail() as never };
+  const ahead = [{ raftId: "77", nodeId: "promoted" }];
+  const authorize = memberAuthorizer(
+    callers,
+    () => MEMBERS,
+    () => ahead,
+  );
+  const context = { path: "/x", metadata: new Metadata(), peer: "" };
+  t.notThrows(() => authorize(context, "77"));
+  t.throws(() => authorize(context, "78"), { message: /unauthorized peer role/ });
+});
