@@ -20,6 +20,8 @@ const CLOCKS = {
   instructions: BY_INSTRUCTIONS,
   "instructions and idle time": BY_INSTRUCTIONS_OR_IDLE,
 };
+/** Defences against speculative execution and a fifth level of page tables only slow an emulated processor down. Measurements keep the defaults. */
+const QUICKER = "mitigations=off no5lvl";
 /** A string instruction counts once for each byte. Without these CPU features the kernel copies and clears memory by words. */
 const NO_STRING_INSTRUCTIONS = "clearcpuid=erms,rep_good,fsrm";
 
@@ -34,7 +36,7 @@ export async function runDebianKernel(
   clock: keyof typeof CLOCKS = "real time",
   disks: readonly string[] = [],
 ): Promise<MachineResult> {
-  const counts = clock !== "real time";
+  const tuning = [clock === "real time" ? [] : NO_STRING_INSTRUCTIONS, clock === "instructions" ? [] : QUICKER].flat();
   const { share, project, memoryMb, signal } = options;
   const kernel = `${project}/build/debian-kernel`;
   execFileSync("bash", [`${project}/scripts/bed/debian-kernel.sh`, kernel], { stdio: ["ignore", "ignore", "inherit"] });
@@ -52,7 +54,7 @@ export async function runDebianKernel(
       ...["-no-reboot", "-display", "none", "-monitor", "none", "-serial", `file:${consolePath}`, "-nic", "none"],
       ...["-kernel", `${kernel}/vmlinuz`, "-initrd", `${kernel}/initrd`],
       "-append",
-      `console=ttyS0 quiet panic=-1 ${counts ? NO_STRING_INSTRUCTIONS : ""} BED_MODULES=${kernel}/modules BED_PROJECT=${project}${options.withSystemd ? " BED_SYSTEMD=1" : ""}`,
+      `console=ttyS0 quiet panic=-1 ${tuning.join(" ")} BED_MODULES=${kernel}/modules BED_PROJECT=${project}${options.withSystemd ? " BED_SYSTEMD=1" : ""}`,
       ...virtfs("/", "files", ",readonly=on"),
       ...virtfs(share, "share"),
       ...disks.flatMap((disk) => ["-drive", `file=${disk},if=virtio,format=raw`]),
