@@ -29,7 +29,7 @@ const SERIES = {
 const DEEPER = [
   "agent/crash/*",
   "agent/dns/mutation",
-  "agent/gossip/{swim/simulation,wire/codec}",
+  "agent/gossip/{swim/simulation,networkdb/simulation,wire/codec}",
   "cluster/database",
   "daemon/flows",
   "native-bindings/*/{codec,message,mutation}",

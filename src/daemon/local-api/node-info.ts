@@ -29,6 +29,7 @@ export async function nodeInfo(
     managerUser: managerUser?.name ?? "root",
     engineSocket: flags.containers.engineSocket ?? "off",
     noHostAccess: flags.containers.noHostAccess,
+    noGossip: flags.noGossip,
   };
   if (!node) {
     const inactive = known.state === LocalNodeState.NODE_PENDING ? known.state : LocalNodeState.NODE_INACTIVE;

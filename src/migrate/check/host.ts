@@ -47,6 +47,7 @@ export function hostFindings(facts: HostFacts, goal: Side, around?: Surroundings
 function* againstTswarm(facts: HostFacts, daemon: NodeInfoResponse, around?: Surroundings): Iterable<string> {
   const { engineInfo, checks } = facts;
   if (daemon.nodeId !== "") yield 'tswarmd is a node of a cluster already: run "tsctl leave" first';
+  if (daemon.noGossip) yield "Docker's nodes find tasks only by gossip: restart tswarmd without --no-gossip";
   const runtimes = (engineInfo.Runtimes ?? {}) as Readonly<Record<string, { readonly path?: string }>>;
   const path = runtimes[OCI_RUNTIME]?.path;
   if (path !== runtimePath(daemon.stateDir)) {

@@ -49,6 +49,7 @@ const HOSTS: readonly (readonly [string, Side, Partial<HostFacts>, RegExp, Surve
   ["live-restore", "docker", engine({ LiveRestoreEnabled: true }), /^refusal .*live-restore/],
   ["the nftables backend", "docker", NFTABLES, /^refusal .*nftables/],
   ["the nftables backend, allowed for swarms", "docker", { ...NFTABLES, hasSwarmNftables: true }, /^$/],
+  ["no gossip", "tswarm", daemon({ noGossip: true }), /^refusal .*--no-gossip/],
   ["no host access", "docker", daemon({ noHostAccess: true }), /^refusal .*--no-host-access/],
 ];
 
