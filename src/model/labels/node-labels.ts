@@ -62,7 +62,9 @@ export function isTswarmAgent(description: NodeDescription | undefined): boolean
 /** Whether the node's agent is dockerd, which always reports its version. A node that has never registered is neither this nor tswarm's. */
 export function isDockerNode(description: NodeDescription | undefined): boolean {
   const { engineVersion = "", labels = {} } = description?.engine ?? {};
-  return engineVersion !== "" && !isTswarmAgent(description) && labels[FEATURES_LABEL] === undefined;
+  // Versions below 1 are tswarm's own: Swarm mode came with Docker 1.12.
+  const isDockerVersion = engineVersion !== "" && !engineVersion.startsWith("0.");
+  return isDockerVersion && !isTswarmAgent(description) && labels[FEATURES_LABEL] === undefined;
 }
 
 /** Returns the version of the node's container engine; without one that of its agent, which the description has in the engine's place. */
