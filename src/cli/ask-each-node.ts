@@ -2,9 +2,9 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Connection, TimeoutError } from "../client/connection.js";
-import { isDockerLeaderRefusal } from "../client/docker-leader.js";
 import { ClientError } from "../client/failure.js";
 import { findNode, listNodes, nodeName } from "../client/objects.js";
+import { isDockerLeaderRefusal } from "../model/docker-leader.js";
 
 /** The number of nodes that are called concurrently, which trades latency against load on the manager that relays the calls. */
 const NODES_AT_ONCE = 32;

@@ -1,8 +1,8 @@
 /** Tells the user about the volumes of a stack. */
 import type { Connection } from "../../client/connection.js";
-import { isDockerLeaderRefusal } from "../../client/docker-leader.js";
 import { listNodes, listServices } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
+import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volume-use.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";

@@ -17,7 +17,7 @@ import {
 } from "../../../api/generated/tswarm/v1/planner.js";
 import { VolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
-import { dockerLeaderText } from "../../../client/docker-leader.js";
+import { dockerLeaderText } from "../../../model/docker-leader.js";
 import type { Method } from "../../../rpc/proxy/raw-service.js";
 import { unary } from "../../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, unimplemented } from "../../../rpc/status-error.js";
