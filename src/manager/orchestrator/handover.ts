@@ -28,6 +28,8 @@ export function stopsFirst(slot: Slot, order: UpdateOrder, context: ClusterConte
 /** Whether the task runs, and may go on until its successor is ready. */
 export function isServing(slot: Slot, task: Task, order: UpdateOrder, context: ClusterContext): boolean {
   if (stateOf(task) !== TaskState.RUNNING) return false;
+  // A Docker manager that takes over starts a waiting successor at once, which would be a second writer.
+  if (namesVolumes(task.spec) && stopsFirst(slot, order, context) && context.hasDockerManager?.()) return false;
   const condition = nodeCondition(task, context);
   if (condition !== "draining") return condition === "suitable";
   // A global service has no successor on another node, and a job serves nobody.

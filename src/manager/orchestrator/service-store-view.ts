@@ -1,6 +1,8 @@
 import type { Cluster, Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isDockerManager } from "../docker-support.js";
 import { isHeldBack } from "../pre-start/task-source.js";
 import { specDependencies } from "../task-references.js";
 import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
@@ -33,6 +35,7 @@ export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView 
     network: (id) => view((read) => read.get("network", id)),
     task: (id) => view((read) => read.get("task", id)),
     isObsolete: (task) => view((read) => isObsolete(task, read)),
+    hasDockerManager: () => view((read) => read.find("node", "role", String(NodeRole.MANAGER)).some(isDockerManager)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
     volumesOf: (service) => slotVolumes(service, view),
     isHeldBack: (service) => view((read) => isHeldBack(read, service)),

@@ -27,6 +27,8 @@ export interface ClusterContext {
   node(id: string): Node | undefined;
   /** Whether a secret, a config or a network that the task needs has been removed, so that its version cannot run again. */
   isObsolete?(task: Task): boolean;
+  /** Whether one of Docker's managers could become the leader. */
+  hasDockerManager?(): boolean;
 }
 
 /** Whether a task of the slot may start only when all others are known to have ended. */

@@ -86,7 +86,7 @@ const limited = (delay: number) =>
 const ended = (id: string, at: number, err: string, more: Partial<TaskRow> = {}) =>
   old({ id, at, err, state: "FAILED", wanted: "SHUTDOWN", spec: limited(0), ...more });
 
-interface Row extends Pick<Table, "isExclusive" | "isObsolete"> {
+interface Row extends Pick<Table, "isExclusive" | "isObsolete" | "hasDockerManager"> {
   readonly name: string;
   readonly service: Service;
   readonly tasks: readonly TaskRow[];
@@ -165,6 +165,13 @@ const ROWS: readonly Row[] = [
     service: service(UPDATING),
     tasks: [old({ spec: withVolume("ebs") })],
     expected: ["create 1 READY"],
+  },
+  {
+    name: "update: a task with a volume stops at once while a Docker manager could take over",
+    service: service(UPDATING),
+    tasks: [old({ spec: withVolume("") })],
+    hasDockerManager: true,
+    expected: ["old → SHUTDOWN, create 1 READY"],
   },
   {
     name: "update: a missing image pauses it, and the old task stays",

@@ -127,13 +127,21 @@ export interface Table {
   readonly history?: number;
   readonly isExclusive?: boolean;
   readonly isObsolete?: boolean;
+  readonly hasDockerManager?: boolean;
 }
 
 /** Runs one reconciliation pass for a service with the given tasks and nodes. */
 export function reconcile(
   service: Service | undefined,
   rows: readonly TaskRow[],
-  { now = 1000, nodes = {}, history = 5, isExclusive = false, isObsolete = false }: Table = {},
+  {
+    now = 1000,
+    nodes = {},
+    history = 5,
+    isExclusive = false,
+    isObsolete = false,
+    hasDockerManager = false,
+  }: Table = {},
 ): Pass {
   const tasks = tasksOf(rows);
   const view: ServiceStoreView = {
@@ -143,6 +151,7 @@ export function reconcile(
     task: (id) => tasks.find((task) => task.id === id),
     tasksOf: () => tasks,
     isObsolete: () => isObsolete,
+    hasDockerManager: () => hasDockerManager,
     volumesOf: () => (isExclusive ? { isExclusive: () => true, isOrdered: true, holder: undefined } : undefined),
   };
   return outcome(new ServiceReconciler("web", service).pass(view));
