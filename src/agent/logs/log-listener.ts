@@ -1,9 +1,11 @@
 /** Listens for log subscriptions at the manager that the node has its session with, and serves those that concern this node. */
 
 import { type Client, type ServiceError, status } from "@grpc/grpc-js";
+import { DispatcherService } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
+import { callUnary } from "../../rpc/client-call.js";
 import type { TaskLogs } from "../runtime/task-logs.js";
 import { backOffMs, type Clock } from "../worker/clock.js";
 import { openPublisher } from "./log-publisher.js";
@@ -36,6 +38,9 @@ const STABLE_MS = 5000;
 const JITTER_MS = 1000;
 /** The retry interval for a manager without a log broker. It is long because only an upgrade of the manager changes the answer. */
 const UNIMPLEMENTED_RETRY_MS = 600_000;
+
+/** How long a move waits for the manager that it leaves, which may be dead. */
+const MOVE_TIMEOUT_MS = 3000;
 
 interface ActiveSubscription {
   readonly subscription: LogSubscription;
@@ -108,8 +113,11 @@ export class LogListener {
         stream.cancel();
         // Without the stream, nobody would say when a subscription ends.
         for (const id of [...this.#running.keys()]) this.#end(id);
-        release();
-        resolve(reason);
+        const closed = moved.aborted && !this.#stop.signal.aborted ? untilForwarded(client) : Promise.resolve();
+        void closed.then(() => {
+          release();
+          resolve(reason);
+        });
       };
       const leave = () => end(new Error("the session moved to another manager"));
       moved.addEventListener("abort", leave, { once: true });
@@ -157,3 +165,13 @@ export class LogListener {
 
 /** The number of consecutive failures at which a warning is logged; fewer are normal during an election. */
 const WARN_AFTER_FAILURES = 5;
+
+/**
+ * Waits until the leader has seen the end of a stream, by a call that takes the same way and has no effect. Docker's broker forgets a node when any of
+ * its streams ends, so the next one must not overtake that.
+ */
+async function untilForwarded(client: Client): Promise<void> {
+  await callUnary(client, DispatcherService.heartbeat, { sessionId: "" }, { timeoutMs: MOVE_TIMEOUT_MS }).catch(
+    () => undefined,
+  );
+}
