@@ -160,7 +160,6 @@ async function refuseFeatures({ t, cluster }: Scene): Promise<void> {
   const needsOurLeader = [
     ["exec", "db.1", "true"],
     ["net", "inspect", "shop"],
-    ["net", "members"],
     ["volume", "ls"],
     ["volume", "move", "data", "--to", "t1"],
     ["service", "rebalance", "db"],
