@@ -204,8 +204,8 @@ export class LinkService {
     this.#ingressId = read.all("network").find((network) => network.spec?.ingress)?.id;
     for (const service of read.all("service")) this.#serviceChanged(service);
     for (const node of read.all("node")) this.#dockerNodes.put(node.id, node);
-    // A node that has never connected has published nothing.
-    const alive = read.all("node").filter((node) => node.status && !lacksRows(node));
+    // A node that has never connected has published nothing. Docker's CA gives it a status, but only its agent describes it.
+    const alive = read.all("node").filter((node) => node.status && node.description && !lacksRows(node));
     this.#machine.expect(alive.map(({ id }) => id));
   }
 
