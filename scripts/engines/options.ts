@@ -16,6 +16,8 @@ export interface EnginesOptions {
   readonly files: readonly string[];
   /** Further files for this machine's kernel: whole swarms are too large for an emulated machine. */
   readonly hostFiles: readonly string[];
+  /** Further files for the combinations on Debian's kernel. */
+  readonly debianFiles: readonly string[];
   /** Further files for the combinations that {@link hasCurrentEngine}. */
   readonly currentFiles: readonly string[];
   /** Patterns of test titles, as AVA takes them. */
@@ -32,8 +34,9 @@ export const USAGE = `usage: npm run engines -- [--engine E] [--store S] [--kern
   --deployments  also run test/deployments
   --match TITLE  run only the tests with this title; * stands for any text
   FILE, FOLDER   run these tests instead of the runtime, attachment and Engine
-                 API suites, of test/interop on this machine's kernel, and of
-                 test/docker-tools on forky
+                 API suites, of test/interop on this machine's kernel, of
+                 test/interop-kernel on Debian's, and of test/docker-tools on
+                 forky
 
 Without the first three flags, each engine runs with each of its stores on this
 machine's kernel, and then forky with containerd on Debian's. They may be
@@ -57,6 +60,8 @@ const SUITES = [
 const DEPLOYMENTS = "test/deployments";
 /** The tests beside Docker's own Swarm mode. */
 const INTEROP = "test/interop";
+/** Those that need Docker's load balancer or its encryption, and so IPVS and ESP. */
+const INTEROP_KERNEL = "test/interop-kernel";
 /** The tests with current clients, some of which need a current engine. */
 export const DOCKER_TOOLS = "test/docker-tools";
 /** It has the defaults of a current installation of Docker. */
@@ -83,6 +88,7 @@ export function parseOptions(args: readonly string[], project: string): EnginesO
     combinations: values.engine || values.store || values.kernel ? combinations : [...combinations, ON_DEBIAN],
     files: [...new Set(paths.flatMap((path) => testFiles(path, project)))],
     hostFiles: positionals.length > 0 ? [] : testFiles(INTEROP, project),
+    debianFiles: positionals.length > 0 ? [] : testFiles(INTEROP_KERNEL, project),
     currentFiles: positionals.length > 0 ? [] : testFiles(DOCKER_TOOLS, project),
     titles: values.match ?? [],
   };
@@ -92,7 +98,7 @@ export function parseOptions(args: readonly string[], project: string): EnginesO
 export function filesOf(combination: Combination, options: EnginesOptions): readonly string[] {
   return [
     ...options.files,
-    ...(combination.kernel === "host" ? options.hostFiles : []),
+    ...(combination.kernel === "host" ? options.hostFiles : options.debianFiles),
     ...(hasCurrentEngine(combination) ? options.currentFiles : []),
   ];
 }
