@@ -1,7 +1,8 @@
 /** Judges what a migration promises, once all hosts have moved in one direction. None of the counts comes from tswarm. */
-import { type ClusterFacts, changedFacts } from "./cluster-facts.js";
+import { type ClusterFacts, changedFacts, withHold } from "./cluster-facts.js";
 import { failureLines } from "./load.js";
-import type { LoadedSwarm } from "./loaded-swarm.js";
+import type { Direction, LoadedSwarm } from "./loaded-swarm.js";
+import { STACK } from "./stack.js";
 
 export interface Verdict {
   /** What should be true. */
@@ -11,14 +12,21 @@ export interface Verdict {
 }
 
 /** @param before the facts of the swarm before the first move */
-export async function audit(swarm: LoadedSwarm, before: ClusterFacts): Promise<readonly Verdict[]> {
+export async function audit(
+  swarm: LoadedSwarm,
+  before: ClusterFacts,
+  direction: Direction,
+): Promise<readonly Verdict[]> {
   const ofLoad = await auditLoad(swarm);
+  const { database } = swarm;
+  const isHeld = database !== undefined && direction === "back";
+  const expected = isHeld ? withHold(before, `${STACK}_${database.name}`, database.host) : before;
   const webHosts = await swarm.webHosts();
   return [
     ...ofLoad,
     {
-      claim: `these are as before: ${Object.keys(before).join("; ")}`,
-      breaches: changedFacts(before, await swarm.facts()),
+      claim: `these are as before${isHeld ? ", but for the hold of the database" : ""}: ${Object.keys(before).join("; ")}`,
+      breaches: changedFacts(expected, await swarm.facts()),
     },
     {
       claim: "every host has its share of the web tasks",

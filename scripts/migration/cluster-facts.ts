@@ -8,9 +8,14 @@ export type ClusterFacts = Readonly<Record<string, readonly string[]>>;
 
 const NODE = "{{.ID}} {{.Description.Hostname}} {{.Spec.Role}} {{.Spec.Availability}} {{json .Spec.Labels}}";
 const NETWORK = `{{.Id}} {{.Name}} {{range .IPAM.Config}}{{.Subnet}} {{.Gateway}} {{end}}{{json .Options}}`;
-const SERVICE = "{{.ID}} {{.Spec.Name}} {{json .Endpoint.VirtualIPs}} {{json .Endpoint.Ports}}";
-const CONSTRAINTS =
-  "{{.Spec.Name}} {{with .Spec.TaskTemplate.Placement}}{{range .Constraints}}{{.}} {{end}}{{end}}{{json .Spec.Labels}}";
+/** Each port has a line of its own, because a new Docker leader changes their order. */
+const SERVICE = `{{.ID}} {{.Spec.Name}} {{json .Endpoint.VirtualIPs}}{{range .Endpoint.Ports}}
+{{$.Spec.Name}} {{json .}}{{end}}`;
+const PLACEMENT = `{{.Spec.Name}}{{with .Spec.TaskTemplate.Placement}}{{range .Constraints}}
+{{$.Spec.Name}} {{.}}{{end}}{{end}}{{range $key, $value := .Spec.Labels}}
+{{$.Spec.Name}} {{$key}}={{$value}}{{end}}`;
+const NODES = "nodes with their ids, roles, availability and labels";
+const CONSTRAINTS = "constraints and labels of services";
 
 export async function readFacts(docker: Docker): Promise<ClusterFacts> {
   const lines = async (...args: readonly string[]) => (await docker(args)).split("\n");
@@ -19,7 +24,7 @@ export async function readFacts(docker: Docker): Promise<ClusterFacts> {
     return (await lines(kind, "inspect", "--format", format, ...ids)).sort();
   };
   return {
-    "nodes with their ids, roles, availability and labels": await inspect("node", NODE),
+    [NODES]: await inspect("node", NODE),
     "join tokens": [
       await docker(["swarm", "join-token", "-q", "worker"]),
       await docker(["swarm", "join-token", "-q", "manager"]),
@@ -30,8 +35,15 @@ export async function readFacts(docker: Docker): Promise<ClusterFacts> {
     configs: await inspect("config", "{{.ID}} {{.Spec.Name}} {{json .Spec.Data}}"),
     networks: await inspect("network", NETWORK, "--filter", "driver=overlay"),
     "virtual IPs and published ports": await inspect("service", SERVICE),
-    "constraints and labels of services": await inspect("service", CONSTRAINTS),
+    [CONSTRAINTS]: await inspect("service", PLACEMENT),
   };
+}
+
+/** Adds the constraint and the label that hold a service on a host while Docker's scheduler may run. */
+export function withHold(facts: ClusterFacts, service: string, host: string): ClusterFacts {
+  const [id] = facts[NODES]!.map((line) => line.split(" ")).find(([, name]) => name === host)!;
+  const hold = [`${service} node.id==${id}`, `${service} tswarm.migration.hold=${id}`];
+  return { ...facts, [CONSTRAINTS]: [...facts[CONSTRAINTS]!, ...hold] };
 }
 
 /** Lists the lines that are gone, with "-", and those that are new, with "+". */

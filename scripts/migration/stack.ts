@@ -66,8 +66,9 @@ export function writeStack(options: StackOptions): string {
   writeFileSync(join(folder, "greeting"), CONFIG);
   const web = {
     image: "web:1",
-    // The managers choose the second port.
-    ports: [`${WEB_PORT}:80`, "80"],
+    // The managers choose the second port. It is left out where requests use the first: a new Docker leader reorders the two, which
+    // upsets Docker's own load balancer.
+    ports: [`${WEB_PORT}:80`, ...(options.requests ? ["80"] : [])],
     secrets: ["password"],
     configs: ["greeting"],
     healthcheck: {

@@ -24,19 +24,23 @@ export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Sce
       const swarm = await LoadedSwarm.start(cluster, { screen, ...scenario });
       const { load } = swarm;
       const before = await swarm.facts();
+      const broken: string[] = [];
       for (const direction of ["host", "back"] as const) {
         await swarm.moveAll(direction);
         if (direction === "back") await load.untilSent(scenario.requests);
-        for (const { claim, breaches } of await audit(swarm, before)) {
-          t.deepEqual(breaches, [], `after migrate ${direction}: ${claim}`);
+        for (const { claim, breaches } of await audit(swarm, before, direction)) {
+          line(`${breaches.length === 0 ? "true" : "FALSE"}: ${claim}`);
+          broken.push(...breaches.map((breach) => `after migrate ${direction}: ${breach}`));
         }
       }
       await swarm.stop();
-      t.deepEqual(failureLines(load.failures), []);
+
       t.log(
         `${load.requests.length} requests, ${load.requests.filter(isSlow).length} slow; ${load.commits.length} commits`,
       );
       t.log("Failed through the moving hosts:", failureLines(load.all.filter(hasFailed)));
+      t.deepEqual(broken, []);
+      t.deepEqual(failureLines(load.failures), []);
     },
   );
 }
