@@ -29,6 +29,7 @@ const GROUPS = [
   "slow-pull",
   "volume-move",
   "database-move",
+  "migrate",
   "engine-api",
   "scale",
   "tsctl",

@@ -6,6 +6,7 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 case " $* " in
+*" --migrate "*) bash scripts/setup.sh migrate ;;
 *" --ipvs "*) bash scripts/setup.sh ipvs ;;
 *" --processes "*) bash scripts/setup.sh run ;;
 *) bash scripts/setup.sh demo ;;

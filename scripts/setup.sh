@@ -5,6 +5,7 @@
 #   setup.sh build   the npm packages and the build; only this mode needs no root
 #   setup.sh run     what tswarmd needs, and the demo with --processes
 #   setup.sh demo    that, and a Docker Engine; where none can be installed it goes on without
+#   setup.sh migrate what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test    that, and what the tests and the bench need
 #   setup.sh engines that, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems what the tests need, and what boots whole machines
@@ -22,7 +23,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in build | run | demo | ipvs | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, ipvs, test, engines or systems" ;; esac
+case $mode in build | run | demo | migrate | ipvs | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
@@ -54,13 +55,16 @@ openssl openssl'
 packages_of_engine='
 dockerd docker.io
 docker docker.io'
-packages_of_test='
+# They bring the libraries of PostgreSQL's server, which is only unpacked.
+packages_of_database='
+psql postgresql-client
+dig bind9-dnsutils'
+packages_of_test="$packages_of_database"'
 curl curl
 conntrack conntrack
 ipvsadm ipvsadm
 wg wireguard-tools
 iperf3 iperf3
-dig bind9-dnsutils
 busybox busybox-static
 modprobe kmod
 sysctl procps
@@ -72,7 +76,6 @@ linux.uml user-mode-linux
 docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
-psql postgresql-client
 fish fish
 setfacl acl
 setfattr attr
@@ -149,6 +152,10 @@ demo)
   install "$packages_to_run"
   (install "$packages_of_engine" && bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-) || say "cannot install Docker Engine: the demo will use processes"
   ;;
+migrate)
+  install "$packages_to_run$packages_of_engine$packages_of_database"
+  bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
+  ;;
 ipvs)
   install "$packages_to_run$packages_of_ipvs"
   unshare --net ipvsadm -ln >/dev/null 2>&1 || install "$packages_of_user_mode_linux"
@@ -163,7 +170,7 @@ test | engines)
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
 
-case $mode in test | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
+case $mode in migrate | test | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
 case $mode in ipvs | test | engines | systems) mkdir -p /lib/modules ;; esac

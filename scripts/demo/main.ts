@@ -1,13 +1,14 @@
 /**
  * The demo: two commands form a cluster of three hosts, containers start on their engines, and a published port answers on every host. Then a
  * container is killed and an image is updated under load, the leader's host fails, kernel state is changed by hand, a volume moves with
- * its service, and a host loses power. With --ipvs, a shorter one shows that driver.
+ * its service, and a host loses power. With --ipvs, a shorter one shows that driver, and with --migrate a Docker swarm moves to tswarm.
  */
 import { release } from "node:os";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Cluster } from "../fabric/cluster.js";
 import { demonstrate, IPVS_STEPS, STEPS } from "./demonstration.js";
+import { migrateSwarm } from "./migration.js";
 import { hasIpvs, runOnDebianKernel } from "./other-kernel.js";
 import { CLIENTS } from "./shop.js";
 import { Stage } from "./stage.js";
@@ -16,10 +17,12 @@ import { CONTAINERS, demoImages, PROCESSES, type Workload } from "./workload.js"
 const HOSTS = ["host1", "host2", "host3"];
 const SIGNAL_DELAY_MS = 100;
 const SLOW_KERNEL_TIMEOUT_MS = 300_000;
-const USAGE = `usage: npm run demo -- [--processes] [--ipvs] [--stay]
+const USAGE = `usage: npm run demo -- [--processes] [--ipvs] [--migrate] [--stay]
   --processes  Run plain processes instead of containers, without Docker Engine
   --ipvs       Show the IPVS driver with processes, on Debian's own kernel
                (User-Mode Linux) if this one has no IPVS
+  --migrate    Start a Docker swarm with a stack, a secret and a database, and
+               move it to tswarm under load
   --stay       Leave the cluster running until Ctrl-C`;
 
 const options = readOptions();
@@ -29,10 +32,10 @@ const abort = new AbortController();
 let cluster: Cluster | undefined;
 let leaving: Promise<void> | undefined;
 
-function readOptions(): Readonly<Partial<Record<"processes" | "ipvs" | "stay", boolean>>> {
+function readOptions(): Readonly<Partial<Record<"processes" | "ipvs" | "migrate" | "stay", boolean>>> {
   const flag = { type: "boolean" } as const;
   try {
-    return parseArgs({ options: { processes: flag, ipvs: flag, stay: flag } }).values;
+    return parseArgs({ options: { processes: flag, ipvs: flag, migrate: flag, stay: flag } }).values;
   } catch (error) {
     return refuse(`${(error as Error).message.split(". ")[0]}\n${USAGE}`);
   }
@@ -43,6 +46,8 @@ function refuse(text: string): never {
   process.exit(2);
 }
 
+if (options.migrate && !hasEngines)
+  refuse("--migrate needs Docker Engine, so it does not go with --processes or --ipvs");
 if (options.ipvs && !hasIpvs()) {
   if (options.stay)
     refuse("--stay with --ipvs needs a kernel that has IPVS: no other terminal can enter User-Mode Linux");
@@ -88,17 +93,19 @@ try {
   cluster = Cluster.prepare({
     ...{ tag: `d${process.pid % 100000}`, hosts: HOSTS, clients: CLIENTS },
     ...(options.ipvs ? { timeoutMs: SLOW_KERNEL_TIMEOUT_MS } : { managers: HOSTS }),
-    ...(hasEngines ? { engines: {} } : {}),
+    ...(hasEngines ? { engines: {}, ownSessions: options.migrate } : {}),
   });
-  const workload = await startEngines(cluster);
-  await demonstrate({ cluster, stage, workload, signal: abort.signal }, options.ipvs ? IPVS_STEPS : STEPS);
+  const scene = { cluster, stage, signal: abort.signal };
+  if (options.migrate) await migrateSwarm(scene);
+  else await demonstrate({ ...scene, workload: await startEngines(cluster) }, options.ipvs ? IPVS_STEPS : STEPS);
   if (options.stay) {
+    const [service, network] = options.migrate ? ["shop_web", "shop_default"] : ["web", "shop"];
     stage.say(`
 It runs on. In another terminal:
 
   export TSWARM_HOST=${cluster.socket}
-  npx tsctl service scale web=5
-  npx tsctl net inspect shop
+  npx tsctl service scale ${service}=5
+  npx tsctl net inspect ${network}
   ip netns exec ${cluster.host("client").namespace} curl ${cluster.hosts[1]!.address}:8080
 
 Ctrl-C here removes everything.`);

@@ -31,8 +31,12 @@ export class Stage {
   command(host: string, words: readonly string[], output: string): void {
     const typed = flagsWithValues(words.map(withShortTokens).map(quote));
     this.say(wrap(`${host}${host === "" ? "$" : "#"} `, typed, " \\", this.#width));
-    if (output.trim() === "") return;
-    const lines = withShortTokens(output).trimEnd().split("\n");
+    if (output.trim() !== "") this.output(output);
+  }
+
+  /** Prints the output of a command, cut to the width. */
+  output(text: string): void {
+    const lines = withShortTokens(text).trimEnd().split("\n");
     this.say(lines.map((line) => this.#cut(line)).join("\n"));
   }
 
