@@ -3,9 +3,7 @@ import { NetworkEvent_Type, TableEvent_Type } from "../../../api/generated/docke
 import { entryPath, type NetworkChange, REAP_SECONDS, type TableChange } from "./messages.js";
 
 interface Stored {
-  readonly lTime: number;
-  /** Undefined once the entry is deleted. */
-  readonly entry: TableChange | undefined;
+  readonly entry: TableChange;
   readonly sinceMs: number;
 }
 
@@ -25,6 +23,7 @@ export interface Room {
 /** What an entry or a network takes besides its value, with the longest names. */
 const RECORD_BYTES = 512;
 const MAX_NAME_LENGTH = 128;
+const NO_VALUE = Buffer.alloc(0);
 const NONE: readonly TableChange[] = [];
 
 export class MemberEntries {
@@ -49,8 +48,13 @@ export class MemberEntries {
   entriesOf(networkId: string): readonly TableChange[] {
     const attachment = this.#networks.get(networkId);
     if (!attachment) return NONE;
-    attachment.live ??= [...attachment.stored.values()].flatMap(({ entry }) => entry ?? []);
+    attachment.live ??= this.recordsOf(networkId).filter((entry) => !isDeleted(entry));
     return attachment.live;
+  }
+
+  /** Returns the entries on a network with the deleted ones. */
+  recordsOf(networkId: string): readonly TableChange[] {
+    return Array.from(this.#networks.get(networkId)?.stored.values() ?? [], ({ entry }) => entry);
   }
 
   /** @returns whether the change is news */
@@ -62,8 +66,8 @@ export class MemberEntries {
     attachment.event = change;
     attachment.sinceMs = nowMs;
     if (!isLeft(attachment)) return true;
-    for (const [path, { lTime, entry }] of attachment.stored) {
-      if (entry) this.#store(attachment, path, { lTime, entry: undefined, sinceMs: nowMs });
+    for (const [path, { entry }] of attachment.stored) {
+      if (!isDeleted(entry)) this.#store(attachment, path, { entry: tombstone(entry), sinceMs: nowMs });
     }
     return true;
   }
@@ -83,7 +87,7 @@ export class MemberEntries {
     const isOld = ({ sinceMs }: { readonly sinceMs: number }) => nowMs - sinceMs > REAP_SECONDS * 1000;
     for (const [networkId, attachment] of this.#networks) {
       for (const [path, stored] of attachment.stored) {
-        if (!stored.entry && isOld(stored)) this.#store(attachment, path, undefined);
+        if (isDeleted(stored.entry) && isOld(stored)) this.#store(attachment, path, undefined);
       }
       if (isLeft(attachment) && isOld(attachment)) this.#detach(networkId);
     }
@@ -104,12 +108,10 @@ export class MemberEntries {
 
   #put(attachment: Attachment, change: TableChange, nowMs: number): boolean {
     const path = entryPath(change);
-    const { lTime } = change;
-    if (path.length > MAX_NAME_LENGTH || lTime <= (attachment.stored.get(path)?.lTime ?? 0)) return false;
-    if (change.type !== TableEvent_Type.DELETE)
-      return this.#store(attachment, path, { lTime, entry: change, sinceMs: nowMs });
+    if (path.length > MAX_NAME_LENGTH || change.lTime <= (attachment.stored.get(path)?.entry.lTime ?? 0)) return false;
+    if (!isDeleted(change)) return this.#store(attachment, path, { entry: change, sinceMs: nowMs });
     const ageSeconds = change.residualReapTime > 0 ? Math.max(0, REAP_SECONDS - change.residualReapTime) : 0;
-    return this.#store(attachment, path, { lTime, entry: undefined, sinceMs: nowMs - ageSeconds * 1000 });
+    return this.#store(attachment, path, { entry: tombstone(change), sinceMs: nowMs - ageSeconds * 1000 });
   }
 
   /** @returns false when there is no room */
@@ -118,7 +120,7 @@ export class MemberEntries {
     if (!this.#take(sizeOf(stored) - sizeOf(before))) return false;
     if (stored) attachment.stored.set(path, stored);
     else attachment.stored.delete(path);
-    if (stored?.entry || before?.entry) attachment.live = undefined;
+    attachment.live = undefined;
     return true;
   }
 
@@ -133,6 +135,14 @@ function isLeft({ event }: Attachment): boolean {
   return event?.type === NetworkEvent_Type.LEAVE;
 }
 
+function isDeleted({ type }: TableChange): boolean {
+  return type === TableEvent_Type.DELETE;
+}
+
+function tombstone(entry: TableChange): TableChange {
+  return { ...entry, type: TableEvent_Type.DELETE, value: NO_VALUE };
+}
+
 function sizeOf(stored: Stored | undefined): number {
-  return stored ? RECORD_BYTES + (stored.entry?.value.length ?? 0) : 0;
+  return stored ? RECORD_BYTES + stored.entry.value.length : 0;
 }

@@ -294,7 +294,7 @@ export class NetworkDbMachine {
   #sendAll(to: TableMember, header: Pick<BulkSync, "lTime" | "unsolicited" | "networks">): void {
     const entries = [...new Set(header.networks)].flatMap((networkId) => [
       ...this.#ownEntriesFor(to, networkId),
-      ...(isDockerMember(to.name) ? [] : to.entries.entriesOf(networkId)),
+      ...(isDockerMember(to.name) ? [] : to.entries.recordsOf(networkId)),
     ]);
     const changes = [...this.#own.joins, ...entries];
     const message: Message = { kind: "bulkSync", ...header, nodeName: this.#options.name, changes };

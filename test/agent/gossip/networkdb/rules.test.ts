@@ -120,6 +120,14 @@ test("what Docker holds of an earlier run is deleted with its value, and what it
   ]);
 });
 
+test("one of our members is shown its deleted entry, which it must outbid if its clock has gone back", (t) => {
+  const member = new Member();
+  member.hears(...changesOf("ours", [taskRow("ours", 7)], 9), network("ours", "LEAVE", 10));
+  const request = { lTime: 1, unsolicited: true, nodeName: "ours", networks: ["net"], changes: [] };
+  member.machine.receive({ kind: "bulkSync", ...request }, 0);
+  t.like(changesIn(member.machine.drain()[0]).at(-1), { nodeName: "ours", type: TableEvent_Type.DELETE, lTime: 9 });
+});
+
 test("Docker's news is passed on once, and that of our members never", (t) => {
   const member = new Member();
   t.deepEqual(summary(member.hears(...dockerTask(D, 6, 2))), [`datagram ${E}`, "datagram ours"]);
