@@ -116,19 +116,21 @@ export class GossipSockets {
     const next = this.#waiting.splice(index, 1)[0]!;
     this.#deliveries.add(next);
     const socket = this.#connect(next.to, STREAM_TIMEOUT_MS);
+    let hasConnected = false;
+    socket.once("connect", () => {
+      hasConnected = true;
+    });
     socket.end(next.bytes).resume();
     socket.once("close", (hadError) => {
       this.#deliveries.delete(next);
       this.#unsentBytes -= next.bytes.length;
-      if (hadError || !socket.readableEnded) {
-        next.failed();
-        this.#dropWaiting(next.to.address);
-      }
+      if (hadError || !socket.readableEnded) next.failed();
+      if (!hasConnected) this.#dropWaiting(next.to.address);
       this.#deliverNext();
     });
   }
 
-  /** Gives up what waits for a host that has failed, each of which would take as long to fail. */
+  /** Gives up what waits for a host that takes no connections, each of which would take as long to fail. */
   #dropWaiting(address: string): void {
     const dropped = this.#waiting.filter(({ to }) => to.address === address);
     this.#waiting = this.#waiting.filter(({ to }) => to.address !== address);

@@ -105,15 +105,14 @@ test("a burst of streams to one host arrives whole", async (t) => {
   t.is(new Set(b.received).size, 100);
 });
 
-test("every delivery to a closed port is reported as failed, and one that arrives is not", async (t) => {
+test("every delivery to a closed port is reported as failed, also those that had to wait", async (t) => {
   const host = group(t);
-  const [a, b] = await Promise.all([host(1).start(), host(2).start()]);
-  const failed: string[] = [];
-  for (const { address } of [b, ...Array(10).fill(host(3))])
-    a.node.deliver(address, Buffer.from("hello"), () => failed.push(address));
-  await b.hears(a, "hello");
-  await until("ten have failed", () => failed.length >= 10);
-  t.false(failed.includes(b.address));
+  const [a, closed] = [await host(1).start(), host(2)];
+  const failed: number[] = [];
+  const numbers = Array.from({ length: 10 }, (_, number) => number);
+  for (const number of numbers) a.node.deliver(closed.address, Buffer.from("hello"), () => failed.push(number));
+  await until("all have failed", () => failed.length >= numbers.length);
+  t.deepEqual(failed.toSorted(), numbers);
 });
 
 test("members that are one rotation apart understand each other, and a key that was rotated out is refused", async (t) => {
