@@ -105,7 +105,7 @@ async function lockedHost(invocation: Invocation): Promise<{ readonly host: This
 
 function arrival({ goal, isOnlyHost }: MoveRecord, folder: MoveFolder): string {
   const done = `This host is ${SIDE_NAMES[goal]}'s node now.`;
-  if (!isOnlyHost) return `${done} "tsctl migrate status" on a manager shows which host is next.`;
+  if (!isOnlyHost) return `${done} "tsctl migrate status" on a manager shows all hosts.`;
   if (goal === "docker") return done;
   return `${done} Docker's state, with its secrets, is kept in ${folder.path} for "tsctl migrate back"; remove that folder once you stay.`;
 }

@@ -1,5 +1,6 @@
 /** Finds what Docker could not run, or would run less safely, once a host has returned to it. The module is pure. */
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { networkName, serviceName } from "../../client/objects.js";
 import { isOnNode, isWanted } from "../../manager/task-life.js";
 import { clusterLimits, type DockerLimit, networkLimits, serviceLimits } from "../../model/docker-limits.js";
@@ -34,5 +35,15 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     ...survey.services.flatMap((one) =>
       judge(`service ${serviceName(one)}`, serviceLimits(one.spec), usedHere.has(one.id)),
     ),
+    ...(mayLead ? survey.services.flatMap(ofPortOrder) : []),
   ];
+}
+
+/** Each new Docker leader lists the ports that it chose last, and Docker's nodes take tasks with another order of ports for another service. */
+function ofPortOrder(service: Service): readonly Finding[] {
+  const ports = (service.spec?.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
+  const firstChosen = ports.findIndex(({ publishedPort }) => publishedPort === 0);
+  if (firstChosen < 0 || firstChosen > ports.findLastIndex(({ publishedPort }) => publishedPort !== 0)) return [];
+  const text = "Docker's leader will reorder its ports, which may then refuse connections while tasks are replaced";
+  return [warning(`service ${serviceName(service)}`, `${text}: give each published port a number first`)];
 }

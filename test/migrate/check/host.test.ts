@@ -83,3 +83,16 @@ for (const [title, workload, ofManager, ofWorker, more] of RETURNS) {
     t.deepEqual(levels, [ofManager, ofWorker]);
   });
 }
+
+for (const [published, expected] of [
+  [[0, 8080], /^warning service .*reorder its ports/],
+  [[8080, 0], /^$/],
+  [[0, 0], /^$/],
+  [[8080, 8081], /^$/],
+] as const) {
+  test(`a manager's return to Docker with the published ports ${published.join(", ")}`, (t) => {
+    const ports = published.map((publishedPort, at) => ({ publishedPort, targetPort: 80 + at }));
+    const cluster = survey([{ spec: { endpoint: { ports } } }], TSWARM_HOSTS);
+    t.regex(lines(returnFindings(cluster, cluster.nodes[0])), expected);
+  });
+}
