@@ -48,12 +48,12 @@ test("the list of commands is loaded without the wire types and the native bindi
   );
 });
 
-test("only doctor loads the native bindings", (t) => {
+test("only doctor and migrate, which examine the host, load the native bindings", (t) => {
   const native = /^(koffi|native-bindings\/|netns\/|ipvs\/|overlay\/)/;
   const files = readdirSync(CLI, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
   t.true(files.length > 40);
   const loading = files.filter((name) => [...loadedBy(new URL(name, CLI))].some((one) => native.test(one)));
-  t.deepEqual(loading, ["doctor/firewall.js"]);
+  t.deepEqual(loading.sort(), ["doctor/firewall.js", "migrate/agreement.js", "migrate/check.js", "migrate/move.js"]);
 });
 
 test("nothing in tsctl loads execa, and what every command needs loads no gRPC library", (t) => {

@@ -219,14 +219,14 @@ export class EngineWatch {
    */
   async #refresh(): Promise<void> {
     const { client, engineTimeoutMs: timeoutMs } = this.#options;
-    const [own, managed] = await Promise.all([
-      client.json<EngineInfo>({ path: "/info", timeoutMs }),
-      // An engine without this route, or a policy that forbids it, leaves the node without such plugins.
-      client.json<readonly ManagedPlugin[] | null>({ path: "/plugins", timeoutMs }).catch((error: unknown) => {
+    const own = await client.json<EngineInfo>({ path: "/info", timeoutMs });
+    // An engine without this route, or a policy that forbids it, leaves the node without such plugins.
+    const managed = await client
+      .json<readonly ManagedPlugin[] | null>({ path: "/plugins", timeoutMs })
+      .catch((error: unknown) => {
         if (error instanceof EngineError && error.status !== NO_ANSWER) return null;
         throw error;
-      }),
-    ]);
+      });
     const info = { ...own, ManagedPlugins: managed ?? [] };
     this.#options.onInfo?.(info);
     this.#isCurrent = this.#isFollowing;
