@@ -50,7 +50,9 @@ function nodeSockets(t: ExecutionContext) {
     writeFileSync(path, "", { mode: 0o600 });
     utimesSync(path, 1, 1);
   }
-  writeFileSync(engine, "", { mode: 0o640 });
+  writeFileSync(engine, "");
+  // A manager that another test starts in this process changes the umask for a moment.
+  chmodSync(engine, 0o640);
   return { engine, api: { full, readOnly } };
 }
 
