@@ -63,7 +63,7 @@ export class LightAgent {
         hostname: this.#hostname,
         platform: { architecture: "x86_64", os: "linux" },
         resources: { nanoCpus: 64e9, memoryBytes: 2 ** 38 },
-        engine: { engineVersion: "bench", plugins: ["Network/overlay", "Runtime/process"].map(plugin) },
+        engine: { engineVersion: "0.0.0", plugins: ["Network/overlay", "Runtime/process"].map(plugin) },
       });
       stream.send(
         NodeReport.encode({ report: { $case: "begin", value: { sessionId: "", description, instance: "" } } }).finish(),

@@ -54,7 +54,7 @@ async function joinDocker(hostname: string): Promise<void> {
     hostname,
     platform: { architecture: "x86_64", os: "linux" },
     resources: { nanoCpus: 64e9, memoryBytes: 2 ** 38 },
-    engine: { engineVersion: "bench" },
+    engine: { engineVersion: "0.0.0" },
   });
   await new Promise<void>((resolve, reject) => {
     const stream = new GrpcStream(address, DispatcherService.session.path, context, {

@@ -44,7 +44,7 @@ export class SimulatedAgent {
       platform: { architecture: "x86_64", os: "linux" },
       resources: { nanoCpus: 64e9, memoryBytes: 2 ** 38 },
       engine: {
-        engineVersion: "bench",
+        engineVersion: "0.0.0",
         plugins: [
           { type: "Network", name: "overlay" },
           { type: "Runtime", name: "process" },

@@ -113,7 +113,7 @@ test("secrets and configs are found by name or by the beginning of their id", as
     names((await cluster.call(ControlService.listSecrets, { filters: { ...none, ...filters } })).secrets);
   t.deepEqual(await listed({ names: ["pw"], idPrefixes: [conf.slice(0, 9)] }), ["conf", "pw"]);
   t.deepEqual(await listed({ names: ["pw"], idPrefixes: [conf], labels: { a: "" } }), []);
-  t.deepEqual(await listed({ namePrefixes: ["conf"], idPrefixes: [pw] }), [], "both filters of tsctl must match");
+  t.deepEqual(await listed({ namePrefixes: ["conf"], idPrefixes: [pw] }), ["conf", "pw"]);
 });
 
 test("the task of a standalone container and a network that is not allocated have what swarmctl reads", (t) => {

@@ -39,7 +39,8 @@ test("an agent's session by the stream: it moves to another manager and goes on,
   const resyncs: string[] = [];
   const session: DispatcherSession = new DispatcherSession({
     connect: () => managers.session(),
-    describe: () => describeNode({ hostname: "host9", engineVersion: "1", engineLabels: {}, runtimes: ["process"] }),
+    describe: () =>
+      describeNode({ hostname: "host9", engineVersion: "0.2.0", engineLabels: {}, runtimes: ["process"] }),
     assignments: {
       streamOpened: () => set.streamOpened(),
       apply: (message) => {
