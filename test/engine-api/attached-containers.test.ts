@@ -71,7 +71,7 @@ function check(
 
 check("a container reaches services by their names, and is reached by its own, on every host", async (t, one, two) => {
   await one.docker("network create -d overlay --attachable shop");
-  const quick = "--stop-signal KILL --no-resolve-image --network shop --replicas 2";
+  const quick = "--stop-signal KILL --no-resolve-image --network shop --mode global";
   await one.docker(`service create --quiet --name web ${quick} ${IMAGE}`, { rest: SERVER });
   t.regex(await one.docker(`run --rm --network shop ${IMAGE} wget -qO- http://web/name`), /^\w{12}$/);
   t.regex(await two.docker(`run --rm --network shop ${IMAGE} wget -qO- http://web/name`), /^\w{12}$/);
@@ -247,10 +247,11 @@ check("a container that was created without tswarm is connected, also after its 
   await one.docker("rm -f plain");
 });
 
-check("a container that shares the network of a task resolves the task's names", async (t, one) => {
-  const [task] = (await one.docker("ps -q --filter name=web.")).split("\n");
-  t.regex(await one.docker(`run --rm --network container:${task} ${IMAGE} wget -qO- http://web/name`), TASK);
-  await one.fails(`network connect stock ${task}`, /belongs to a service/);
+check("a container that shares the network of a task resolves the task's names", async (t, _one, two) => {
+  // The first host was powered off, and may not have its task back yet.
+  const [task] = (await two.docker("ps -q --filter name=web.")).split("\n");
+  t.regex(await two.docker(`run --rm --network container:${task} ${IMAGE} wget -qO- http://web/name`), TASK);
+  await two.fails(`network connect stock ${task}`, /belongs to a service/);
 });
 
 check("the successor of a container gets its port at once, as when Compose recreates it", async (t, one) => {
