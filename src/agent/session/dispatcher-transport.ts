@@ -98,6 +98,16 @@ export function dispatcherClientOn(channel: Channel): DispatcherClient {
 }
 
 /**
+ * SwarmKit's server closes a connection after four pings between which it has sent nothing, and the agent pings every 5 s. The answers to heartbeats
+ * prevent that, so they are sent at least this often, whatever period the cluster has.
+ */
+const MAX_PERIOD_MS = 10_000;
+
+function heartbeatPeriodMs({ seconds = 0, nanos = 0 } = {}): number {
+  return Math.min(seconds * 1000 + nanos / 1e6, MAX_PERIOD_MS);
+}
+
+/**
  * Implements the transport with SwarmKit's gRPC calls.
  * @param close what closing the transport does to the connection
  */
@@ -115,7 +125,7 @@ export function grpcDispatcher(
       new Promise((resolve, reject) => {
         client.heartbeat({ sessionId }, metadata, options(timeoutMs), (error, answer) => {
           if (error) reject(dispatcherError("heartbeat", error));
-          else resolve({ periodMs: (answer.period?.seconds ?? 0) * 1000 + (answer.period?.nanos ?? 0) / 1e6 });
+          else resolve({ periodMs: heartbeatPeriodMs(answer.period) });
         });
       }),
     updateTaskStatus: (sessionId, updates, timeoutMs) =>

@@ -44,7 +44,7 @@ async function makeBed(t: ExecutionContext, knowsStream: boolean) {
     assignments: () => calls.push("assignments"),
     heartbeat: (_call: unknown, callback: (error: null, answer: object) => void) => {
       calls.push("heartbeat");
-      callback(null, { period: { seconds: 7, nanos: 0 } });
+      callback(null, { period: { seconds: 60, nanos: 0 } });
     },
     updateTaskStatus: (_call: unknown, callback: (error: null, answer: object) => void) => {
       calls.push("statuses");
@@ -176,7 +176,7 @@ test("the transport falls back to SwarmKit's calls when the manager does not imp
   t.is(bed.sessions[0]!.sessionId, "by-calls");
   t.is(bed.unknown(), 1);
   bed.transport.assignments("by-calls", { message: () => {}, end: () => {} });
-  t.deepEqual(await bed.transport.heartbeat("by-calls", TIMEOUT_MS), { periodMs: 7000 });
+  t.deepEqual(await bed.transport.heartbeat("by-calls", TIMEOUT_MS), { periodMs: 10_000 }, "between four pings");
   t.deepEqual(await bed.transport.updateTaskStatus("by-calls", [], TIMEOUT_MS), []);
   await until(() => bed.calls.includes("assignments"));
   t.deepEqual([...bed.calls].sort(), ["assignments", "heartbeat", "session", "statuses"]);
