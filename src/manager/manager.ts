@@ -3,6 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Server, type UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
@@ -15,6 +16,7 @@ import { SERVER_OPTIONS } from "../rpc/transport-options.js";
 import { LogLockedError } from "../security/at-rest/unlock-key.js";
 import { type CallerIdentity, CertificateIdentity, type KnownNodes, LocalIdentity } from "../security/identity.js";
 import { CertificateStore } from "../security/node-certificate/certificate-store.js";
+import { parseCertificatePem } from "../security/pki/parse-certificate.js";
 import { selfSignedCertificate } from "../security/pki/self-signed.js";
 import { TlsIdentity } from "../security/tls/tls-identity.js";
 import { serverCredentials } from "../security/transport.js";
@@ -341,10 +343,20 @@ export function knownNodes(store: () => Store | undefined): KnownNodes {
       const [cluster] = store()?.view((read) => read.all("cluster")) ?? [];
       return cluster !== undefined && Object.hasOwn(cluster.blacklistedCertificates, nodeId);
     },
-    isManager: (nodeId) => {
+    isManager: (nodeId, notBeforeMs) => {
       const node = store()?.view((read) => read.get("node", nodeId));
       // A manager that is being demoted remains a member of the log until it has been removed there.
-      return node && (node.role === NodeRole.MANAGER || node.spec?.desiredRole === NodeRole.MANAGER);
+      if (node?.role === NodeRole.MANAGER || node?.spec?.desiredRole === NodeRole.MANAGER) return true;
+      return node && notBeforeMs !== undefined && wasPromotedSince(node, notBeforeMs);
     },
   };
+}
+
+/**
+ * Whether a manager certificate is newer than the worker certificate in the store, which has then missed a promotion. A manager that was away
+ * meanwhile must accept that node as its leader, or it would never learn of it.
+ */
+function wasPromotedSince({ certificate }: Node, notBeforeMs: number): boolean {
+  if (certificate?.role !== NodeRole.WORKER || certificate.certificate.length === 0) return false;
+  return notBeforeMs > parseCertificatePem(certificate.certificate.toString()).notBeforeMs;
 }

@@ -9,6 +9,8 @@ export interface CertificateSubject {
   readonly organizationalUnit: string;
   /** The cluster's id. */
   readonly organization: string;
+  /** When the certificate became valid; absent where another manager has forwarded the call. */
+  readonly notBeforeMs?: number;
 }
 
 /** The subjects that were already read: a connection has one certificate, as one object, and many calls. */
@@ -22,7 +24,8 @@ export function subjectOf(certificate: PeerCertificate): CertificateSubject {
   const parsed = known.get(certificate);
   if (parsed) return parsed;
   const { CN, OU, O } = certificate.subject;
-  const subject = { nodeId: single(CN), organizationalUnit: single(OU), organization: single(O) };
+  const notBeforeMs = Date.parse(certificate.valid_from);
+  const subject = { nodeId: single(CN), organizationalUnit: single(OU), organization: single(O), notBeforeMs };
   known.set(certificate, subject);
   return subject;
 }

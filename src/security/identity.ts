@@ -39,8 +39,11 @@ export interface CallerIdentity {
 export interface KnownNodes {
   /** Whether the node was removed, so that its certificates are rejected. */
   isRemoved(nodeId: string): boolean;
-  /** Whether the node may act as a manager; undefined when it is not known here, as to a manager that has only just joined. */
-  isManager(nodeId: string): boolean | undefined;
+  /**
+   * Whether the node may act as a manager; undefined when it is not known here, as to a manager that has only just joined.
+   * @param notBeforeMs that of the manager certificate that the node presents
+   */
+  isManager(nodeId: string, notBeforeMs?: number): boolean | undefined;
 }
 
 /**
@@ -91,21 +94,22 @@ export class CertificateIdentity implements CallerIdentity {
     return { peer, caller: { ...this.#callerOf({ nodeId, organizationalUnit, organization }, peer), forwardedBy } };
   }
 
-  #callerOf({ nodeId, organizationalUnit, organization }: CertificateSubject, peer: string): Caller {
+  #callerOf(certificate: CertificateSubject, peer: string): Caller {
+    const { nodeId, organization } = certificate;
     if (this.#nodes.isRemoved(nodeId))
       throw permissionDenied(`Permission denied: node ${nodeId} was removed from swarm`);
     const clusterId = this.#clusterId();
     if (clusterId === undefined || organization !== clusterId) {
       throw permissionDenied(`Permission denied: remote certificate not part of organization: ${clusterId ?? ""}`);
     }
-    return { nodeId, role: this.#roleOf(nodeId, organizationalUnit), organization, peer };
+    return { nodeId, role: this.#roleOf(certificate), organization, peer };
   }
 
-  #roleOf(nodeId: string, organizationalUnit: string): NodeRole {
+  #roleOf({ nodeId, organizationalUnit, notBeforeMs }: CertificateSubject): NodeRole {
     if (organizationalUnit === ORGANIZATIONAL_UNIT[NodeRole.WORKER]) return NodeRole.WORKER;
     if (organizationalUnit !== ORGANIZATIONAL_UNIT[NodeRole.MANAGER] || nodeId === "")
       throw unauthorizedRole(BOTH_ROLES);
-    return (this.#nodes.isManager(nodeId) ?? true) ? NodeRole.MANAGER : NodeRole.WORKER;
+    return (this.#nodes.isManager(nodeId, notBeforeMs) ?? true) ? NodeRole.MANAGER : NodeRole.WORKER;
   }
 }
 

@@ -25,7 +25,7 @@ export async function admit(store: Store, nodeId: string, role: NodeRole): Promi
 }
 
 /** Signs a node certificate with the cluster's root CA. @param store any manager's store */
-export function sign(store: Store, nodeId: string, role: NodeRole, csr: string): CertificateAnswer {
+export function sign(store: Store, nodeId: string, role: NodeRole, csr: string, ageMs = YEAR_MS): CertificateAnswer {
   const cluster = store.view((read) => read.all("cluster"))[0]!;
   const { caCert, caKey } = cluster.rootCa!;
   const rootCa = caCert.toString();
@@ -35,7 +35,7 @@ export function sign(store: Store, nodeId: string, role: NodeRole, csr: string):
     nodeId,
     role,
     clusterId: cluster.id,
-    notBeforeMs: Date.now() - YEAR_MS,
+    notBeforeMs: Date.now() - ageMs,
     notAfterMs: Date.now() + YEAR_MS,
   });
   return { certificate, rootCa };

@@ -8,8 +8,12 @@ import {
   TaskState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
+import { issuedRecord } from "../../src/manager/ca/certificate-record.js";
+import { knownNodes } from "../../src/manager/manager.js";
 import { losesQuorumText } from "../../src/manager/membership/removable.js";
 import { NOBODY } from "../../src/raft/core/member-id.js";
+import { makeCsr } from "../../src/security/pki/csr.js";
+import { admit, sign } from "./admitted-nodes.js";
 import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "./manager-group.js";
 import { nodeId, processService } from "./test-cluster.js";
 
@@ -294,4 +298,46 @@ test("leadership is transferred on request", async (t) => {
   });
   const { index } = await leader.call(LocalManagerService.takeSnapshot, {});
   t.true(index > 0);
+});
+
+const DAY_MS = 86_400_000;
+
+/** Creates a worker whose certificate is in the store. */
+async function certifiedWorker({ manager: { store } }: ManagerHost, id: string, ageMs: number): Promise<void> {
+  const role = NodeRole.WORKER;
+  await admit(store, id, role);
+  const { csrPem } = makeCsr();
+  const certificate = issuedRecord({ nodeId: id, role }, csrPem, sign(store, id, role, csrPem, ageMs).certificate);
+  await store.update((tx) => tx.update("node", { ...tx.get("node", id)!, certificate }));
+}
+
+test("a manager that was down while a worker was promoted accepts it as the leader", async (t) => {
+  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
+  const leader = await group.leader();
+  const [away] = await group.followers();
+  const promoted = group.add();
+  await certifiedWorker(leader, promoted.nodeId, 400 * DAY_MS);
+  await group.until("the worker is known", () => away!.node(promoted.nodeId)?.certificate?.role === NodeRole.WORKER);
+  await create(away!, "before");
+  await away!.stop();
+
+  await group.updateNode(leader, promoted.nodeId, (spec) => ({ ...spec, desiredRole: NodeRole.MANAGER }));
+  await promoted.start(await group.joining(promoted));
+  const isVoter = ({ manager }: ManagerHost) =>
+    manager.raft!.members().some((member) => member.nodeId === promoted.nodeId && member.isVoter);
+  await group.until("it votes", () => group.running.every(isVoter));
+  await group.transferLeadership(promoted);
+  await create(promoted, "meanwhile");
+  await away!.start();
+  await group.until("it has caught up", () => away!.manager.store.view((read) => read.all("service")).length === 2);
+  t.is(away!.node(promoted.nodeId)?.spec?.desiredRole, NodeRole.MANAGER);
+});
+
+test("a manager certificate from before a node's worker certificate gives no rights", async (t) => {
+  const leader = await (await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS)).leader();
+  await certifiedWorker(leader, nodeId(9), DAY_MS);
+  const nodes = knownNodes(() => leader.manager.store);
+  t.false(nodes.isManager(nodeId(9), Date.now() - 2 * DAY_MS));
+  t.false(nodes.isManager(nodeId(9)));
+  t.true(nodes.isManager(nodeId(9), Date.now()));
 });
