@@ -1,6 +1,7 @@
 /** Traffic between Docker's nodes and ours that needs IPVS and ESP, so these tests run on Debian's own kernel. */
 import test from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { MixedManagers } from "../interop/mixed-managers.js";
 import { MixedPair, PAIR, PAIR_HOSTS, type Route } from "../interop/mixed-pair.js";
 import { withHosts } from "../interop/with-hosts.js";
 
@@ -41,12 +42,12 @@ test.serial(
       const sealed = routes.slice(-PAIR.length);
       for (let rotation = 1; rotation <= ROTATIONS; rotation++) {
         const before = sendingSpis(cluster);
-        const rotated = cluster.outcomeMeanwhile(["cluster", "rotate-network-keys"], "t");
+        const rotated = new MixedManagers(cluster, swarm).rotateKeys("t");
         await pair.until("both hosts send with another key", async () => {
           await allAnswer(`during rotation ${rotation}`, sealed, REQUESTS);
           return sendingSpis(cluster).every((spi, at) => spi !== "" && spi !== before[at]);
         });
-        t.like(await rotated, { status: 0 });
+        await rotated;
         await allAnswer(`after rotation ${rotation}`, sealed, REQUESTS);
       }
       // Each side finds the rules, associations and tracked connections that the other has left on the host.

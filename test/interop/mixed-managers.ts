@@ -2,6 +2,7 @@
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
+import { until } from "../../scripts/fabric/poll.js";
 
 /** The hosts whose names begin with "d" are Docker's, and the others tswarm's. */
 export class MixedManagers {
@@ -50,6 +51,16 @@ export class MixedManagers {
     for (const host of hosts) {
       await this.until(host, list, (output) => output.split("\n").sort().join() === wanted.sort().join());
     }
+  }
+
+  /** Rotates the network keys as soon as that is allowed, which is a minute after the last time. */
+  async rotateKeys(host: string): Promise<void> {
+    const isRotated = async () => {
+      const { status, stderr } = await this.cluster.outcomeMeanwhile(["cluster", "rotate-network-keys"], host);
+      if (status !== 0 && !stderr.includes("each new key before the next")) throw new Error(stderr);
+      return status === 0;
+    };
+    await until("the keys are rotated", isRotated, { limitMs: 180_000, intervalMs: 3000 });
   }
 
   /** Waits until dockerd has stopped its manager, which it must have before it can be promoted again. */

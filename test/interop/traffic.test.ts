@@ -69,7 +69,7 @@ class Traffic extends MixedManagers {
   async replaceTasks(): Promise<void> {
     const containers = () => Promise.all(HOSTS.map((h) => this.#swarm.docker(h, ["ps", "-q", "--filter", "name=web"])));
     const before = await containers();
-    await this.run("t", "service", "update", "--force", "--detach", "web");
+    await this.run("t", "service", "update", "--force", "--detach", "--no-resolve-image", "web");
     await this.#cluster.until("the web tasks are replaced", async () =>
       (await containers()).every((ids, index) => ids !== "" && !ids.includes(before[index]!)),
     );
@@ -123,7 +123,7 @@ test("names, virtual IPs and published ports work across both kinds, and no requ
     await traffic.untilDockerWorker("d");
     // Docker's key for sending is then one that was made here.
     for (const _ of [1, 2]) {
-      await traffic.run("t", "cluster", "rotate-network-keys");
+      await traffic.rotateKeys("t");
       await traffic.untilServedBy(HOSTS);
     }
     await traffic.replaceTasks();

@@ -10,6 +10,7 @@ import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { writing } from "../write-error.js";
+import { rotationRefusal } from "./docker-pace.js";
 import { hasAllKeys, withRotatedKeys } from "./key-ring.js";
 
 export interface NetworkKeysOptions {
@@ -28,6 +29,8 @@ export function networkKeysService({ store, clock, random, log }: NetworkKeysOpt
       if (!cluster || !hasAllKeys(cluster)) {
         throw failedPrecondition("the cluster is still generating its first network keys: try again in a moment");
       }
+      const refusal = rotationRefusal(cluster, tx.all("node"), nowMs);
+      if (refusal) throw failedPrecondition(refusal);
       tx.update("cluster", withRotatedKeys(cluster, random, nowMs));
     });
     log("network keys were rotated on request");
