@@ -34,8 +34,13 @@ export class ManagerPool {
   get connection(): Connection {
     const [address] = this.#addresses;
     if (address === undefined) throw new ClientError("this node knows no manager");
-    this.#open ??= openConnection(tcpAddress(address), { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls });
+    this.#open ??= this.connectTo(address);
     return this.#open;
+  }
+
+  /** Opens a connection to one manager, which the caller closes. */
+  connectTo(address: string): Connection {
+    return openConnection(tcpAddress(address), { timeoutMs: CALL_TIMEOUT_MS, tls: this.tls });
   }
 
   /** Appends the addresses that are new. */

@@ -1,5 +1,6 @@
 /** Moves one host of several: it changes sides as a worker, whose identity is a certificate and its key. */
 import { rmSync } from "node:fs";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { LocalMigrationService } from "../../api/generated/tswarm/v1/migration.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
@@ -55,6 +56,16 @@ export class HostByHost implements Way {
 
   reconnect(): void {
     this.#access?.pool.next();
+  }
+
+  async hasApplied({ id, meta, managerStatus }: Node): Promise<boolean> {
+    const connection = this.#access!.pool.connectTo(managerStatus!.addr);
+    try {
+      const own = (await listNodes(connection)).find((node) => node.id === id);
+      return (own?.meta?.version?.index ?? 0) >= (meta?.version?.index ?? 0);
+    } finally {
+      connection.close();
+    }
   }
 
   async leave(host: ThisHost, record: MoveRecord): Promise<void> {

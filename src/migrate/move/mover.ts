@@ -8,11 +8,11 @@ import { listNodes, listServices, listTasks } from "../../client/objects.js";
 import { FatalError } from "../fatal-error.js";
 import { areHoldsWanted, placeHolds, releaseHolds } from "../holds.js";
 import { spreadTasks } from "../spread.js";
-import { takeSurvey } from "../survey.js";
+import { sideOf, takeSurvey } from "../survey.js";
 import { daemonInfo, observeHost, type ThisHost } from "../this-host.js";
 import { dockerManages } from "./docker-side.js";
 import type { MoveFolder, MoveRecord } from "./move-folder.js";
-import { type Action, type ClusterFacts, enter, type HostFacts, nextStep } from "./next-step.js";
+import { type Action, type ClusterFacts, enter, type HostFacts, isReachableManager, nextStep } from "./next-step.js";
 import { Progress, type ProgressOptions, StepTimeoutError } from "./progress.js";
 import { missingServices } from "./returning-services.js";
 import type { Step } from "./steps.js";
@@ -128,10 +128,18 @@ export class Mover {
       host.side === "docker"
         ? { manages: dockerManages(host), isConnected: host.engineInfo.Swarm.LocalNodeState === "active" }
         : { manages: await tswarmManages(daemon, host.daemon!), isConnected: host.daemon!.knowsPeers === true };
+    const [node, standIn] = [this.#nodeIn(nodes), nodes.find(({ id }) => id === record.standIn?.id)];
+    const replaying = await this.#replaying(isLeaving ? standIn : node);
     return [
       { ...own, side: host.side!, containers: containers.length },
-      { node: this.#nodeIn(nodes), standIn: nodes.find(({ id }) => id === record.standIn?.id), tasks },
+      { node, standIn, replaying, tasks },
     ];
+  }
+
+  /** Only Docker's followers answer from their own store. */
+  async #replaying(node: Node | undefined): Promise<ReadonlySet<string>> {
+    const isFollower = node && isReachableManager(node) && !node.managerStatus?.leader && sideOf(node) === "docker";
+    return new Set(isFollower && !(await this.options.way.hasApplied(node)) ? [node.id] : []);
   }
 
   async #waitForServices(): Promise<readonly string[]> {

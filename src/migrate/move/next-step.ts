@@ -29,6 +29,8 @@ export interface HostFacts {
 export interface ClusterFacts {
   readonly node: Node;
   readonly standIn: Node | undefined;
+  /** The ids of those of the two that have joined the managers, but have not applied the log yet. */
+  readonly replaying: ReadonlySet<string>;
   /** The node's tasks. */
   readonly tasks: readonly Task[];
 }
@@ -66,13 +68,15 @@ export function isReachableManager({ managerStatus, spec, role }: Node): boolean
   return isManager && managerStatus?.reachability === Reachability.REACHABLE;
 }
 
-function becomeWorker(host: HostFacts, { node, standIn }: ClusterFacts): NextStep | undefined {
+function becomeWorker(host: HostFacts, { node, standIn, replaying }: ClusterFacts): NextStep | undefined {
   if (node.spec?.desiredRole !== NodeRole.MANAGER) return settleAsWorker("demote", node, host.manages);
   if (!node.managerStatus) {
     // Docker's leader cannot demote a node that is no member of Raft. dockerd completes a promotion, also one that tswarmd could not.
     return host.side === "tswarm" ? undefined : { step: "demote", waitsFor: "an earlier promotion to complete" };
   }
-  return (standIn && promote("promote-stand-in", standIn, false)) ?? setRole("demote", node, NodeRole.WORKER);
+  return (
+    (standIn && promote("promote-stand-in", standIn, false, replaying)) ?? setRole("demote", node, NodeRole.WORKER)
+  );
 }
 
 function drain({ containers }: HostFacts, { node, tasks }: ClusterFacts): NextStep | undefined {
@@ -109,20 +113,23 @@ function activate(record: MoveRecord, { node }: ClusterFacts): NextStep | undefi
   return { step: "activate", action, waitsFor: "the managers to change the node" };
 }
 
-function restoreRoles(record: MoveRecord, host: HostFacts, { node, standIn }: ClusterFacts): NextStep | undefined {
+function restoreRoles(record: MoveRecord, host: HostFacts, cluster: ClusterFacts): NextStep | undefined {
+  const { node, standIn, replaying } = cluster;
   if (record.isOnlyHost || !record.wasManager) return undefined;
-  const own = promote("promote", node, host.manages);
+  const own = promote("promote", node, host.manages, replaying);
   if (own || !standIn) return own;
   if (standIn.spec?.desiredRole !== NodeRole.MANAGER) return settleAsWorker("demote-stand-in", standIn, false);
   if (!standIn.managerStatus) return { step: "demote-stand-in", waitsFor: "its promotion to complete" };
   return setRole("demote-stand-in", standIn, NodeRole.WORKER);
 }
 
-function promote(step: Step, node: Node, manages: boolean): NextStep | undefined {
+function promote(step: Step, node: Node, manages: boolean, replaying: ReadonlySet<string>): NextStep | undefined {
   if (node.spec?.desiredRole !== NodeRole.MANAGER) {
     return settleAsWorker(step, node, manages) ?? setRole(step, node, NodeRole.MANAGER);
   }
-  return isReachableManager(node) ? undefined : { step, waitsFor: `${nodeName(node)} to join the managers` };
+  if (!isReachableManager(node)) return { step, waitsFor: `${nodeName(node)} to join the managers` };
+  // Docker counts a manager as reachable at once. Until it has applied the log it cannot lead, so no other manager may be demoted.
+  return replaying.has(node.id) ? { step, waitsFor: `${nodeName(node)} to apply the Raft log` } : undefined;
 }
 
 /** Waits for a demotion that has begun: a node that is promoted meanwhile would keep the log of a member that was removed. */

@@ -44,6 +44,10 @@ export class OnlyHost implements Way {
     return connection;
   }
 
+  async hasApplied(): Promise<boolean> {
+    return true;
+  }
+
   reconnect(): void {
     this.#open?.connection.close();
     this.#open = undefined;

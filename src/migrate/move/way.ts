@@ -1,3 +1,4 @@
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import type { ThisHost } from "../this-host.js";
 import type { MoveRecord } from "./move-folder.js";
@@ -8,6 +9,8 @@ export interface Way {
   connect(host: ThisHost): Promise<Connection>;
   /** Called when a call has failed, so that the next one may take another path. */
   reconnect(): void;
+  /** Asks a manager whether its own store has this version of its node. @throws ClientError */
+  hasApplied(manager: Node): Promise<boolean>;
   /** Saves what the other side needs, and takes the host out of the cluster. */
   leave(host: ThisHost, record: MoveRecord): Promise<void>;
   /** Brings a host that is on neither side to the goal's. */

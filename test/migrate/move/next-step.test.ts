@@ -21,6 +21,7 @@ interface Case {
   readonly described?: Side;
   readonly role?: Role;
   readonly standIn?: Role;
+  readonly replaying?: string;
   readonly availability?: Availability;
   readonly state?: NodeState;
   readonly task?: readonly [desired: TaskState, actual: TaskState];
@@ -58,6 +59,7 @@ function planned(given: Case): string {
   const next = nextStep(record, host, {
     node: nodeOf("own", role, given.described ?? host.side, given),
     standIn: standIn && nodeOf("other", standIn, "tswarm"),
+    replaying: new Set([given.replaying ?? ""]),
     tasks: task ? [Task.fromPartial({ serviceId: "web", desiredState: task[0], status: { state: task[1] } })] : [],
   });
   if (!next) return "done";
@@ -72,6 +74,14 @@ const moved = { side: "tswarm" } as const;
 const back = { goal: "docker" } as const;
 
 const CASES: Readonly<Record<string, readonly [Case, string]>> = {
+  "a manager stays until its stand-in can lead": [
+    { role: "manager", standIn: "manager", replaying: "other" },
+    "promote-stand-in: wait for other to apply the Raft log",
+  ],
+  "a stand-in stays until the manager can lead again": [
+    { host: moved, role: "manager", standIn: "manager", replaying: "own" },
+    "promote: wait for own to apply the Raft log",
+  ],
   "a manager is demoted first": [{ role: "manager" }, "demote: own WORKER"],
   "an only manager gets its stand-in": [{ role: "manager", standIn: "worker" }, "promote-stand-in: other MANAGER"],
   "the stand-in has to be a member": [
