@@ -39,7 +39,8 @@ class Trial {
 
   async finish(goal: Side): Promise<void> {
     const { status, output } = await this.hosts.migrate("m", [COMMANDS[goal], "--yes"]);
-    if (status !== 0) throw new Error(output);
+    this.t.log(output);
+    if (status !== 0) throw new Error(`migrate ${COMMANDS[goal]} failed`);
     await this.expectWorking(goal);
   }
 
@@ -47,8 +48,13 @@ class Trial {
   async expectWorking(side: Side): Promise<void> {
     const { t, hosts, swarm, cluster } = this;
     t.is((await swarm.nodeId("m")) === "" ? "tswarm" : "docker", side);
-    const isAsBefore = async () => String(await hosts.nodes("m").catch(() => [])) === String(this.#nodes);
-    await cluster.until("the nodes are as before", isAsBefore);
+    const nodes = () => hosts.nodes("m").catch((error: Error) => [error.message]);
+    await cluster
+      .until("the nodes are as before", async () => String(await nodes()) === String(this.#nodes))
+      .catch(async (error: unknown) => {
+        t.log("before:", this.#nodes, "now:", await nodes());
+        throw error;
+      });
     await hosts.docker("m", "node", "update", "--label-add", `side=${side}`, "w");
     await cluster.until("the worker reaches the database", () =>
       hosts.exec("w", "client", "timeout 3 wget -qO- http://db/starts").then(
