@@ -1,5 +1,4 @@
 /** Connects to one of a cluster's managers, of either kind, and to the next one when a call fails. */
-import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Connection, openConnection, RpcError, UnreachableError } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { listNodes } from "../client/objects.js";
@@ -12,6 +11,8 @@ import type { NodeCertificate } from "../security/node-certificate/node-certific
 const CALL_TIMEOUT_MS = 10_000;
 /** How long a manager is taken for the leader without asking again. */
 const LEADER_CHECK_MS = 1000;
+
+class NoLeaderError extends ClientError {}
 
 export function tlsOf({ rootPem, certificatePem, keyPem }: NodeCertificate): TlsSettings {
   return { roots: rootPem, certificate: certificatePem, key: keyPem };
@@ -49,15 +50,16 @@ export class ManagerPool {
   }
 
   /**
-   * Returns a connection to the leader; to any manager while there is none. Docker's followers answer from their own store, refuse every write, and
-   * forward nothing.
-   * @throws ClientError when the present manager does not answer
+   * Returns a connection to the leader. Docker's followers answer from their own store, refuse every write, and forward nothing.
+   * @throws ClientError when the present manager does not answer, or knows no leader
    */
   async leader(): Promise<Connection> {
     if (this.#open && performance.now() < this.#leadsUntilMs) return this.#open;
-    const nodes = await listNodes(this.connection, { roles: [NodeRole.MANAGER] });
+    // A new manager knows the leader at once, but while it replays the log, its store may give that node any role.
+    const nodes = await listNodes(this.connection);
     const address = nodes.find(({ managerStatus }) => managerStatus?.leader)?.managerStatus?.addr;
-    if (address && address !== this.#addresses[0]) {
+    if (!address) throw new NoLeaderError("the managers have no leader");
+    if (address !== this.#addresses[0]) {
       this.close();
       this.#addresses = [...new Set([address, ...this.#addresses])];
     }
@@ -90,6 +92,7 @@ export class ManagerPool {
 }
 
 function mayPassElsewhere(error: unknown): boolean {
+  if (error instanceof NoLeaderError) return true;
   return error instanceof UnreachableError || (error instanceof RpcError && error.code !== Status.INVALID_ARGUMENT);
 }
 
