@@ -5,6 +5,7 @@ import { LocalMigrationService } from "../../api/generated/tswarm/v1/migration.j
 import { type Connection, RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { currentCluster, listNodes } from "../../client/objects.js";
+import { poll } from "../../client/poll.js";
 import { Status } from "../../client/rpc/status.js";
 import { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
@@ -29,6 +30,9 @@ export interface HostByHostOptions {
   /** Gets the manager join token from the user, on a host that cannot read it itself. */
   readonly askForToken: () => Promise<string>;
 }
+
+/** The last step of a move may have changed the leader, so the removal of its temporary node outlasts an election. */
+const END_LIMIT_MS = 30_000;
 
 export class HostByHost implements Way {
   readonly #store: CertificateStore;
@@ -104,22 +108,25 @@ export class HostByHost implements Way {
     this.#access = undefined;
     if (!access) return [];
     const { pool, ownId } = access;
-    try {
-      await pool.withAny(async () => {
+    let failure = "";
+    const remove = async () => {
+      try {
+        await removeTemporaryManagers(await pool.leader(), this.options.nodeId, ownId);
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
         // A removal whose answer was lost has voided the certificate.
-        const removed = pool.leader().then((leader) => removeTemporaryManagers(leader, this.options.nodeId, ownId));
-        await removed.catch((error: unknown) => {
-          if (!isDenied(error)) throw error;
-        });
-      });
-      rmSync(this.options.secretFolder, { recursive: true, force: true });
-      return [];
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      return [`the temporary node ${ownId} was not removed (${error.message}): run this command again`];
-    } finally {
-      pool.close();
-    }
+        if (isDenied(error)) return true;
+        failure = error.message;
+        pool.next();
+        return undefined;
+      }
+      return true;
+    };
+    const limits = { now: () => performance.now(), signal: new AbortController().signal, waitTimeoutMs: END_LIMIT_MS };
+    if (!(await poll(limits, remove).finally(() => pool.close())))
+      return [`the temporary node ${ownId} was not removed (${failure}): run this command again`];
+    rmSync(this.options.secretFolder, { recursive: true, force: true });
+    return [];
   }
 
   #managers(host: ThisHost): readonly string[] {
