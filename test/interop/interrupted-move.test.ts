@@ -55,6 +55,7 @@ class Trial {
         t.log("before:", this.#nodes, "now:", await nodes());
         throw error;
       });
+    t.is(await hosts.docker("m", "info", "--format", "{{.Swarm.Cluster.Spec.Raft.SnapshotInterval}}"), "10000");
     await hosts.docker("m", "node", "update", "--label-add", `side=${side}`, "w");
     await cluster.until("the worker reaches the database", () =>
       hosts.exec("w", "client", "timeout 3 wget -qO- http://db/starts").then(

@@ -25,6 +25,8 @@ export interface MoveRecord {
   readonly dataPathPort: number;
   /** How many tasks ran, by the ids of the services that had one on this node. */
   readonly running: Readonly<Record<string, number>>;
+  /** The cluster's own snapshot interval, while the move has set another. */
+  readonly snapshotInterval?: number;
   /** The step that was begun last. It is for people: what remains to be done follows from the state of the host and the cluster. */
   readonly step?: Step;
 }

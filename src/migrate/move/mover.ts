@@ -2,6 +2,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listNodes, listServices, listTasks } from "../../client/objects.js";
@@ -11,6 +12,7 @@ import { spreadTasks } from "../spread.js";
 import { sideOf, takeSurvey } from "../survey.js";
 import { daemonInfo, observeHost, type ThisHost } from "../this-host.js";
 import { dockerManages } from "./docker-side.js";
+import { renewDockerSnapshot } from "./docker-snapshot.js";
 import type { MoveFolder, MoveRecord } from "./move-folder.js";
 import { type Action, type ClusterFacts, enter, type HostFacts, isReachableManager, nextStep } from "./next-step.js";
 import { Progress, type ProgressOptions, StepTimeoutError } from "./progress.js";
@@ -55,6 +57,10 @@ export class Mover {
     const { record, folder, way } = this.options;
     if (!record.isOnlyHost && (await this.#host()).side !== record.goal) await this.#hold();
     await this.#until(() => this.#advance());
+    // The next manager to join may be one that the operator promotes.
+    const isDockersManager = record.wasManager && record.goal === "docker" && !record.isOnlyHost;
+    if (isDockersManager || folder.record()!.snapshotInterval !== undefined)
+      await this.#until(async () => void (await renewDockerSnapshot(await this.#connect(), folder)));
     const missing = await this.#waitForServices();
     if (record.availability === Availability.PAUSE) await this.#until(() => this.#pause());
     if (!record.isOnlyHost) {
@@ -100,10 +106,13 @@ export class Mover {
   }
 
   async #perform(action: Action, host: ThisHost): Promise<void> {
-    const { way, record, engine } = this.options;
+    const { way, record, engine, folder } = this.options;
     switch (action.kind) {
-      case "update-node":
-        return updateNode(await way.connect(host), action.node, action.change);
+      case "update-node": {
+        const connection = await way.connect(host);
+        if (action.change.desiredRole === NodeRole.MANAGER) await renewDockerSnapshot(connection, folder);
+        return updateNode(connection, action.node, action.change);
+      }
       case "stop-containers":
         return stopTaskContainers(engine, record.nodeId);
       case "leave":
