@@ -58,4 +58,5 @@ for await (const _ of createInterface({ input: process.stdin })) {
     await wait(Number(pauseMs));
   }
 }
-process.exit(0);
+// An exit would drop what a full pipe has not taken yet.
+process.stdout.write("", () => process.exit(0));
