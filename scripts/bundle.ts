@@ -54,6 +54,18 @@ await build({
   logLevel: "warning",
 });
 
+// The dashboard's page, with the style sheets that it imports.
+await build({
+  absWorkingDir: PROJECT,
+  entryPoints: [{ in: "src/dashboard/page/main.tsx", out: "page" }],
+  outdir: "build/bundles",
+  bundle: true,
+  target: "es2022",
+  format: "esm",
+  minify: true,
+  logLevel: "warning",
+});
+
 for (const [path, name, options] of STARTERS) {
   // Without the two hyphens Node would take tsctl's --env-file for its own option, and run the code that NODE_OPTIONS in that file names.
   const firstLine = options ? `#!/usr/bin/env -S ${["node", ...options].join(" ")} --\n` : "";

@@ -76,6 +76,7 @@ linux.uml user-mode-linux
 docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
+chromium chromium
 fish fish
 setfacl acl
 setfattr attr

@@ -95,6 +95,11 @@ const LAYERS: readonly Layer[] = [
     reason: "the Engine API translates requests into calls of the cluster's API, as tsctl does",
   },
   {
+    folder: "src/dashboard",
+    imports: [...BASE, "src/model", "src/client"],
+    reason: "the dashboard shows and changes the cluster through its API, as tsctl does",
+  },
+  {
     folder: "src/migrate",
     imports: [
       ...KERNEL,
@@ -122,6 +127,7 @@ const LAYERS: readonly Layer[] = [
       "src/model",
       "src/client",
       "src/stacks",
+      "src/dashboard",
       "src/engine-api",
       "src/security",
       "src/raft",
@@ -141,6 +147,7 @@ const LAYERS: readonly Layer[] = [
       "src/security",
       "src/raft",
       "src/store",
+      "src/dashboard",
       "src/engine-api",
       "src/agent",
       "src/manager",
@@ -167,7 +174,7 @@ const LAYERS: readonly Layer[] = [
   },
 ];
 
-const files = projectFiles().filter((path) => path.endsWith(".ts"));
+const files = projectFiles().filter((path) => /\.tsx?$/.test(path));
 const layerOf = (path: string) => LAYERS.find(({ folder }) => path.startsWith(`${folder}/`));
 
 for (const layer of LAYERS) {
@@ -177,7 +184,7 @@ for (const layer of LAYERS) {
     const wrong = own.flatMap((path) =>
       importsOf(path)
         .map((one) => one.target)
-        .filter((target) => target.endsWith(".ts"))
+        .filter((target) => /\.tsx?$/.test(target))
         .filter((target) => {
           const folder = layerOf(target)?.folder;
           return folder === undefined || (folder !== layer.folder && !layer.imports.includes(folder));

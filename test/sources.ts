@@ -1,5 +1,5 @@
 /** The project's own sources, and what each imports. */
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -35,13 +35,16 @@ export interface Import {
 const IMPORT =
   /(?:^|\n)\s*(?:import|export)\s+(type\s)?[^;"'`]*?\bfrom\s*"([^"]+)"|(?:^|\n)\s*import\s*"([^"]+)"|\bimport\s*\(\s*"([^"]+)"\s*\)|\bnew URL\("(\.[^"]+\.js)",\s*import\.meta\.url\)/g;
 
+function sourceOf(module: string): string {
+  const component = module.replace(/\.js$/, ".tsx");
+  return existsSync(join(PROJECT, component)) ? component : module.replace(/\.js$/, ".ts");
+}
+
 /** Every static, dynamic and worker import of a TypeScript source. */
 export function importsOf(path: string, text = sourceText(path)): Import[] {
   return [...text.matchAll(IMPORT)].map((match) => {
     const specifier = (match[2] ?? match[3] ?? match[4] ?? match[5])!;
-    const target = specifier.startsWith(".")
-      ? normalize(join(dirname(path), specifier)).replace(/\.js$/, ".ts")
-      : specifier;
+    const target = specifier.startsWith(".") ? sourceOf(normalize(join(dirname(path), specifier))) : specifier;
     return { target, typeOnly: match[1] !== undefined, isLazy: match[4] !== undefined };
   });
 }

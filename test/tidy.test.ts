@@ -9,10 +9,10 @@ import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 const MAX_LINES = 500;
 const MAX_BLOB_BYTES = 1 << 20;
 const KNOWN_TYPES =
-  /\.(ts|mjs|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|service|path)$|(^|\/)(LICENSE|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
+  /\.(tsx?|css|png|mjs|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|service|path)$|(^|\/)(LICENSE|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
 
 const files = projectFiles();
-const code = files.filter((path) => /\.(ts|mjs|sh)$/.test(path));
+const code = files.filter((path) => /\.(tsx?|css|mjs|sh)$/.test(path));
 
 test("no source file has more than 500 lines", (t) => {
   const long = code
@@ -36,7 +36,7 @@ test("no stray blobs: every file is of a known type, and none is large", (t) => 
 
 test("no dead files: every module is imported or started", (t) => {
   const imported = new Set(
-    code.filter((path) => path.endsWith(".ts")).flatMap((path) => importsOf(path).map((one) => one.target)),
+    code.filter((path) => /\.tsx?$/.test(path)).flatMap((path) => importsOf(path).map((one) => one.target)),
   );
   // Adapters are imported by the aliases that the build writes.
   for (const target of Object.values(readMovedExports(PROJECT)).flatMap((moves) => Object.values(moves))) {
@@ -44,7 +44,7 @@ test("no dead files: every module is imported or started", (t) => {
   }
   for (const module of Object.values(BUNDLES)) imported.add(module);
   const texts = files
-    .filter((path) => /\.(ts|mjs|sh|json|md)$/.test(path))
+    .filter((path) => /\.(tsx?|mjs|sh|json|md)$/.test(path))
     .map((path) => ({ path, text: sourceText(path) }));
   // Files that start a program contain its file name; those in the same folder may contain the name without extension.
   const named = (path: string): boolean => {

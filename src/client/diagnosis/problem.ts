@@ -1,0 +1,19 @@
+/** Something that is wrong in the cluster, with its cause. All texts are single lines with names instead of ids. */
+export interface Problem {
+  /** It stays the same for as long as the problem lasts. */
+  readonly key: string;
+  /** An error means that something does not serve. */
+  readonly severity: "error" | "warning";
+  readonly subject: {
+    readonly kind: "cluster" | "service" | "node" | "network" | "volume";
+    readonly id: string;
+    readonly name: string;
+  };
+  /** What a user notices: "0 of 3 replicas run". */
+  readonly summary: string;
+  /** Why: "its tasks exit with status 1 right after the start". */
+  readonly cause: string;
+  /** The command that helps, ready to be pasted into a shell. */
+  readonly command: string;
+  readonly sinceMs: number | undefined;
+}

@@ -1,0 +1,60 @@
+/** What the page and its server exchange, as JSON. The page imports this file, so it has only types. */
+
+/** A view and its parameters: the query of the page's URL, such as `?view=service&id=…&tab=logs`. */
+export type Route = Readonly<Record<string, string>>;
+
+/** A viewer changes nothing, and sees no environment values, config contents or volume options. */
+export type Role = "viewer" | "operator";
+
+export interface Session {
+  readonly name: string;
+  readonly role: Role;
+}
+
+/** The messages of `GET /api/stream?ROUTE`, a tab's only long request. Each is the data of one server-sent event. */
+export type StreamMessage =
+  /** Sent first, when it changes, and at least every 5 s. `stale` says why the data may be out of date; it is empty while the data is live. */
+  | { readonly kind: "status"; readonly session: Session; readonly nowMs: number; readonly stale: string }
+  /** Replaces the data of one part of the view. */
+  | { readonly kind: "part"; readonly name: string; readonly data: unknown }
+  /** Appends items, such as log lines, to one part of the view. */
+  | { readonly kind: "items"; readonly name: string; readonly items: readonly unknown[] }
+  /** Says why a part cannot be shown, until its next data. */
+  | { readonly kind: "failure"; readonly name: string; readonly message: string };
+
+export type Action =
+  | { readonly kind: "scale"; readonly serviceId: string; readonly replicas: number }
+  | { readonly kind: "update-image"; readonly serviceId: string; readonly image: string }
+  /** Without a revision, it returns to the previous specification. */
+  | { readonly kind: "roll-back"; readonly serviceId: string; readonly revision?: number }
+  | { readonly kind: "restart"; readonly serviceId: string }
+  | { readonly kind: "drain" | "activate"; readonly nodeId: string };
+
+/** The answer to `POST /api/plan` with an {@link Action}. */
+export interface ActionPlan {
+  readonly title: string;
+  readonly changes: readonly { readonly field: string; readonly before: string; readonly after: string }[];
+  /** What will happen to the tasks, one sentence each. */
+  readonly effects: readonly string[];
+  readonly warnings: readonly string[];
+  /** The command that does the same. */
+  readonly command: string;
+  /** Names the specification that the plan is based on. */
+  readonly basis: string;
+}
+
+/** The body of `POST /api/apply`. It is refused with 409 when the specification has changed since the plan. */
+export interface ApplyRequest {
+  readonly action: Action;
+  readonly basis: string;
+}
+
+/** The body of `POST /api/login`, which answers with a {@link Session}. A link carries the token as `#token=…`. */
+export interface LoginRequest {
+  readonly token: string;
+}
+
+/** The body of every answer with a status of 400 or more. */
+export interface Refusal {
+  readonly message: string;
+}
