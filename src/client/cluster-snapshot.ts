@@ -1,5 +1,10 @@
 import type { Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import type { ListPinsResponse } from "../api/generated/tswarm/v1/volume_pins.js";
+import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
+import { getOrAdd } from "../collections/get-or-add.js";
+import type { Connection } from "./connection.js";
+import { ClientError } from "./failure.js";
+import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
+import { NO_PINS, unlessOutdated } from "./volumes/pins.js";
 
 /** The cluster's objects at one moment, by their ids. An object that has not changed is the same object in a later snapshot. */
 export interface ClusterSnapshot {
@@ -12,4 +17,69 @@ export interface ClusterSnapshot {
   readonly tasksByNode: ReadonlyMap<string, readonly Task[]>;
   /** Undefined where the leader has not answered. */
   readonly pins: ListPinsResponse | undefined;
+}
+
+/** The objects of a snapshot; a kind that is left out has none. */
+export interface ClusterObjects {
+  readonly nodes?: Iterable<Node>;
+  readonly services?: Iterable<Service>;
+  readonly tasks?: Iterable<Task>;
+  readonly networks?: Iterable<Network>;
+  readonly pins?: ListPinsResponse | undefined;
+}
+
+/** Only the leader lists pins. A cluster without one is described without them, and not after the whole timeout of a call. */
+const PINS_TIMEOUT_MS = 3000;
+
+export function snapshotOf({
+  nodes = [],
+  services = [],
+  tasks = [],
+  networks = [],
+  pins,
+}: ClusterObjects): ClusterSnapshot {
+  const tasksById = byId(tasks);
+  const tasksByService = new Map<string, Task[]>();
+  const tasksByNode = new Map<string, Task[]>();
+  for (const task of tasksById.values()) {
+    if (task.serviceId !== "") getOrAdd(tasksByService, task.serviceId, () => []).push(task);
+    if (task.nodeId !== "") getOrAdd(tasksByNode, task.nodeId, () => []).push(task);
+  }
+  return {
+    nodes: byId(nodes),
+    services: byId(services),
+    tasks: tasksById,
+    networks: byId(networks),
+    tasksByService,
+    tasksByNode,
+    pins,
+  };
+}
+
+/** Lists the cluster's objects once. @throws ClientError when the manager does not answer */
+export async function takeSnapshot(connection: Connection): Promise<ClusterSnapshot> {
+  const [nodes, services, tasks, networks, pins] = await Promise.all([
+    listNodes(connection),
+    listServices(connection),
+    listTasks(connection),
+    listNetworks(connection),
+    askForPins(connection),
+  ]);
+  return snapshotOf({ nodes, services, tasks, networks, pins });
+}
+
+/** Lists the pins; undefined when no leader answers. */
+export async function askForPins(connection: Connection): Promise<ListPinsResponse | undefined> {
+  try {
+    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, PINS_TIMEOUT_MS))) ?? NO_PINS;
+  } catch (error) {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  }
+}
+
+function byId<T extends { readonly id: string }>(objects: Iterable<T>): ReadonlyMap<string, T> {
+  const map = new Map<string, T>();
+  for (const object of objects) map.set(object.id, object);
+  return map;
 }
