@@ -49,9 +49,22 @@ export interface ApplyRequest {
   readonly basis: string;
 }
 
-/** The body of `POST /api/login`, which answers with a {@link Session}. A link carries the token as `#token=…`. */
+/** The answer to `POST /api/apply`, once the change is stored. */
+export interface ApplyResponse {
+  readonly warnings: readonly string[];
+}
+
+/** The body of `POST /api/login`. A link carries the token as `#token=…`. */
 export interface LoginRequest {
   readonly token: string;
+}
+
+/**
+ * The answer to a login. Every other request under `/api` has the header `Authorization: Bearer KEY`, and is refused with 401 without a valid key. The
+ * page keeps the key in localStorage, which belongs to one port; a cookie would go to every port of the host. `POST /api/logout` ends the session.
+ */
+export interface LoginResponse extends Session {
+  readonly key: string;
 }
 
 /** The body of every answer with a status of 400 or more. */
