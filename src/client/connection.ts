@@ -1,5 +1,7 @@
 import { resolve as resolvePath } from "node:path";
 import { humanDuration } from "../api/time.js";
+import { type AuthorName, encodeAuthor } from "../model/author.js";
+import { localUser } from "./author.js";
 import { ClientError } from "./failure.js";
 import { Channel, type TlsSettings } from "./rpc/channel.js";
 import { CallFailure, ConnectError } from "./rpc/errors.js";
@@ -20,12 +22,14 @@ export interface Connection {
   /**
    * Makes a unary call.
    * @param timeoutMs overrides the limit of `--timeout`
+   * @param author overrides the connection's author
    * @throws RpcError when the server rejects the call, UnreachableError when no server answers
    */
   call<Request, Response>(
     method: UnaryMethod<Request, Response>,
     request: Request,
     timeoutMs?: number,
+    author?: AuthorName,
   ): Promise<Response>;
   /**
    * Yields the responses of a stream, no faster than they are consumed; the stream ends when the caller stops reading. A stream opens a new
@@ -99,6 +103,8 @@ export interface ConnectionOptions {
   readonly hints?: Hints;
   /** Sends calls that can share one stream, for programs that make many calls at once. */
   readonly batches?: Batches;
+  /** Who the history names for changes over a unix socket; this process's user by default. Over TCP it names the certificate. */
+  readonly author?: AuthorName | undefined;
 }
 
 /** Makes calls over a channel, several at a time. */
@@ -133,12 +139,13 @@ interface Server {
  */
 export function openConnection(
   address: SocketAddress,
-  { timeoutMs: defaultTimeoutMs, whyAway, tls, hints = NO_HINTS, batches }: ConnectionOptions,
+  { timeoutMs: defaultTimeoutMs, whyAway, tls, hints = NO_HINTS, batches, author }: ConnectionOptions,
 ): Connection {
   const absolute: SocketAddress = address.kind === "unix" ? { kind: "unix", path: resolvePath(address.path) } : address;
   const channel = new Channel(absolute, tls);
   const batched = batches?.over(channel);
   const where = formatSocketAddress(absolute);
+  const ownAuthor = address.kind === "unix" ? encodeAuthor(author ?? localUser()) : undefined;
   const explained = async (error: unknown): Promise<ClientError | "now" | undefined> => {
     // A daemon that holds the socket for swarmctl, while its node has no manager, disconnects other clients.
     const isNotListening =
@@ -152,15 +159,15 @@ export function openConnection(
     return reason === undefined || reason === "now" ? unreachable(error, { where, timeoutMs, hints }) : reason;
   };
   /** Makes a call, and retries it once when the server has started in the meantime: the first attempt sent nothing. */
-  const callChannel = async (path: string, request: Buffer, timeoutMs: number) => {
+  const callChannel = async (path: string, request: Buffer, timeoutMs: number, by: string | undefined) => {
     const transport = batched && batches?.includes(path) ? batched : channel;
     try {
-      return await transport.call(path, request, timeoutMs);
+      return await transport.call(path, request, timeoutMs, by);
     } catch (error) {
       const reason = await explained(error);
       if (reason === undefined) throw error;
       if (reason !== "now") throw reason;
-      return transport.call(path, request, timeoutMs);
+      return transport.call(path, request, timeoutMs, by);
     }
   };
   let staleMs = 0;
@@ -173,9 +180,10 @@ export function openConnection(
     get stateVersion() {
       return stateVersion;
     },
-    async call(method, request, timeoutMs = defaultTimeoutMs) {
+    async call(method, request, timeoutMs = defaultTimeoutMs, other) {
+      const by = other ? encodeAuthor(other) : ownAuthor;
       try {
-        const { message, trailers } = await callChannel(method.path, method.requestSerialize(request), timeoutMs);
+        const { message, trailers } = await callChannel(method.path, method.requestSerialize(request), timeoutMs, by);
         // Only answers from the cluster's state carry its version.
         if (trailers[VERSION_TRAILER] !== undefined) {
           staleMs = Number(trailers[LEADERLESS_TRAILER] ?? 0);

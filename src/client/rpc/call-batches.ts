@@ -37,11 +37,11 @@ export class CallBatcher {
   constructor(private readonly channel: Channel) {}
 
   /** Makes a unary call. @throws as {@link Channel.call} */
-  call(path: string, request: Uint8Array, timeoutMs: number): Promise<UnaryResponse> {
-    if (this.#isUnsupported) return this.channel.call(path, request, timeoutMs);
+  call(path: string, request: Uint8Array, timeoutMs: number, author?: string): Promise<UnaryResponse> {
+    if (this.#isUnsupported) return this.channel.call(path, request, timeoutMs, author);
     return new Promise((resolve, reject) => {
       const id = ++this.#lastId;
-      const call = { id, path, request: request as Buffer, timeoutMs: Math.ceil(timeoutMs) };
+      const call = { id, path, request: request as Buffer, timeoutMs: Math.ceil(timeoutMs), author };
       const pending = { call, deadlineMs: performance.now() + timeoutMs, resolve, reject };
       this.#pending.set(id, pending);
       this.#unsent.push(pending);
@@ -115,7 +115,8 @@ export class CallBatcher {
     this.#isUnsupported ||= error instanceof CallFailure && error.code === Status.UNIMPLEMENTED;
     for (const { call, deadlineMs, resolve, reject } of calls) {
       if (!this.#isUnsupported) reject(error);
-      else resolve(this.channel.call(call.path, call.request, Math.max(1, deadlineMs - performance.now())));
+      else
+        resolve(this.channel.call(call.path, call.request, Math.max(1, deadlineMs - performance.now()), call.author));
     }
   }
 

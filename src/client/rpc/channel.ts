@@ -2,9 +2,11 @@
  * Makes gRPC calls over one HTTP/2 connection with Node's own modules: a client for single calls needs no more, and tsctl starts in half the time.
  * (gRPC over HTTP/2, PROTOCOL-HTTP2.md of gRPC.)
  */
+
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
 import { createConnection, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { AUTHOR_KEY } from "../../model/author.js";
 import type { SocketAddress } from "../socket-address.js";
 import { CallFailure, ConnectError } from "./errors.js";
 import { MessageReader, readMessage, writeMessage } from "./framing.js";
@@ -55,12 +57,16 @@ export class Channel {
     private readonly tls: TlsSettings = {},
   ) {}
 
-  /** Makes a unary call. @throws ConnectError when nothing answers, CallFailure when the server rejects the call or it times out */
-  async call(path: string, message: Uint8Array, timeoutMs: number): Promise<UnaryResponse> {
+  /**
+   * Makes a unary call.
+   * @param author the encoded name of the person for whom it is made
+   * @throws ConnectError when nothing answers, CallFailure when the server rejects the call or it times out
+   */
+  async call(path: string, message: Uint8Array, timeoutMs: number, author?: string): Promise<UnaryResponse> {
     const deadlineMs = performance.now() + timeoutMs;
     const session = await this.#connected(timeoutMs);
     const leftMs = Math.max(1, Math.ceil(deadlineMs - performance.now()));
-    const stream = begin(session, path, leftMs);
+    const stream = begin(session, path, leftMs, author);
     stream.end(writeMessage(message));
     return answerOf(stream, leftMs);
   }
@@ -148,7 +154,7 @@ function release(one: ClientHttp2Stream | ClientHttp2Session): void {
 }
 
 /** Begins a call. @throws CallFailure when the server has disconnected meanwhile */
-function begin(session: ClientHttp2Session, path: string, timeoutMs?: number): ClientHttp2Stream {
+function begin(session: ClientHttp2Session, path: string, timeoutMs?: number, author?: string): ClientHttp2Stream {
   try {
     return session.request({
       ":method": "POST",
@@ -157,6 +163,7 @@ function begin(session: ClientHttp2Session, path: string, timeoutMs?: number): C
       te: "trailers",
       "user-agent": "tsctl",
       ...(timeoutMs === undefined ? {} : { "grpc-timeout": `${Math.min(timeoutMs, 99_999_999)}m` }),
+      ...(author === undefined ? {} : { [AUTHOR_KEY]: author }),
     });
   } catch (error) {
     throw new CallFailure(Status.UNAVAILABLE, `connection dropped: ${(error as Error).message}`);

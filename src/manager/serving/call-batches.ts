@@ -2,6 +2,7 @@
  * Serves batches of calls that arrive over one stream, with the same handlers as single calls. A caller that may open the stream may make every call,
  * so this service is registered on the control socket only.
  */
+
 import { EventEmitter } from "node:events";
 import { Metadata, status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type {
@@ -11,6 +12,7 @@ import type {
   CallResult,
   ResultBatch,
 } from "../../api/generated/tswarm/v1/calls.js";
+import { AUTHOR_KEY, decodeAuthor } from "../../model/author.js";
 import type { Method, RawService } from "../../rpc/proxy/raw-service.js";
 import {
   bidirectional,
@@ -108,8 +110,9 @@ class ServedCall extends EventEmitter implements CallContextSource {
    * Wraps one call of a batch.
    * @param stream the context of the stream, whose caller also counts as the caller of this call
    */
-  constructor({ path, request, timeoutMs }: BatchedCall, stream: CallContext) {
+  constructor({ path, request, timeoutMs, author }: BatchedCall, stream: CallContext) {
     super();
+    if (decodeAuthor(author)) this.metadata.set(AUTHOR_KEY, author!);
     this.request = request;
     this.#deadline = new Date(Date.now() + timeoutMs);
     this.#context = { ...stream, path, metadata: this.metadata };

@@ -1,4 +1,4 @@
-/** Reads durations as Go writes them. */
+/** Reads and writes durations as Go writes them. */
 import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 
 export const UNIT_NANOS: Readonly<Record<string, bigint>> = {
@@ -36,4 +36,32 @@ function sumParts(text: string): bigint | undefined {
     if (fraction !== "") total += (BigInt(fraction) * nanos) / 10n ** BigInt(fraction.length);
   }
   return total;
+}
+
+/** Writes a duration as Go does, `1m30s`. */
+export function formatDuration(duration: Duration): string {
+  const nanos = BigInt(duration.seconds) * NANOS_PER_SECOND + BigInt(duration.nanos);
+  if (nanos === 0n) return "0s";
+  if (nanos < NANOS_PER_SECOND) {
+    for (const unit of ["ms", "µs"]) {
+      if (nanos >= UNIT_NANOS[unit]!) return decimal(nanos, UNIT_NANOS[unit]!) + unit;
+    }
+    return `${nanos}ns`;
+  }
+  const hours = nanos / UNIT_NANOS.h!;
+  const minutes = (nanos / UNIT_NANOS.m!) % 60n;
+  const seconds = nanos % UNIT_NANOS.m!;
+  const parts: string[] = [];
+  if (hours > 0n) parts.push(`${hours}h`);
+  if (minutes > 0n) parts.push(`${minutes}m`);
+  if (seconds > 0n) parts.push(`${decimal(seconds, NANOS_PER_SECOND)}s`);
+  return parts.join("");
+}
+
+function decimal(value: bigint, unit: bigint): string {
+  const rest = (value % unit)
+    .toString()
+    .padStart(unit.toString().length - 1, "0")
+    .replace(/0+$/, "");
+  return rest === "" ? `${value / unit}` : `${value / unit}.${rest}`;
 }

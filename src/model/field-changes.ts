@@ -1,0 +1,58 @@
+/** Collects the fields of a specification as text, and compares two such collections. The module is pure. */
+import type { Duration } from "../api/generated/google/protobuf/duration.js";
+import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
+import { formatDuration } from "./text/duration.js";
+
+type Options = Readonly<Record<string, string>>;
+
+export class Fields {
+  readonly #values = new Map<string, string>();
+  readonly #hidden = new Set<string>();
+
+  /** Adds a field, unless it is empty, zero or false: protobuf does not tell those from absent ones. */
+  set(field: string, value: string | number | boolean | undefined): void {
+    if (value) this.#values.set(field, String(value));
+  }
+
+  /** Adds a field whose value is compared, and never shown. */
+  hide(field: string, value: string): void {
+    this.#values.set(field, value);
+    this.#hidden.add(field);
+  }
+
+  setEach(prefix: string, options: Options = {}): void {
+    for (const [key, value] of Object.entries(options)) this.set(`${prefix} ${key}`, value || '""');
+  }
+
+  hideEach(prefix: string, options: Options = {}): void {
+    for (const [key, value] of Object.entries(options)) this.hide(`${prefix} ${key}`, value);
+  }
+
+  setList(field: string, items: readonly string[]): void {
+    this.set(field, items.join(", "));
+  }
+
+  /** Adds a command line. Words that are empty or contain spaces are quoted. */
+  setWords(field: string, words: readonly string[]): void {
+    this.set(field, words.map((word) => (/^[^\s"]+$/.test(word) ? word : JSON.stringify(word))).join(" "));
+  }
+
+  setDuration(field: string, duration: Duration | undefined): void {
+    if (duration) this.set(field, formatDuration(duration));
+  }
+
+  /** Lists the fields that differ from the earlier ones: first those that are set now, then the removed ones. */
+  since(earlier: Fields = new Fields()): FieldChange[] {
+    const changes: FieldChange[] = [];
+    const add = (field: string, before = "", after = "") => {
+      const hidden = this.#hidden.has(field) || earlier.#hidden.has(field);
+      changes.push(hidden ? { field, before: "", after: "", hidden } : { field, before, after, hidden });
+    };
+    for (const [field, value] of this.#values) {
+      const before = earlier.#values.get(field);
+      if (before !== value) add(field, before, value);
+    }
+    for (const [field, before] of earlier.#values) if (!this.#values.has(field)) add(field, before);
+    return changes;
+  }
+}
