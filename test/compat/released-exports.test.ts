@@ -31,7 +31,7 @@ test.serial("every released value is at its released path, and classes have thei
 });
 
 test.serial("the package exports no module that was added after the releases", async (t) => {
-  for (const module of ["src/async/timeout", "src/compat/calls/cli", "src/cli/ask-each-node", "test/sources"]) {
+  for (const module of ["src/async/timeout", "src/compat/calls/cli", "src/client/ask-each-node", "test/sources"]) {
     await t.throwsAsync(import(`tswarm/build/${module}.js`), { code: "ERR_MODULE_NOT_FOUND" });
   }
 });

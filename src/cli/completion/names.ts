@@ -11,6 +11,7 @@ import {
   serviceName,
   taskName,
 } from "../../client/objects.js";
+import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
@@ -18,7 +19,6 @@ import { payloadName } from "../payload/kind.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { oneOf } from "../values/amount.js";
-import { findVolumes } from "../volume/find-volumes.js";
 import { NAMED_KINDS, type NamedKind } from "./model.js";
 
 const NAMES: Readonly<Record<NamedKind, (connection: Connection) => Promise<readonly string[]>>> = {

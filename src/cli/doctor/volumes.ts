@@ -3,10 +3,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
+import { findKnownVolumes, type KnownListing } from "../../client/volumes/find-volumes.js";
 import { listPins, type Pins } from "../../client/volumes/pins.js";
 import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
 import type { Invocation } from "../invocation.js";
-import { findKnownVolumes, type KnownListing } from "../volume/find-volumes.js";
 import { problemLines } from "../volume/state-text.js";
 import type { SecurityResult } from "./security/probe.js";
 

@@ -5,11 +5,11 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { findNode, nodeName } from "../../client/objects.js";
+import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { type Pins, requirePins } from "../../client/volumes/pins.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import { findVolumes } from "../volume/find-volumes.js";
 import { waitForMove } from "../volume/wait-for-move.js";
 import { changeNode } from "./change.js";
 

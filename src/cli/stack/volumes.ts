@@ -1,12 +1,12 @@
 /** Tells the user about the volumes of a stack. */
 import type { Connection } from "../../client/connection.js";
 import { listNodes, listServices } from "../../client/objects.js";
+import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volume-use.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
-import { findVolumes } from "../volume/find-volumes.js";
 
 /** Returns a warning for each external volume that a new or changed service mounts and that no node has. */
 export async function missingExternalVolumes(connection: Connection, stack: Stack, plan: Plan): Promise<string[]> {

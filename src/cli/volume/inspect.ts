@@ -1,3 +1,4 @@
+import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -7,7 +8,7 @@ import { withTemplates } from "../leaf-command.js";
 import { renderSections } from "../render/sections.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { labelLines } from "../render/words.js";
-import { findKnownVolumes, onlyVolume } from "./find-volumes.js";
+import { onlyVolume } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
 import { knownVolumeJson } from "./volume-json.js";
 

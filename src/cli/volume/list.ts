@@ -1,3 +1,4 @@
+import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -9,7 +10,6 @@ import { cutTo } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { joinLabels } from "../values/pair.js";
 import { readVolumeFilters } from "./filter.js";
-import { findKnownVolumes } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
 import { knownVolumeJson } from "./volume-json.js";
 

@@ -1,10 +1,10 @@
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { nodesToAsk } from "../../client/ask-each-node.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
-import { nodesToAsk } from "../ask-each-node.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

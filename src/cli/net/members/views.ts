@@ -2,11 +2,11 @@
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type MembersResponse, NodeMembersService } from "../../../api/generated/tswarm/v1/members.js";
+import { askEachNode } from "../../../client/ask-each-node.js";
 import { type Connection, RpcError } from "../../../client/connection.js";
 import { byName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
-import { askEachNode } from "../../ask-each-node.js";
 
 /** A node's view, or why there is none. */
 export type NodeView = { readonly id: string; readonly hostname: string } & (

@@ -1,10 +1,10 @@
 /** Asks many nodes through a manager. A node that does not answer does not affect the others. */
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../api/generated/docker/swarmkit/v1/types.js";
-import { type Connection, TimeoutError } from "../client/connection.js";
-import { ClientError } from "../client/failure.js";
-import { findNode, listNodes, nodeName } from "../client/objects.js";
 import { isDockerLeaderRefusal } from "../model/docker-leader.js";
+import { type Connection, TimeoutError } from "./connection.js";
+import { ClientError } from "./failure.js";
+import { findNode, listNodes, nodeName } from "./objects.js";
 
 /** The number of nodes that are called concurrently, which trades latency against load on the manager that relays the calls. */
 const NODES_AT_ONCE = 32;
@@ -21,7 +21,7 @@ export type NodeReply<Answer> = { readonly location: NodeLocation } & (
   | { readonly problem: string }
 );
 
-/** Returns the nodes to ask. @param argument names a node; without it all nodes are asked @throws CommandError */
+/** Returns the nodes to ask. @param argument names a node; without it all nodes are asked @throws ClientError */
 export async function nodesToAsk(connection: Connection, argument: string | undefined): Promise<readonly Node[]> {
   return argument === undefined ? listNodes(connection) : [await findNode(connection, argument)];
 }
