@@ -1,3 +1,12 @@
 import { render } from "preact";
+import "./styles/theme.css";
+import "./styles/shell.css";
+import "./styles/components.css";
+import "./styles/tables.css";
+import { App } from "./app.js";
+import { followLinks } from "./route.js";
+import { applyTheme, storedTheme } from "./theme.js";
 
-render(<main />, document.body);
+applyTheme(storedTheme());
+followLinks();
+render(<App />, document.body);

@@ -1,0 +1,16 @@
+import type { ComponentChildren } from "preact";
+import { hrefOf, type Target } from "../route.js";
+
+interface LinkProps {
+  readonly to: Target;
+  readonly class?: string;
+  readonly children: ComponentChildren;
+}
+
+export function Link({ to, children, ...rest }: LinkProps) {
+  return (
+    <a href={hrefOf(to)} {...rest}>
+      {children}
+    </a>
+  );
+}

@@ -1,0 +1,18 @@
+/** How something is doing. The page gives each tone a colour and a shape. */
+export type Tone = "ok" | "busy" | "warning" | "error" | "idle";
+
+export interface Status {
+  readonly tone: Tone;
+  readonly text: string;
+}
+
+/** The tones in the order in which they need attention. */
+const URGENCY: readonly Tone[] = ["error", "warning", "busy", "ok", "idle"];
+
+export function byUrgency(a: Tone, b: Tone): number {
+  return URGENCY.indexOf(a) - URGENCY.indexOf(b);
+}
+
+export function isTrouble(tone: Tone): boolean {
+  return tone === "error" || tone === "warning";
+}
