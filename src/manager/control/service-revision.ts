@@ -27,6 +27,12 @@ export function rolledBack(service: Service, spec: ServiceSpec, nowMs: number): 
   };
 }
 
+/** Rolls back to a revision of the history. It gets a new version, because what does not roll back makes it another specification. */
+export function returnedTo(service: Service, spec: ServiceSpec, revision: number, nowMs: number): Service {
+  const message = `manually requested rollback to revision ${revision}`;
+  return { ...updated(service, spec), updateStatus: rollbackStatus(message, nowMs) };
+}
+
 /**
  * Gives a service new registry credentials, and keeps its previous specification. A creation, update or rollback that may have failed for lack of them
  * is tried again under a new version. Otherwise the version stays, so that no update begins, whose failure could roll back a revision that has long run.

@@ -29,6 +29,9 @@ interface PendingRuns {
   readonly runs: readonly PendingRun[];
 }
 
+/** More than a service has revisions in the history. */
+const MAX_ABANDONED_RUNS = 50;
+
 const AS_JSON: Codec<PendingRuns> = {
   encode: (value) => ({ finish: () => Buffer.from(JSON.stringify(value)) }),
   decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as PendingRuns,
@@ -85,10 +88,10 @@ function subjectOf(service: Service): readonly [readonly PreStartStep[], TaskSpe
   return [stepsOf(service.spec), withoutPull({ ...meaningOf(specOf(service)), placement: undefined })];
 }
 
-/** Stores the runs of the present and the previous specification; the service cannot return to any other. */
+/** Stores the runs of the present and the previous specification, and the latest others, to whose revisions the service may return. */
 function save(tx: RecordWriter, service: Service, runs: readonly PendingRun[]): void {
   const reachable = [service, ...previousOf(service)].map(versionOf);
-  const kept = runs.filter(({ version }) => reachable.includes(version));
+  const kept = runs.filter(({ version }, at) => reachable.includes(version) || at >= runs.length - MAX_ABANDONED_RUNS);
   if (kept.length === 0) {
     PENDING_RUNS.remove(tx, service.id);
     return;
