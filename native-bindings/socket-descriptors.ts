@@ -25,6 +25,11 @@ export function duplicateDescriptor(fd: number): number {
 
 /** Returns the user who has opened the connection of a unix socket; see unix(7). @throws SystemCallError */
 export function peerUser(fd: number): number {
+  return peerCredentials(fd).uid;
+}
+
+/** Returns also the peer's process, which is 0 when it is outside of this process's PID namespace. @throws SystemCallError */
+export function peerCredentials(fd: number): { readonly pid: number; readonly uid: number } {
   // struct ucred has the process, the user and the group.
   const credentials = Buffer.alloc(12);
   const length = Buffer.alloc(4);
@@ -32,5 +37,5 @@ export function peerUser(fd: number): number {
   if ((c.getsockopt(fd, SOL_SOCKET, SO_PEERCRED, credentials, length) as number) < 0) {
     throw new SystemCallError("getsockopt", `${fd}, SO_PEERCRED`, koffi.errno());
   }
-  return credentials.readUInt32LE(4);
+  return { pid: credentials.readInt32LE(0), uid: credentials.readUInt32LE(4) };
 }

@@ -1,5 +1,6 @@
 /** The interface between the server of the Engine API and its routes. */
 import type { IncomingHttpHeaders } from "node:http";
+import type { AuthorName } from "../model/author.js";
 
 /** One request, as a route sees it. */
 export interface ApiCall {
@@ -11,6 +12,8 @@ export interface ApiCall {
   readonly headers: IncomingHttpHeaders;
   /** The same object for all requests of one connection. */
   readonly connection?: object;
+  /** Who calls, for the history; absent for requests that change nothing. */
+  readonly author?: AuthorName | undefined;
   /** Reads the body as JSON; undefined when it is empty. @throws ApiError when it is malformed, or longer than the server accepts */
   json(): Promise<unknown>;
   /** Aborted when the client has disconnected. */

@@ -10,6 +10,7 @@ import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
 import { READ_ONLY_SOCKET_LABEL } from "../../model/docker-socket.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
+import { peerAuthor } from "./peer-author.js";
 import {
   type ApiThreadData,
   BACKLOG,
@@ -36,6 +37,9 @@ function checkLocalAccess(socket: Socket): "all" {
   return "all";
 }
 
+const identifyLocal = (socket: Socket) => peerAuthor(socket, api, "user");
+const identifyTask = (socket: Socket) => peerAuthor(socket, api, "task");
+
 /** The query is left out, since it may hold build arguments. */
 function logRequest({ method, url = "" }: IncomingMessage, response: ServerResponse): void {
   response.once("close", () => {
@@ -46,9 +50,9 @@ function logRequest({ method, url = "" }: IncomingMessage, response: ServerRespo
 
 /** A container's user may have the id of the manager's by chance. The manager itself cannot enter the folder of the sockets for tasks. */
 const SERVERS: Readonly<Record<Listener["kind"], () => Server>> = {
-  unix: () => api.server.serve(checkLocalAccess),
+  unix: () => api.server.serve(checkLocalAccess, undefined, identifyLocal),
   tcp: () => api.server.serveClients(api.clients({ server: tls!, units: CLIENT_UNIT })),
-  task: () => api.server.serve(() => "all"),
+  task: () => api.server.serve(() => "all", undefined, identifyTask),
   "reading task": () => api.server.serve(() => "read", READING_TASK),
 };
 

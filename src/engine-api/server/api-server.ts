@@ -7,6 +7,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { stackOf } from "../../log/stack-trace.js";
+import type { AuthorName } from "../../model/author.js";
 import { ApiError } from "../route.js";
 import { ByteBudget } from "./byte-budget.js";
 import type { ClientAuthenticator } from "./client-authenticator.js";
@@ -32,7 +33,11 @@ export interface ApiServerOptions {
 interface Guard {
   readonly checkAccess: AccessCheck;
   readonly refusal: string;
+  readonly identify: Identify | undefined;
 }
+
+/** Names the peer of a connection, which has been granted access. */
+export type Identify = (socket: Socket) => Promise<AuthorName> | AuthorName;
 
 /** The largest request head. Docker's own limit is a megabyte for the request line alone. */
 const MAX_HEAD_BYTES = 1024 * 1024 + 64 * 1024;
@@ -63,6 +68,8 @@ const OPTIONS: ServerOptions = {
 
 /** Paths that are never proxied to the engine: it would answer for, or even create, a swarm of its own. */
 const CLUSTER_PATHS = /^\/(swarm|nodes|services|tasks|secrets|configs)(\/|$)/;
+const WRITES_TO_CLUSTER = /^\/(swarm|nodes|services|secrets|configs|networks)(\/|$)/;
+const UNKNOWN_AUTHOR: AuthorName = { kind: "user", name: "" };
 
 export class ApiServer {
   readonly #options: ApiServerOptions;
@@ -71,6 +78,7 @@ export class ApiServer {
   readonly #budget = new ByteBudget(MAX_BUFFERED_BYTES);
   readonly #reads = new ConcurrencyLimiter(MAX_CONCURRENT_READS);
   readonly #writes = new ConcurrencyLimiter(MAX_CONCURRENT_WRITES);
+  readonly #authors = new WeakMap<Socket, Promise<AuthorName>>();
   readonly #servers: (Server | TlsServer)[] = [];
 
   constructor(options: ApiServerOptions) {
@@ -85,9 +93,10 @@ export class ApiServer {
   /**
    * Returns a server for a unix socket, whose file permissions decide who may connect. The caller makes it listen.
    * @param refusal the error for a request that read-only access does not permit
+   * @param identify names the author of changes; without it, that is the user of this process
    */
-  serve(checkAccess: AccessCheck, refusal = READ_ONLY): Server {
-    return this.#serve(createServer(OPTIONS), { checkAccess, refusal }, async () => {});
+  serve(checkAccess: AccessCheck, refusal = READ_ONLY, identify?: Identify): Server {
+    return this.#serve(createServer(OPTIONS), { checkAccess, refusal, identify }, async () => {});
   }
 
   /** Returns a server for clients that authenticate by certificates. The caller makes it listen. */
@@ -97,7 +106,11 @@ export class ApiServer {
     const server = createTlsServer({ ...OPTIONS, ...clients.tls, ...more });
     return this.#serve(
       server,
-      { checkAccess: (socket) => clients.authenticate(socket as TLSSocket), refusal: READ_ONLY },
+      {
+        checkAccess: (socket) => clients.authenticate(socket as TLSSocket),
+        refusal: READ_ONLY,
+        identify: (socket) => clients.identify(socket as TLSSocket),
+      },
       () => clients.renewRoots(server),
     );
   }
@@ -149,7 +162,7 @@ export class ApiServer {
       const access = await guard.checkAccess(socket);
       const target = parseTarget(request.url ?? "/");
       if (access === "read" && !mayRead(request.method, target.path)) throw new ApiError(403, guard.refusal);
-      await this.#route(request, response, target, body, client);
+      await this.#route(request, response, target, body, client, guard);
     } catch (error) {
       if (!(error instanceof ApiError) && !client.isDisconnected) this.#options.log(`Engine API: ${stackOf(error)}`);
       if (!request.complete && !response.headersSent) lingeringClose(request, response);
@@ -163,20 +176,31 @@ export class ApiServer {
     target: Target,
     body: RequestBody,
     client: DisconnectSignal,
+    guard: Guard,
   ): Promise<void> {
     const { method = "GET" } = request;
     if (target.path === "/_ping") return this.#options.ping.answer(method, response);
     const match = this.#router.find(method, target.path);
     if (match) {
+      const isChange = method !== "GET" && WRITES_TO_CLUSTER.test(target.path);
+      const author = isChange ? this.#authorOf(request.socket, guard) : undefined;
       // The body is read first, so that a slow sender does not occupy one of the concurrency slots.
       if (method !== "GET") await body.text();
-      const call = serverCall(request, target, match.params, body, client);
+      const call = serverCall(request, target, match.params, body, client, await author);
       const limiter = method === "GET" ? this.#reads : this.#writes;
       const reply = await limiter.run(() => match.route.handle(call));
       if (client.isDisconnected) return;
       if (reply !== TO_ENGINE) return writeReply(response, reply, this.#budget);
     } else if (CLUSTER_PATHS.test(target.path)) throw new ApiError(404, "page not found");
     await this.#options.engine.forward(request, response, body);
+  }
+
+  /** Identifies a client once for each connection. A change is not refused because its author is unknown. */
+  #authorOf(socket: Socket, { identify }: Guard): Promise<AuthorName> | undefined {
+    if (!identify) return undefined;
+    const author = this.#authors.get(socket) ?? (async () => identify(socket))().catch(() => UNKNOWN_AUTHOR);
+    this.#authors.set(socket, author);
+    return author;
   }
 
   /** Handles a request with an `Upgrade` header, after which the connection may carry another protocol. */

@@ -7,6 +7,7 @@ import type { TLSSocket } from "node:tls";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { currentCluster } from "../../client/objects.js";
+import type { AuthorName } from "../../model/author.js";
 import { clientCertificates } from "../../model/labels/client-labels.js";
 import { ApiError } from "../route.js";
 import type { NodeInfoCache } from "./node-info-cache.js";
@@ -80,6 +81,13 @@ export class ClientAuthenticator {
     if (!isKnown)
       throw new ApiError(403, "this client certificate was revoked or has expired: create a new one on a manager");
     return isReadOnly ? "read" : "all";
+  }
+
+  /** Names the certificate of a client that was authenticated. */
+  async identify(socket: TLSSocket): Promise<AuthorName> {
+    const id = String(socket.getPeerCertificate().subject.CN);
+    const known = clientCertificates((await this.#cachedCluster()).spec?.annotations?.labels);
+    return { kind: "certificate", name: known.find((one) => one.id === id)?.name ?? id };
   }
 
   #cachedCluster(): Promise<Cluster> {

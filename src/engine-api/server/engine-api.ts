@@ -35,11 +35,17 @@ export interface EngineApi {
   readonly server: ApiServer;
   /** Returns the authenticator of clients that connect by TCP. */
   clients(options: Pick<ClientAuthenticatorOptions, "server" | "units">): ClientAuthenticator;
+  /** Returns the labels and the name of a container of the engine; undefined when it has no such container. @throws ApiError */
+  container(
+    id: string,
+  ): Promise<{ readonly name: string; readonly labels: Readonly<Record<string, string>> } | undefined>;
   close(): Promise<void>;
 }
 
 /** The timeout of calls to the cluster. It is generous, because docker has none of its own and users can interrupt it. */
 const TIMEOUT_MS = 60_000;
+/** A change waits for the name of its author, so a hung engine may delay it only briefly. */
+const INSPECT_TIMEOUT_MS = 2000;
 
 /**
  * Calls that concern one object are batched, since clients make many of them at once. Lists are not: a long one would delay the results of the
@@ -83,6 +89,19 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   return {
     server,
     clients: (options) => new ClientAuthenticator({ ...options, facts, manager }),
+    async container(id) {
+      const { status, body } = await engine.request({
+        method: "GET",
+        url: `/containers/${id}/json`,
+        timeoutMs: INSPECT_TIMEOUT_MS,
+      });
+      if (status !== 200) return undefined;
+      const { Name, Config } = body as {
+        readonly Name: string;
+        readonly Config: { readonly Labels?: Record<string, string> | null };
+      };
+      return { name: Name.replace(/^\//, ""), labels: Config.Labels ?? {} };
+    },
     close: async () => {
       await server.close();
       manager.close();

@@ -25,9 +25,10 @@ export function serverCall(
   params: ServerCall["params"],
   body: RequestBody,
   client: DisconnectSignal,
+  author?: ApiCall["author"],
 ): ServerCall {
   return {
-    ...{ method, url, version, params, query, headers, connection: socket },
+    ...{ method, url, version, params, query, headers, connection: socket, author },
     json: () => body.json(),
     text: () => body.text(),
     get signal() {

@@ -1,3 +1,4 @@
+import { withAuthor } from "../../client/author.js";
 import type { Connection } from "../../client/connection.js";
 import type { ApiCall, ApiReply, Route } from "../route.js";
 import { toApiError } from "./api-errors.js";
@@ -26,7 +27,9 @@ export function routesOf(cluster: Cluster, handlers: Handlers): Route[] {
       path,
       async handle(call) {
         try {
-          return await handle(cluster, call);
+          const { author } = call;
+          const own = author && { ...cluster, manager: () => withAuthor(cluster.manager(), author) };
+          return await handle(own ?? cluster, call);
         } catch (error) {
           throw await toApiError(error, () => cluster.node());
         }
