@@ -2,6 +2,7 @@
 import type { Network, Node, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import { authorText } from "../model/author.js";
 import { networkDriver, predefinedNetwork } from "../model/node-local-networks.js";
 import { runtimeName } from "../model/workload.js";
 import { type ClusterEvent, EVENT_TYPES } from "./events/describe.js";
@@ -75,8 +76,12 @@ function eventsOf(type: ClusterEvent["type"]): Matcher<ClusterEvent> {
     actual === type ? id.startsWith(value) || attributes.name === value : attributes[type] === value;
 }
 
+/** The types of events that only the history has. */
+const HISTORY_TYPES = ["cluster", "volume"];
+
 export const EVENT_MATCHERS: Matchers<ClusterEvent> = {
-  type: oneOfWords(EVENT_TYPES, ({ type }) => type),
+  type: oneOfWords([...EVENT_TYPES, ...HISTORY_TYPES], ({ type }) => type),
   event: ({ action }, value) => action === value,
   ...Object.fromEntries(EVENT_TYPES.filter((type) => type !== "task").map((type) => [type, eventsOf(type)])),
+  author: ({ recorded }, value) => recorded?.author?.name === value || authorText(recorded?.author) === value,
 };

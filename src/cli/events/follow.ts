@@ -1,23 +1,37 @@
-import { type ClusterEvent, describeEvent } from "../../client/events/describe.js";
-import { watchChanges } from "../../client/events/watch.js";
-import { EVENT_MATCHERS } from "../../client/filters.js";
+import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
+import { compareTimes, timestampMs, timestampOf, utcText } from "../../api/time.js";
+import { type EventSpan, followEvents } from "../../client/events/follow.js";
+import { EVENT_MATCHERS, matchAll } from "../../client/filters.js";
+import { whyNotRecording } from "../../client/history/support.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
+import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
-import { fillTemplate } from "../render/format-template.js";
-import { visible } from "../render/table.js";
-import { readFilters } from "../values/filter.js";
+import { parseSince } from "../logs/since.js";
+import { printWarnings } from "../render/warnings.js";
+import { durationMs, parseDuration } from "../values/duration.js";
+import { filterValues } from "../values/filter.js";
+import { eventText } from "./event-text.js";
 
-/** Implements `tsctl events`, which prints changes from now on. */
+export { eventLine } from "./event-text.js";
+
+/** Implements `tsctl events`. */
 const showEvents: Action = async (invocation) => {
   const { terminal, settings } = invocation;
-  const fits = readFilters(new FlagReader(invocation.flags).texts("--filter"), EVENT_MATCHERS);
+  const flags = new FlagReader(invocation.flags);
+  const filters = filterValues(flags.texts("--filter"), EVENT_MATCHERS);
+  const fits = matchAll(filters, EVENT_MATCHERS);
+  const span = readSpan(flags, terminal.now());
   const connection = await invocation.connect();
-  for await (const change of watchChanges(connection, () => terminal.now())) {
-    const event = describeEvent(change, terminal.now());
-    if (event === undefined || !fits(event)) continue;
-    terminal.write(`${textOf(event, settings)}\n`);
+  const gap = span.since || span.until || filters.has("author") ? await whyNotRecording(connection) : undefined;
+  if (gap) printWarnings(terminal, [gap]);
+  const onTruncated = (keptSince: Timestamp) =>
+    printWarnings(terminal, [
+      `events before ${utcText(timestampMs(keptSince))} may be missing: the history is limited`,
+    ]);
+  for await (const event of followEvents(connection, { ...span, now: () => terminal.now(), onTruncated })) {
+    if (fits(event)) terminal.write(`${eventText(event, settings, terminal.outputColumns())}\n`);
   }
   return undefined;
 };
@@ -25,29 +39,38 @@ const showEvents: Action = async (invocation) => {
 /** Defines `tsctl events` and its flags. */
 export const EVENTS_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command).option(
-      "-f, --filter <key=value>",
-      "Filter events by type, event, node, service, network, secret or config (repeatable)",
-      repeated,
-    );
+    withTemplates(command)
+      .option(
+        "-f, --filter <key=value>",
+        "Filter events by type, event, node, service, network, secret, config or author (repeatable)",
+        repeated,
+      )
+      .option(
+        "--since <time>",
+        "Show events since a timestamp (2026-01-31T12:00:00Z, or Unix time) or a relative time (10m)",
+      )
+      .option("--until <time>", "Stream events until a timestamp or a relative time (0s for now), and then exit")
+      .addHelpText(
+        "after",
+        `
+Examples:
+  tsctl events --since 1h --until 0s
+  tsctl events --since 24h --filter service=web --filter author=alice`,
+      );
   },
   run: showEvents,
 };
 
-/** Formats an event. For JSON and for templates it has docker's shape, with one object a line. */
-function textOf(
-  event: ClusterEvent,
-  { format, template }: { readonly format: string; readonly template: string | undefined },
-): string {
-  if (format !== "json" && template === undefined) return visible(eventLine(event));
-  const { type, action, id, attributes, timeMs } = event;
-  const shape = { Type: type, Action: action, Actor: { ID: id, Attributes: attributes }, Scope: "swarm", Time: timeMs };
-  if (template === undefined) return JSON.stringify(shape);
-  return fillTemplate(template, { ...shape, Actor: { ID: id, Attributes: new Map(Object.entries(attributes)) } });
-}
-
-/** Formats an event as one line: `2026-12-20T08:00:00.000Z service update id (name=web, replicas.new=3, replicas.old=1)`. */
-export function eventLine({ timeMs, type, action, id, attributes }: ClusterEvent): string {
-  const pairs = Object.entries(attributes).map(([key, value]) => `${key}=${value}`);
-  return `${new Date(timeMs).toISOString()} ${type} ${action} ${id} (${pairs.join(", ")})`;
+function readSpan(flags: FlagReader, nowMs: number): EventSpan {
+  // As in docker, a negative duration lies in the future.
+  const parse = (text: string, flag: string) =>
+    /^-\d.*[a-z]$/.test(text)
+      ? timestampOf(nowMs + durationMs(parseDuration(text.slice(1), flag)))
+      : parseSince(text, flag, nowMs);
+  const [since, until] = [flags.value("--since", parse), flags.value("--until", parse)];
+  if (until && compareTimes(since, until) > 0) {
+    const [from, to] = [since, until].map((time) => utcText(timestampMs(time)));
+    throw new UsageError(`--since (${from}) cannot be after --until (${to})`);
+  }
+  return { since, until };
 }

@@ -60,8 +60,15 @@ export const SERVICE_GROUP: GroupEntry = {
       load: async () => (await import("./rebalance.js")).SERVICE_REBALANCE_COMMAND,
     },
     {
+      usage: "history <service>",
+      summary: "List a service's revisions, with their authors and changes",
+      details: "The last revision is the present one",
+      load: async () => (await import("./history.js")).SERVICE_HISTORY_COMMAND,
+    },
+    {
       usage: "rollback <service>",
       summary: "Revert a service to its previous configuration",
+      details: 'With --to, it returns to any revision that "tsctl service history" lists',
       load: async () => (await import("./update.js")).SERVICE_ROLLBACK_COMMAND,
     },
     {

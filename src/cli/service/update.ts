@@ -14,6 +14,7 @@ import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
+import { parseRevision, rollBackToRevision } from "./roll-back-to.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -77,9 +78,11 @@ Examples:
 export const rollBackServiceCommand: Action = async (invocation) => {
   const [name = ""] = invocation.args;
   const waiting = readWaitFlags(invocation.flags);
+  const revision = new FlagReader(invocation.flags).value("--to", parseRevision);
   const connection = await invocation.connect();
   const service = await findService(connection, name);
-  await rollBack(invocation, connection, service);
+  if (revision === undefined) await rollBack(invocation, connection, service);
+  else await rollBackToRevision(invocation, connection, service, revision);
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return undefined;
@@ -93,4 +96,13 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
 }
 
 /** Defines `tsctl service rollback` and its flags. */
-export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = { configure: addWaitFlags, run: rollBackServiceCommand };
+export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--to <revision>", "Revision to return to (default: the previous specification)");
+    addWaitFlags(command).addHelpText(
+      "after",
+      "\nExample:\n  tsctl service history web\n  tsctl service rollback --to 3 web",
+    );
+  },
+  run: rollBackServiceCommand,
+};

@@ -15,6 +15,7 @@ import {
   type Object as WatchedObject,
   type WatchMessage_Event,
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { formatEnum } from "../../model/text/format.js";
@@ -24,11 +25,14 @@ import { nodeName, taskName } from "../objects.js";
 export const EVENT_TYPES = ["node", "service", "task", "network", "secret", "config"] as const;
 
 export interface ClusterEvent {
-  readonly type: (typeof EVENT_TYPES)[number];
+  /** One of {@link EVENT_TYPES}, or a type that only the history has. */
+  readonly type: string;
   readonly action: string;
   readonly id: string;
   readonly attributes: Readonly<Record<string, string>>;
   readonly timeMs: number;
+  /** Who, what and why; absent for an event that the history has not recorded. */
+  readonly recorded?: HistoryEvent;
 }
 
 type EventObject = NonNullable<WatchedObject["Object"]>;

@@ -4,10 +4,10 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { Connection } from "../../client/connection.js";
-import { type ClusterEvent, describeEvent } from "../../client/events/describe.js";
-import { watchChanges } from "../../client/events/watch.js";
+import type { ClusterEvent } from "../../client/events/describe.js";
+import { followEvents } from "../../client/events/follow.js";
 import { Backlog } from "./backlog.js";
-import { eventToJson } from "./events.js";
+import { eventToLine } from "./events.js";
 
 export interface EventLine {
   readonly event: ClusterEvent;
@@ -74,10 +74,9 @@ class EventFeed {
   async #broadcast(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        for await (const change of watchChanges(this.#manager, Date.now, signal)) {
-          const event = describeEvent(change, Date.now());
-          if (!event || signal.aborted) continue;
-          const line = Buffer.from(`${JSON.stringify(eventToJson(event))}\n`);
+        for await (const event of followEvents(this.#manager, { now: Date.now, signal })) {
+          if (signal.aborted) break;
+          const line = eventToLine(event);
           for (const listener of this.#listeners) listener({ event, line });
         }
       } catch {

@@ -47,6 +47,7 @@ export const FEATURES = [
   "image-access",
   "task-sockets",
   "load-balancing",
+  "history",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

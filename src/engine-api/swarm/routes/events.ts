@@ -1,42 +1,78 @@
-import { timestampMs } from "../../../api/time.js";
-import type { ApiCall } from "../../route.js";
+import { compareTimes, timestampMs, timestampOf } from "../../../api/time.js";
+import type { Connection } from "../../../client/connection.js";
+import type { ClusterEvent } from "../../../client/events/describe.js";
+import { type EventSpan, followEvents } from "../../../client/events/follow.js";
+import { ClientError } from "../../../client/failure.js";
+import { type ApiCall, ApiError } from "../../route.js";
 import { eventsOf } from "../event-feed.js";
 import { eventType, inType } from "../event-format.js";
-import { EVENT_FILTERS, isWantedEvent } from "../events.js";
-import { type Filters, filtersOf } from "../filters.js";
-import type { Cluster, Handlers } from "../handlers.js";
+import { EVENT_FILTERS, eventToLine, isWantedEvent } from "../events.js";
+import { filtersOf } from "../filters.js";
+import type { Handlers } from "../handlers.js";
 import { timeOf } from "../query.js";
 
 /** The longest time that a timer of Node can wait. */
 const MAX_MS = 2 ** 31 - 1;
 
+type IsWanted = (event: ClusterEvent) => boolean;
+
 export const eventHandlers: Handlers = {
   "GET /events": async (cluster, call) => {
     const filters = filtersOf(call, EVENT_FILTERS);
-    const until = timeOf(call, "until");
-    const endsInMs = until === undefined ? MAX_MS : timestampMs(until) - Date.now();
+    const lines = linesOf(cluster.manager(), spanOf(call), (event) => isWantedEvent(event, filters), call.signal);
     const contentType = eventType(call);
-    return { status: 200, contentType, stream: inType(contentType, linesOf(cluster, call, filters, endsInMs)) };
+    return { status: 200, contentType, stream: inType(contentType, lines) };
   },
 };
 
-/** Yields the events from now on, a line each. Those of the past are not kept. */
+function spanOf(call: ApiCall): EventSpan {
+  // `since=0` asks for all events.
+  const since = call.query.get("since") ? (timeOf(call, "since") ?? timestampOf(0)) : undefined;
+  const until = timeOf(call, "until");
+  if (until && compareTimes(since, until) > 0) {
+    const given = (name: string) => `\`${name}\` time (${call.query.get(name)})`;
+    throw new ApiError(400, `${given("since")} cannot be after ${given("until")}`);
+  }
+  return { since, until };
+}
+
+/** Yields the events, a line each. A listener that asks for past events has a stream of its own, so that the new ones follow without a gap. */
 async function* linesOf(
-  cluster: Cluster,
-  call: ApiCall,
-  filters: Filters,
+  manager: Connection,
+  span: EventSpan,
+  isWanted: IsWanted,
+  signal: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  if (span.since || span.until) {
+    try {
+      for await (const event of followEvents(manager, { ...span, now: Date.now, signal })) {
+        if (isWanted(event)) yield eventToLine(event);
+      }
+      return;
+    } catch (error) {
+      // On a worker, and with a manager of an earlier release, the engine's past events are all that there are.
+      if (!(error instanceof ClientError)) throw error;
+    }
+  }
+  yield* newLines(manager, span.until ? timestampMs(span.until) - Date.now() : MAX_MS, isWanted, signal);
+}
+
+async function* newLines(
+  manager: Connection,
   endsInMs: number,
+  isWanted: IsWanted,
+  signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   if (endsInMs <= 0) return;
   const controller = new AbortController();
   const end = () => controller.abort();
   const timer = setTimeout(end, Math.min(endsInMs, MAX_MS));
-  call.signal.addEventListener("abort", end, { once: true });
-  if (call.signal.aborted) end();
+  signal.addEventListener("abort", end, { once: true });
+  if (signal.aborted) end();
   try {
-    yield* eventsOf(cluster.manager(), (event) => isWantedEvent(event, filters), controller.signal);
+    yield* eventsOf(manager, isWanted, controller.signal);
   } finally {
     clearTimeout(timer);
-    call.signal.removeEventListener("abort", end);
+    signal.removeEventListener("abort", end);
   }
 }

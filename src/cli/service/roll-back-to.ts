@@ -1,0 +1,42 @@
+/** Implements `--to` of `tsctl service rollback`. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Connection } from "../../client/connection.js";
+import { findRevision, listRevisions, rollBackTo } from "../../client/history/revisions.js";
+import { serviceName } from "../../client/objects.js";
+import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
+import { parseWhole } from "../values/amount.js";
+import { warnOfVolumes } from "./volume-warnings.js";
+
+/** @throws UsageError */
+export function parseRevision(text: string, flag: string): number {
+  return parseWhole(text, flag, 1);
+}
+
+/** @throws ClientError when the revision is not kept, or cannot run any more */
+export async function rollBackToRevision(
+  invocation: Invocation,
+  connection: Connection,
+  service: Service,
+  number: number,
+): Promise<void> {
+  const { terminal } = invocation;
+  const revisions = await listRevisions(connection, service.id);
+  const revision = findRevision(service, revisions, number);
+  if (revision === revisions.at(-1)) {
+    terminal.writeError(`service ${serviceName(service)} is already at revision ${number}\n`);
+    return;
+  }
+  const { spec } = revision;
+  if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
+  await rollBackTo(connection, service, number);
+  // Those who go back to an earlier image rarely think of the scale that the service had then.
+  const [before, after] = [replicasOf(service.spec), replicasOf(spec)];
+  if (before !== after)
+    printWarnings(terminal, [`revision ${number} also changes the replicas from ${before} to ${after}`]);
+}
+
+function replicasOf(spec: ServiceSpec | undefined): number | undefined {
+  return spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : undefined;
+}

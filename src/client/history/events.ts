@@ -1,0 +1,42 @@
+/** Reads the events that the cluster keeps. */
+import {
+  type HistoryEvent,
+  HistoryEventsRequest,
+  type HistoryEventsResponse,
+  HistoryService,
+} from "../../api/generated/tswarm/v1/history.js";
+import type { Connection } from "../connection.js";
+import { resuming } from "../resuming-stream.js";
+import { explainOutdated } from "./support.js";
+
+/**
+ * Yields the events that match, oldest first. A stream that breaks is resumed after its last event, with whichever manager answers.
+ * @param signal ends the stream
+ * @throws NoHistoryError for a manager of an earlier release; ClientError when no manager answers at first, or none for too long
+ */
+export async function* readEvents(
+  connection: Connection,
+  request: Partial<HistoryEventsRequest>,
+  signal?: AbortSignal,
+): AsyncGenerator<HistoryEvent> {
+  for await (const { events } of readEventBatches(connection, request, signal)) yield* events;
+}
+
+/** As {@link readEvents}, in the manager's messages. */
+export async function* readEventBatches(
+  connection: Connection,
+  request: Partial<HistoryEventsRequest>,
+  signal?: AbortSignal,
+): AsyncGenerator<HistoryEventsResponse> {
+  let next: HistoryEventsRequest = { ...HistoryEventsRequest.fromPartial({}), ...request };
+  const open = () => connection.stream(HistoryService.events, next, signal);
+  try {
+    for await (const message of resuming(open, { isEndless: next.follow && !next.until, signal })) {
+      const last = message.events.at(-1);
+      if (last) next = { ...next, last: 0, afterSequence: last.sequence };
+      yield message;
+    }
+  } catch (error) {
+    throw explainOutdated(error);
+  }
+}

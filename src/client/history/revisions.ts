@@ -1,0 +1,45 @@
+/** Lists the revisions of a service, and returns to one of them. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { HistoryService, type Revision } from "../../api/generated/tswarm/v1/history.js";
+import type { Connection } from "../connection.js";
+import { NotFoundError } from "../failure.js";
+import { serviceName } from "../objects.js";
+import { retryOnConflict } from "../retry-on-conflict.js";
+import { explainOutdated } from "./support.js";
+
+/** Lists the kept revisions, oldest first; the last one is the present specification. @throws NoHistoryError, RpcError */
+export async function listRevisions(connection: Connection, serviceId: string): Promise<readonly Revision[]> {
+  try {
+    return (await connection.call(HistoryService.listRevisions, { serviceId })).revisions;
+  } catch (error) {
+    throw explainOutdated(error);
+  }
+}
+
+/** @throws NotFoundError, which names the revisions that are kept */
+export function findRevision(service: Service, revisions: readonly Revision[], number: number): Revision {
+  const found = revisions.find((revision) => revision.number === number);
+  if (found) return found;
+  const [first, last] = [revisions[0]?.number, revisions.at(-1)?.number];
+  const kept = first === last ? `only revision ${first}` : `revisions ${first} to ${last}`;
+  throw new NotFoundError(`service ${serviceName(service)} has no revision ${number}: the history keeps ${kept}`);
+}
+
+/**
+ * Returns a service to a revision, with the image digests that it ran, and as a rollback proceeds. Registry credentials and a migration's hold stay.
+ * @throws NoHistoryError; RpcError when the revision is not kept, or needs a secret, config or network that is gone
+ */
+export async function rollBackTo(connection: Connection, service: Service, revision: number): Promise<void> {
+  const serviceId = service.id;
+  try {
+    await retryOnConflict(`service ${serviceName(service)}`, service, {
+      write: ({ meta }) =>
+        connection.call(HistoryService.rollBack, { serviceId, serviceVersion: meta?.version, revision }),
+      reread: async () =>
+        (await connection.call(ControlService.getService, { serviceId, insertDefaults: false })).service,
+    });
+  } catch (error) {
+    throw explainOutdated(error);
+  }
+}
