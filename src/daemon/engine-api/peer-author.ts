@@ -10,6 +10,7 @@ import { descriptorOf } from "./protocol.js";
 
 /** The engine names a container's cgroup by its id: `/docker/ID`, or `/system.slice/docker-ID.scope`. */
 const CONTAINER_CGROUP = /[/-]([0-9a-f]{64})(?:\.scope)?(?:\/|$)/m;
+const NO_LOGIN = 2 ** 32 - 1;
 
 /**
  * @param expected for whom the socket is meant; a peer that is in no container of the engine is a user only on the socket for users
@@ -28,9 +29,9 @@ export async function peerAuthor(
     return task ? { kind: "task", name: task } : { kind: "container", name: container.name };
   }
   if (expected === "task") return { kind: "task", name: "" };
-  // As tsctl does, this names the person behind sudo. Only root is believed, which could be any user anyway.
-  const [, sudoUser] = (uid === 0 && /(?:^|\0)SUDO_USER=([^\0]+)/.exec(await textOf(`/proc/${pid}/environ`))) || [];
-  return { kind: "user", name: sudoUser ?? userNames(await textOf("/etc/passwd"))(uid) };
+  // The login uid survives sudo and su, so it names the person behind root. A process that no login has started has none.
+  const login = uid === 0 ? Number((await textOf(`/proc/${pid}/loginuid`)) || NO_LOGIN) : NO_LOGIN;
+  return { kind: "user", name: userNames(await textOf("/etc/passwd"))(login === NO_LOGIN ? uid : login) };
 }
 
 /** The process may have ended, or be hidden from this one. */
