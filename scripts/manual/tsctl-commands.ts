@@ -9,6 +9,11 @@ export function commandsFrom(command: Command): Command[] {
   return [command, ...command.commands.flatMap(commandsFrom)];
 }
 
+/** Returns whether a command does something itself. One that has subcommands does if it has flags of its own, as `dashboard` has. */
+export function isRunnable(command: Command): boolean {
+  return command.commands.length === 0 || ownFlags(command).length > 0;
+}
+
 /** Returns the words that name a command: `tsctl node ls`. */
 export function pathOf(command: Command): string {
   return command.parent ? `${pathOf(command.parent)} ${command.name()}` : command.name();

@@ -2,7 +2,7 @@
 import type { Command, Option } from "commander";
 import { WrappingCommand } from "../../src/help/wrapping-command.js";
 import { bold, definition, escaped, literal, page } from "./roff.js";
-import { ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
+import { commandsFrom, isRunnable, ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
 
 const ENVIRONMENT = {
   TSWARM_HOST: "Default for --socket",
@@ -60,7 +60,7 @@ function groupPage(group: Command, version: string): string {
     ["NAME", escaped(`${name} - ${group.summary().charAt(0).toLowerCase()}${group.summary().slice(1)}`)],
     ["SYNOPSIS", `${bold(pathOf(group))} \\fIcommand\\fR [\\fIoptions\\fR] [\\fIargument\\fR ...]`],
     ["DESCRIPTION", introduction(group) + footer(group)],
-    ["COMMANDS", group.commands.map(commandText).join("")],
+    ["COMMANDS", commandsFrom(group).filter(isRunnable).map(commandText).join("")],
     ["SEE ALSO", `${bold("tsctl")}(1) for the global options and the exit status`],
   ]);
 }

@@ -1,7 +1,7 @@
 /** Generates the blocks of docs/tsctl.md: the global flags, and each command's heading, summary and flags. */
 import type { Command, Option } from "commander";
 import { flagTables } from "./markdown.js";
-import { commandsFrom, ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
+import { commandsFrom, isRunnable, ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
 
 /** The commands that list only how their flags differ from those of another. */
 const BASES: Readonly<Record<string, string>> = {
@@ -14,7 +14,7 @@ const BASES: Readonly<Record<string, string>> = {
 };
 
 export function tsctlBlocks(): Map<string, string> {
-  const leaves = commandsFrom(TSCTL).filter(({ commands }) => commands.length === 0);
+  const leaves = commandsFrom(TSCTL).filter(isRunnable);
   const blocks = leaves.map((command) => {
     const base = leaves.find((other) => pathOf(other) === BASES[pathOf(command)]);
     const aliases = command.aliases().map((alias) => `\`${alias}\``);

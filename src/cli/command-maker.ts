@@ -24,6 +24,8 @@ export interface LeafEntry {
   readonly details?: string;
   /** Imports the command's module. */
   readonly load: () => Promise<CommandDefinition>;
+  /** The groups of subcommands below a command without arguments, as `token` is below `dashboard`. */
+  readonly groups?: readonly GroupEntry[];
 }
 
 /** A command that only holds subcommands. */

@@ -15,6 +15,7 @@ import {
 } from "./command-maker.js";
 import { COMPLETION_GROUP } from "./completion/commands.js";
 import { CONTEXT_GROUP } from "./context/commands.js";
+import { DASHBOARD_ENTRY } from "./dashboard/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
 import { IMAGE_GROUP } from "./image/commands.js";
 import { MIGRATE_GROUP } from "./migrate/commands.js";
@@ -50,6 +51,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     },
   ],
   "Diagnostics:": [
+    DASHBOARD_ENTRY,
     NET_GROUP,
     {
       usage: "doctor",
@@ -97,8 +99,8 @@ export async function loadCommands(words?: readonly string[]): Promise<LoadedCom
       loaded.set(entry, undefined);
       const position = rest?.findIndex((word) => isNamed(entry, word)) ?? 0;
       if (position < 0) continue;
-      if ("commands" in entry) await visit(entry.commands, rest?.slice(position + 1));
-      else loaded.set(entry, await entry.load());
+      if (!("commands" in entry)) loaded.set(entry, await entry.load());
+      await visit("commands" in entry ? entry.commands : (entry.groups ?? []), rest?.slice(position + 1));
     }
   };
   await visit(TOP_LEVEL, words);
@@ -137,6 +139,7 @@ export function addEntries(
       leaf.aliases(entry.aliases ?? []);
       if (entry.details) leaf.description(`${entry.summary}. ${entry.details}.`);
       loaded.get(entry)?.configure?.(leaf);
+      if (entry.groups) addEntries(leaf.enablePositionalOptions(), maker, entry.groups, loaded);
     }
   }
 }

@@ -88,8 +88,8 @@ async function pass(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void
   if (!stream.write(bytes)) await new Promise<void>((resolve) => stream.once("drain", resolve));
 }
 
-/** Matches join tokens and unlock keys, also those with a typing error in them. */
-const SECRETS = /\b(SWMTKN|SWMKEY)-[A-Za-z0-9+/=-]+/gi;
+/** Matches join tokens, unlock keys and dashboard tokens, also those with a typing error in them. */
+const SECRETS = /\b(SWMTKN|SWMKEY|SWMDSH)-[A-Za-z0-9+/=-]+/gi;
 
 /** Removes secrets from a text for errors and progress, so that a secret typed in a wrong place is not repeated. */
 export function withoutSecrets(text: string): string {

@@ -83,8 +83,8 @@ async function issue(invocation: Invocation, name: string, flags: FlagReader) {
   return undefined;
 }
 
-/** Reads the lifetime of a certificate, which may also be given in days, as in `30d`. */
-function parseExpiry(text: string, flag: string) {
+/** Reads the lifetime of a certificate or a token, which may also be given in days, as in `30d`. */
+export function parseExpiry(text: string, flag: string) {
   const [, days] = /^(\d{1,5})d$/.exec(text) ?? [];
   try {
     return parseDuration(days === undefined ? text : `${Number(days) * 24}h`, flag);

@@ -1,0 +1,36 @@
+import type { LeafEntry } from "../command-maker.js";
+
+/** The entry of `tsctl dashboard`, and its subcommands. */
+export const DASHBOARD_ENTRY: LeafEntry = {
+  usage: "dashboard",
+  summary: "Serve the web dashboard on this machine",
+  details: "It prints a link that signs one browser in, and the next link whenever one has been used",
+  load: async () => (await import("./serve.js")).DASHBOARD_COMMAND,
+  groups: [
+    {
+      name: "token",
+      summary: "Manage the tokens for tswarmd --dashboard-addr",
+      commands: [
+        {
+          usage: "create <name>",
+          summary: "Create a token",
+          details: "The token is printed once, and is valid on every manager",
+          load: async () => (await import("./tokens.js")).TOKEN_CREATE_COMMAND,
+        },
+        {
+          usage: "ls",
+          aliases: ["list"],
+          summary: "List tokens",
+          load: async () => (await import("./tokens.js")).TOKEN_LS_COMMAND,
+        },
+        {
+          usage: "rm <name...>",
+          aliases: ["remove"],
+          summary: "Revoke one or more tokens",
+          details: "Browsers that use them are signed out",
+          load: async () => (await import("./tokens.js")).TOKEN_RM_COMMAND,
+        },
+      ],
+    },
+  ],
+};

@@ -1,0 +1,125 @@
+/** Implements `tsctl dashboard token`, which manages the tokens with which people sign in at `tswarmd --dashboard-addr`. */
+import { utcText } from "../../api/time.js";
+import type { Connection } from "../../client/connection.js";
+import { currentCluster } from "../../client/objects.js";
+import { isClientName, type Labels } from "../../model/labels/client-labels.js";
+import {
+  type DashboardToken,
+  dashboardTokens,
+  hashOfSecret,
+  newDashboardToken,
+  withoutToken,
+  withToken,
+} from "../../model/labels/dashboard-tokens.js";
+import { changeCluster } from "../cluster/change.js";
+import { parseExpiry } from "../cluster/client-certificates.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, ExitCode, UsageError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import { forEachArgument } from "../inspect.js";
+import type { Action } from "../invocation.js";
+import { addListFlags, printChanged, printJson, printList } from "../render/list.js";
+import { oneOf } from "../values/amount.js";
+import { durationMs } from "../values/duration.js";
+
+const DAY_MS = 86_400_000;
+/** Tokens have the same default lifetime as client certificates. */
+const DEFAULT_EXPIRY_MS = 90 * DAY_MS;
+const MIN_EXPIRY_MS = 60_000;
+const MAX_EXPIRY_MS = 3650 * DAY_MS;
+/** The number is limited because each token is a label of the cluster, and every answer about the cluster contains them all. */
+const MAX_TOKENS = 200;
+
+const createToken: Action = async (invocation) => {
+  const { terminal, settings } = invocation;
+  const [name = ""] = invocation.args;
+  const flags = new FlagReader(invocation.flags);
+  if (!isClientName(name)) throw new UsageError(`invalid name "${name}": only letters, digits and .-_ are allowed`);
+  const role = flags.value("--role", oneOf("viewer", "operator")) ?? "viewer";
+  const expiresMs = terminal.now() + (flags.value("--expiry", parseLifetimeMs) ?? DEFAULT_EXPIRY_MS);
+  const token = newDashboardToken();
+  await changeLabels(await invocation.connect(), (labels) => {
+    // The names of expired tokens can be used again.
+    const expired = dashboardTokens(labels).filter((one) => one.expiresMs <= terminal.now());
+    const current = expired.reduce((all, one) => withoutToken(all, one.name), labels);
+    const valid = dashboardTokens(current);
+    if (valid.some((one) => one.name === name)) {
+      throw new CommandError(`token ${name} already exists: revoke it first with "tsctl dashboard token rm ${name}"`);
+    }
+    if (valid.length >= MAX_TOKENS) {
+      throw new CommandError(`limit of ${MAX_TOKENS} tokens reached: revoke some with "tsctl dashboard token rm"`);
+    }
+    return withToken(current, { name, hash: hashOfSecret(token), role, expiresMs });
+  });
+  const expires = utcText(expiresMs);
+  if (settings.format === "json") {
+    printJson(invocation, { name, role, expires, token });
+    return undefined;
+  }
+  terminal.write(`${token}\n`);
+  terminal.writeError(
+    `This ${role}'s token is valid until ${expires}, and is not shown again.\nSign in with it at any manager that runs with tswarmd --dashboard-addr.\n`,
+  );
+  return undefined;
+};
+
+/** Defines `tsctl dashboard token create` and its flags. */
+export const TOKEN_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--role <role>", "Role of the token: viewer (reads only) or operator (default: viewer)")
+      .option("--expiry <duration>", "Validity period of the token (default: 90d)")
+      .addHelpText("after", "\nExample:\n  tsctl dashboard token create --role operator --expiry 30d alice");
+  },
+  run: createToken,
+};
+
+const listTokens: Action = async (invocation) => {
+  const { spec } = await currentCluster(await invocation.connect());
+  const nowMs = invocation.terminal.now();
+  const until = ({ expiresMs }: DashboardToken) => utcText(expiresMs);
+  await printList(invocation, {
+    rows: dashboardTokens(spec?.annotations?.labels),
+    id: ({ name }) => name,
+    columns: [
+      { title: "NAME", value: ({ name }) => name },
+      { title: "ROLE", value: ({ role }) => role },
+      { title: "EXPIRES", value: (one) => (one.expiresMs <= nowMs ? `${until(one)}, expired` : until(one)) },
+    ],
+    json: (one) => ({ name: one.name, role: one.role, expires: until(one) }),
+  });
+  return undefined;
+};
+
+/** Defines `tsctl dashboard token ls` and its flags. */
+export const TOKEN_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listTokens };
+
+const removeTokens: Action = async (invocation) => {
+  const connection = await invocation.connect();
+  const removed: { id: string; name: string }[] = [];
+  const failed = await forEachArgument(invocation, async (name) => {
+    await changeLabels(connection, (labels) => {
+      if (!dashboardTokens(labels).some((one) => one.name === name)) throw new CommandError(`no such token: ${name}`);
+      return withoutToken(labels, name);
+    });
+    removed.push({ id: name, name });
+  });
+  printChanged(invocation, removed, "name");
+  return failed ? ExitCode.failure : ExitCode.success;
+};
+
+/** Defines `tsctl dashboard token rm`. */
+export const TOKEN_RM_COMMAND: CommandDefinition = { run: removeTokens };
+
+function parseLifetimeMs(text: string, flag: string): number {
+  const lifetimeMs = durationMs(parseExpiry(text, flag));
+  if (lifetimeMs >= MIN_EXPIRY_MS && lifetimeMs <= MAX_EXPIRY_MS) return lifetimeMs;
+  throw new UsageError(`${flag}: must be between 1m and ${MAX_EXPIRY_MS / DAY_MS}d`);
+}
+
+async function changeLabels(connection: Connection, change: (labels: Labels) => Labels): Promise<void> {
+  await changeCluster(connection, (spec) => {
+    const annotations = { name: "", indices: [], labels: {}, ...spec.annotations };
+    return { ...spec, annotations: { ...annotations, labels: change(annotations.labels) } };
+  });
+}

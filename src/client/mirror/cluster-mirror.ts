@@ -1,0 +1,159 @@
+/** Keeps a copy of the cluster's objects up to date, and knows when and why it is not. */
+
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import { pause, Wakeup } from "../../async/wakeup.js";
+import { askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
+import { type Connection, TimeoutError } from "../connection.js";
+import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
+import { MirroredObjects } from "./mirrored-objects.js";
+
+const { WATCH_ACTION_CREATE, WATCH_ACTION_UPDATE, WATCH_ACTION_REMOVE } = WatchActionKind;
+const KINDS = ["node", "service", "task", "network", "tswarm.volume-pin", "tswarm.volume-move"];
+const WATCH: WatchRequest = {
+  entries: KINDS.map((kind) => ({
+    kind,
+    action: WATCH_ACTION_CREATE | WATCH_ACTION_UPDATE | WATCH_ACTION_REMOVE,
+    filters: [],
+  })),
+  resumeFrom: undefined,
+  includeOldObject: false,
+};
+const MANAGERS = nodesRequest({ roles: [NodeRole.MANAGER] });
+
+/** The least time between two snapshots, and between two lists of pins, however often the cluster changes. */
+const SNAPSHOT_PAUSE_MS = 200;
+const PINS_PAUSE_MS = 500;
+/** The delay before the objects are listed again after an error. */
+const RETRY_MS = 1000;
+/** A watch is silent both when nothing changes and when its manager is frozen, so the manager is asked a small question. */
+const PROBE_INTERVAL_MS = 2000;
+const PROBE_TIMEOUT_MS = 3000;
+/** After so many probes without an answer the connection is opened anew: that to a host without power never ends by itself. */
+const MAX_SILENT_PROBES = 3;
+
+const NO_LEADER =
+  "the managers have no leader: this is the last state that they agreed on, and nothing can be changed until more than half of them are online";
+
+export class ClusterMirror {
+  readonly #connection: Connection;
+  readonly #objects = new MirroredObjects();
+  readonly #objectsChanged = new Wakeup();
+  readonly #pinsOutdated = new Wakeup();
+  readonly #snapshotTaken = new Wakeup();
+  #snapshot: ClusterSnapshot | undefined;
+  #isListed = false;
+  #watchProblem = "";
+  #probeProblem = "";
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** The latest snapshot; undefined until the objects have been listed. */
+  get snapshot(): ClusterSnapshot | undefined {
+    return this.#snapshot;
+  }
+
+  /** Why the snapshot may be out of date; empty while it is not. */
+  get stale(): string {
+    return this.#probeProblem || this.#watchProblem;
+  }
+
+  /** Follows the cluster, through all errors, until the signal is aborted. */
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#follow(signal), this.#followPins(signal), this.#probe(signal), this.#publish(signal)]);
+  }
+
+  /** Resolves when the snapshot is another one than that which was seen, when the time is up, or when the signal is aborted. */
+  async nextSnapshot(seen: ClusterSnapshot | undefined, signal: AbortSignal, timeoutMs?: number): Promise<void> {
+    if (this.#snapshot === seen) await this.#snapshotTaken.after(this.#snapshotTaken.count, signal, timeoutMs);
+  }
+
+  async #follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await this.#listAndWatch(signal);
+        this.#watchProblem = "the manager has ended the watch";
+      } catch (error) {
+        this.#watchProblem = this.#explain(error);
+      }
+      await pause(RETRY_MS, signal);
+    }
+  }
+
+  /** The first message of a watch says that it has begun. Lists that are made after it therefore leave no gap. */
+  async #listAndWatch(signal: AbortSignal): Promise<void> {
+    let isFirst = true;
+    for await (const { events } of this.#connection.stream(WatchService.watch, WATCH, signal)) {
+      if (isFirst) await this.#list();
+      isFirst = false;
+      for (const event of events) {
+        this.#objects.apply(event);
+        // The list of pins also names the services of each volume, and the managers that are too old.
+        if (event.object?.Object?.$case !== "task") this.#pinsOutdated.wake();
+      }
+      this.#objectsChanged.wake();
+    }
+  }
+
+  async #list(): Promise<void> {
+    const connection = this.#connection;
+    const [nodes, services, tasks, networks, pins] = await Promise.all([
+      listNodes(connection),
+      listServices(connection),
+      listTasks(connection),
+      listNetworks(connection),
+      askForPins(connection),
+    ]);
+    this.#objects.replace({ nodes, services, tasks, networks });
+    this.#objects.setPins(pins);
+    this.#isListed = true;
+    this.#watchProblem = "";
+    if (!pins) this.#pinsOutdated.wake();
+  }
+
+  async #followPins(signal: AbortSignal): Promise<void> {
+    for (let seen = 0; ; ) {
+      seen = await this.#pinsOutdated.after(seen, signal);
+      if (signal.aborted) return;
+      const pins = await askForPins(this.#connection).catch(() => undefined);
+      if (this.#objects.setPins(pins)) this.#objectsChanged.wake();
+      if (!pins) this.#pinsOutdated.wake();
+      await pause(pins ? PINS_PAUSE_MS : RETRY_MS, signal);
+    }
+  }
+
+  async #probe(signal: AbortSignal): Promise<void> {
+    const connection = this.#connection;
+    for (let silent = 0; !signal.aborted; await pause(PROBE_INTERVAL_MS, signal)) {
+      try {
+        const { nodes } = await connection.call(ControlService.listNodes, MANAGERS, PROBE_TIMEOUT_MS);
+        if (this.#objects.setManagerStatuses(nodes)) this.#objectsChanged.wake();
+        this.#probeProblem = connection.staleMs > 0 ? NO_LEADER : "";
+        silent = 0;
+      } catch (error) {
+        this.#probeProblem = this.#explain(error);
+        silent = error instanceof TimeoutError ? silent + 1 : 0;
+        if (silent > 0 && silent % MAX_SILENT_PROBES === 0 && !signal.aborted) connection.close();
+      }
+    }
+  }
+
+  async #publish(signal: AbortSignal): Promise<void> {
+    for (let seen = 0; ; ) {
+      seen = await this.#objectsChanged.after(seen, signal);
+      if (signal.aborted) return;
+      if (!this.#isListed) continue;
+      this.#snapshot = this.#objects.snapshot();
+      this.#snapshotTaken.wake();
+      await pause(SNAPSHOT_PAUSE_MS, signal);
+    }
+  }
+
+  #explain(error: unknown): string {
+    if (!(error instanceof TimeoutError)) return (error as Error).message;
+    return `the manager at ${this.#connection.address} does not answer: it is frozen, cut off or waiting for an election`;
+  }
+}

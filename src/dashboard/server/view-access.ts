@@ -1,0 +1,89 @@
+/** Decides what views may ask the cluster, and what a viewer sees of the answers. No view gets any other access, so none can leak a value. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { LogsService } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
+import { TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
+import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
+import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
+import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
+import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import type { Connection } from "../../client/connection.js";
+import type { Role } from "../protocol.js";
+import { viewerConfig, viewerService, viewerSpec, viewerTask, viewerVolume } from "./hidden-values.js";
+
+type Filter = (response: unknown) => unknown;
+
+/** Allows a method. @param forViewer returns what a viewer sees of a response */
+function read<Response>(
+  { path }: { readonly path: string; readonly responseDeserialize: (bytes: Buffer) => Response },
+  forViewer: (response: Response) => NoInfer<Response> = (response) => response,
+): readonly [string, Filter] {
+  return [path, forViewer as Filter];
+}
+
+const READS: ReadonlyMap<string, Filter> = new Map([
+  read(ControlService.listNodes),
+  read(ControlService.getNode),
+  read(ControlService.listNetworks),
+  read(ControlService.getNetwork),
+  read(ControlService.listServices, ({ services }) => ({ services: services.map(viewerService) })),
+  read(ControlService.getService, ({ service }) => ({ service: service && viewerService(service) })),
+  read(ControlService.listServiceStatuses),
+  read(ControlService.listTasks, ({ tasks }) => ({ tasks: tasks.map(viewerTask) })),
+  read(ControlService.getTask, ({ task }) => ({ task: task && viewerTask(task) })),
+  read(ControlService.listConfigs, ({ configs }) => ({ configs: configs.map(viewerConfig) })),
+  read(ControlService.getConfig, ({ config }) => ({ config: config && viewerConfig(config) })),
+  read(ControlService.listClusters, ({ clusters }) => ({
+    clusters: clusters.map(({ rootCa, spec, ...cluster }) => ({
+      ...cluster,
+      rootCa: rootCa && { ...rootCa, joinTokens: undefined },
+      spec: spec && { ...spec, taskDefaults: undefined },
+    })),
+  })),
+  read(HistoryService.events),
+  read(HistoryService.listRevisions, (response) => ({
+    ...response,
+    revisions: response.revisions.map((revision) => ({
+      ...revision,
+      spec: revision.spec && viewerSpec(revision.spec),
+    })),
+  })),
+  // Docker's nodes attach the environment variables that `--log-opt env` names.
+  read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
+  read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
+  read(VolumePinsService.listPins),
+  read(VolumePinsService.getMove),
+  read(TaskAccessService.usage),
+  read(InspectorService.observe),
+  read(NodeMembersService.view),
+  read(LocalManagerService.status),
+]);
+
+/** Returns the connection for views. It only reads, whatever the role. */
+export function viewConnection(connection: Connection, role: Role): Connection {
+  const filterOf = <Response>(path: string): ((response: Response) => Response) => {
+    const filter = READS.get(path);
+    if (!filter) throw new Error(`views may not call ${path}`);
+    return (response) => (role === "viewer" ? (filter(response) as Response) : response);
+  };
+  return {
+    address: connection.address,
+    get staleMs() {
+      return connection.staleMs;
+    },
+    get stateVersion() {
+      return connection.stateVersion;
+    },
+    async call(method, request, timeoutMs) {
+      const filter = filterOf<ReturnType<typeof method.responseDeserialize>>(method.path);
+      return filter(await connection.call(method, request, timeoutMs));
+    },
+    async *stream(method, request, signal) {
+      const filter = filterOf<ReturnType<typeof method.responseDeserialize>>(method.path);
+      for await (const response of connection.stream(method, request, signal)) yield filter(response);
+    },
+    exchange: ({ path }) => Promise.reject(new Error(`views may not call ${path}`)),
+    close: () => undefined,
+  };
+}
