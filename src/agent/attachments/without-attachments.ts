@@ -5,7 +5,7 @@ import { containerOfAttachment } from "./attached-container.js";
 
 const NO_SANDBOX: TaskSandbox = { namespacePath: "", hostname: "", resolvConf: "", hosts: "" };
 
-export function withoutAttachments(network: Required<TaskNetwork>): TaskNetwork {
+export function withoutAttachments(network: TaskNetwork & Required<Pick<TaskNetwork, "portStatus">>): TaskNetwork {
   return {
     connect: async (task, ...rest) =>
       containerOfAttachment(task) === undefined ? network.connect(task, ...rest) : NO_SANDBOX,
@@ -15,5 +15,6 @@ export function withoutAttachments(network: Required<TaskNetwork>): TaskNetwork 
     withdraw: (taskId) => network.withdraw(taskId),
     release: (taskId) => network.release(taskId),
     portStatus: (task) => network.portStatus(task),
+    portNote: (task) => network.portNote?.(task) ?? "",
   };
 }

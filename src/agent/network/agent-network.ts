@@ -32,7 +32,13 @@ import type { RowOwner } from "./rows/endpoint-rows.js";
 import { PortReports } from "./rows/port-reports.js";
 import { RowPublisher } from "./rows/row-publisher.js";
 import { servicePeers } from "./rows/service-peers.js";
-import { type SandboxSockets, untilListening, untilServed, type WaitContext } from "./task-readiness.js";
+import {
+  type SandboxSockets,
+  silentPortsNote,
+  untilListening,
+  untilServed,
+  type WaitContext,
+} from "./task-readiness.js";
 import { ipv6Blocker } from "./wanted/ipv6-support.js";
 
 /** The resolver as the network uses it: it answers inside sandboxes. */
@@ -270,6 +276,11 @@ export class AgentNetwork implements TaskNetwork {
     if (networkOfNode(task) === "host") return undefined;
     const ports = (task.endpoint?.ports ?? []).filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
     return ports.length === 0 ? undefined : { ports };
+  }
+
+  portNote(task: Task): string {
+    const local = this.#tasks.get(task.id)?.task;
+    return local && networkOfNode(task) !== "host" ? silentPortsNote(local, this.#options) : "";
   }
 
   /** Releases the sandboxes of tasks that the worker does not know any more. */

@@ -3,6 +3,7 @@
  * sandbox.
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
+import { portNoteText } from "../../model/port-notes.js";
 import { type Clock, systemClock } from "../worker/clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import type { LocalTask, PublishedPort } from "./local-task.js";
@@ -15,6 +16,8 @@ export interface SandboxSockets {
   readonly silentPorts: (sandboxId: string, ports: readonly PublishedPort[]) => readonly PublishedPort[];
   /** Returns the ports that programs in the sandbox listen on. Without it, only published ports are waited for. */
   readonly servedPorts?: (sandboxId: string) => ListeningPorts;
+  /** Returns those of the ports that a program in the sandbox listens on at a loopback address. */
+  readonly loopbackPorts?: (sandboxId: string, ports: readonly PublishedPort[]) => readonly PublishedPort[];
 }
 
 /** What a wait knows besides the task and its sockets. */
@@ -65,9 +68,20 @@ export async function untilListening(
     if (waitedMs < LISTEN_DEADLINE_MS) return false;
     if (waitedMs < SLOW_START_DEADLINE_MS && mayStartSlowly && peers(local).isAnotherServing && isSilent())
       return false;
-    const names = [...new Set(missing.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`))].join(", ");
+    const names = portNames(missing).join(", ");
     onLimit?.(`is not listening on ${names || "any port"} after ${seconds(waitedMs)}; sending it traffic anyway`);
     return true;
+  });
+}
+
+/** Says on which of a task's published ports nothing listens, and where its programs listen instead; empty when all are served. */
+export function silentPortsNote({ id, ingressPorts, hostPorts }: LocalTask, sockets: SandboxSockets): string {
+  const silent = sockets.silentPorts(id, [...ingressPorts, ...hostPorts]);
+  if (silent.length === 0) return "";
+  return portNoteText({
+    silent: portNames(silent),
+    listening: sockets.servedPorts ? portNames(portList(sockets.servedPorts(id))) : [],
+    loopback: portNames(sockets.loopbackPorts?.(id, silent) ?? []),
   });
 }
 
@@ -112,6 +126,10 @@ function portList(ports: ListeningPorts): readonly PublishedPort[] {
   return (["tcp", "udp"] as const).flatMap((protocol) =>
     ports[protocol].map((targetPort) => ({ protocol, targetPort, publishedPort: 0 })),
   );
+}
+
+function portNames(ports: readonly PublishedPort[]): readonly string[] {
+  return [...new Set(ports.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`))];
 }
 
 function seconds(ms: number): string {

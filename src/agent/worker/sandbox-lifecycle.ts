@@ -5,6 +5,7 @@ import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js
 import type { Log } from "../../log/log.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { backOffMs, type Clock } from "./clock.js";
+import { PortWatch } from "./port-watch.js";
 
 export interface ActivateOptions {
   /** Whether the task is expected to listen on some port, although it may publish none. */
@@ -39,6 +40,8 @@ export interface TaskNetwork {
   release(taskId: string): Promise<void>;
   /** Returns the ports that the running task has on this node itself; undefined when it has none. */
   portStatus?(task: Task): PortStatus | undefined;
+  /** Says on which of its published ports nothing listens in the task's sandbox; empty when all are served. @throws Error when it cannot look */
+  portNote?(task: Task): string;
 }
 
 export interface SandboxLifecycleDependencies {
@@ -53,6 +56,7 @@ export class SandboxLifecycle {
   readonly #deps: SandboxLifecycleDependencies;
   readonly #taskId: string;
   readonly #label: string;
+  readonly #ports: PortWatch;
   #connected = false;
   #released: boolean;
   #adopting = false;
@@ -66,6 +70,7 @@ export class SandboxLifecycle {
   /**
    * Creates the life cycle of one task's sandbox.
    * @param mayExist whether an earlier agent may have left a sandbox behind
+   * @param onPortNote called when {@link portNote} has changed
    */
   constructor(
     network: TaskNetwork,
@@ -73,12 +78,19 @@ export class SandboxLifecycle {
     taskId: string,
     label: string,
     mayExist: boolean,
+    onPortNote: () => void = () => {},
   ) {
     this.#network = network;
     this.#deps = dependencies;
     this.#taskId = taskId;
     this.#label = label;
     this.#released = !mayExist;
+    this.#ports = new PortWatch(dependencies, label, onPortNote);
+  }
+
+  /** What the task's status says about its published ports; undefined until this agent has looked. */
+  get portNote(): string | undefined {
+    return this.#ports.note;
   }
 
   get connected(): boolean {
@@ -100,6 +112,12 @@ export class SandboxLifecycle {
 
   async activate(task: Task, options?: ActivateOptions): Promise<void> {
     await this.#network.activate(task, options);
+    if (!options?.signal?.aborted) this.#watchPorts(task, "now");
+  }
+
+  #watchPorts(task: Task, when: "now" | "soon"): void {
+    const look = this.#network.portNote?.bind(this.#network, task);
+    if (look && !this.#hasEnded && task.endpoint?.ports.length) this.#ports.start(look, when);
   }
 
   /** Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over. */
@@ -118,6 +136,7 @@ export class SandboxLifecycle {
         await this.#network.connect(task());
         if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal });
         this.#connected = true;
+        this.#watchPorts(task(), "soon");
         break;
       } catch (error) {
         this.#deps.log(
@@ -135,6 +154,7 @@ export class SandboxLifecycle {
   async drain(task: Task, isBrief = false): Promise<void> {
     if (this.#isDrained) return;
     this.#isDrained = true;
+    this.#ports.stop();
     try {
       await this.#network.drain(task, { isBrief, signal: this.#detached.signal });
     } catch (error) {
@@ -145,6 +165,7 @@ export class SandboxLifecycle {
   /** Stops managing the network of a task that is detached from this agent. */
   detach(): void {
     this.#hasEnded = true;
+    this.#ports.stop();
     this.#detached.abort(DETACHED);
   }
 
@@ -152,6 +173,7 @@ export class SandboxLifecycle {
   ended(): void {
     if (this.#released) return;
     this.#hasEnded = true;
+    this.#ports.stop();
     this.#endedAtMs ??= this.#deps.clock.steady();
     this.#network.withdraw(this.#taskId);
   }
@@ -159,6 +181,7 @@ export class SandboxLifecycle {
   /** Notes that the task was stopped, and removes its sandbox. */
   async stopped(): Promise<void> {
     this.#hasEnded = true;
+    this.#ports.stop();
     this.#network.withdraw(this.#taskId);
     await this.#release();
   }

@@ -18,6 +18,7 @@ import type { Semaphore } from "../concurrency.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
 import { backOffMs, type Clock, MAX_RETRY_BACKOFF_MS } from "./clock.js";
+import { withPortNote } from "./port-watch.js";
 import { SandboxLifecycle, type TaskNetwork } from "./sandbox-lifecycle.js";
 import { exitError, stepStatus, type TaskRuntimeStatus, taskRuntimeStatus, taskStatus } from "./task-status.js";
 import {
@@ -95,6 +96,7 @@ export class TaskManager {
       task.id,
       this.#label,
       this.#state >= TaskState.STARTING,
+      () => this.#setStatus(stepStatus(this.#task.status)),
     );
   }
 
@@ -452,8 +454,9 @@ export class TaskManager {
     if (now.state === TaskState.STARTING) this.#setStatus({ ...now, err: reason });
   }
 
-  #setStatus(step: StepStatus): void {
+  #setStatus(next: StepStatus): void {
     if (this.#detached) return;
+    const step = withPortNote(next, this.#sandbox.portNote);
     const before = this.#task.status;
     const old = stepStatus(before);
     if (old.state === step.state && old.message === step.message && old.err === step.err) return;

@@ -20,8 +20,11 @@ export function taskStatus(
   portStatus: PortStatus | undefined,
   nowMs: number,
 ): TaskStatus {
+  // Lists show the time as that for which the task has been running, which a note on its ports does not change.
+  const isOnlyNote = step.state === TaskState.RUNNING && before?.state === step.state && before.err === step.err;
+  const now = { seconds: Math.floor(nowMs / 1000), nanos: Math.round((nowMs % 1000) * 1e6) };
   return {
-    timestamp: { seconds: Math.floor(nowMs / 1000), nanos: Math.round((nowMs % 1000) * 1e6) },
+    timestamp: isOnlyNote ? before.timestamp : now,
     state: step.state,
     message: step.message,
     err: step.err,

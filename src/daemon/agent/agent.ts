@@ -27,7 +27,7 @@ import { AgentNetwork } from "../../agent/network/agent-network.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting } from "../../agent/network/data-plane/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../../agent/network/inspect/dns-items.js";
-import { isServing, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
+import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
 import { encryptionsOf } from "../../agent/network/network-facts.js";
 import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
 import { membersAccess } from "../../agent/probe/members.js";
@@ -170,6 +170,7 @@ export class Agent {
       isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
       servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
+      loopbackPorts: (sandboxId, ports) => loopbackPorts(sandboxNamespace(nodeId, sandboxId), ports),
       expand: (task) => expandTask(task, templateNode),
       now: Date.now,
       log,

@@ -18,6 +18,9 @@ const FIRST_EPHEMERAL_PORT = 32_768;
 /** The limit on reported ports of one protocol, which keeps rows small for a program that listens on a range. */
 const MAX_SERVED_PORTS = 16;
 
+/** From where a socket can be reached. */
+type Scope = "outside" | "loopback";
+
 /** TCP_LISTEN and, for UDP, TCP_CLOSE of include/net/tcp_states.h: the values of `st` for a socket that accepts new flows. */
 export const LISTENING = { tcp: "0A", udp: "07" } as const;
 
@@ -30,6 +33,15 @@ export function silentPorts(namespaceName: string, ports: readonly PublishedPort
   return inNamespace(namespace, () => {
     const listening = { tcp: listeningPorts("tcp"), udp: listeningPorts("udp") };
     return ports.filter(({ protocol, targetPort }) => protocol !== "sctp" && !listening[protocol].has(targetPort));
+  });
+}
+
+/** Returns those of `ports` that a program of a sandbox listens on at a loopback address. */
+export function loopbackPorts(namespaceName: string, ports: readonly PublishedPort[]): readonly PublishedPort[] {
+  using namespace = openNamespace(namespaceName);
+  return inNamespace(namespace, () => {
+    const bound = { tcp: listeningPorts("tcp", "loopback"), udp: listeningPorts("udp", "loopback") };
+    return ports.filter(({ protocol, targetPort }) => protocol !== "sctp" && bound[protocol].has(targetPort));
   });
 }
 
@@ -72,10 +84,11 @@ export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "ud
   return { tcp: below("tcp"), udp: below("udp").filter((port) => port !== vxlanPort) };
 }
 
-function listeningPorts(protocol: "tcp" | "udp"): ReadonlySet<number> {
+function listeningPorts(protocol: "tcp" | "udp", scope: Scope = "outside"): ReadonlySet<number> {
   const ports = new Set<number>();
   for (const file of [protocol, `${protocol}6`]) {
-    for (const port of parseSockets(readTable(`/proc/thread-self/net/${file}`), LISTENING[protocol])) ports.add(port);
+    const table = readTable(`/proc/thread-self/net/${file}`);
+    for (const port of socketPorts(table, scope, [LISTENING[protocol]])) ports.add(port);
   }
   return ports;
 }
@@ -90,9 +103,13 @@ function readTable(path: string): string {
  * that are bound to a loopback address do not count, because they cannot be reached from outside.
  */
 export function parseSockets(table: string, ...states: readonly string[]): readonly number[] {
+  return socketPorts(table, "outside", states);
+}
+
+function socketPorts(table: string, scope: Scope, states: readonly string[]): readonly number[] {
   // One search skips the other lines: a busy server has tens of thousands in TIME_WAIT.
   const line = new RegExp(`^ *\\d+: (\\w+:)(\\w+) \\S+ (?:${states.join("|")})\\b`, "gm");
   return [...table.matchAll(line)].flatMap(([, address, port]) =>
-    LOOPBACK.test(address!) ? [] : [Number.parseInt(port!, 16)],
+    LOOPBACK.test(address!) === (scope === "loopback") ? [Number.parseInt(port!, 16)] : [],
   );
 }
