@@ -1,12 +1,12 @@
 import test from "ava";
 import fc from "fast-check";
 import { ItemState, NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
-import { tally, tallyKinds, verdict } from "../../src/cli/net/drift.js";
 import { observationJson } from "../../src/cli/net/inspect.js";
 import { networkUse } from "../../src/cli/net/list.js";
 import { contrast, readablePlace } from "../../src/cli/net/readable.js";
 import { renderObservations } from "../../src/cli/net/render.js";
 import { displayWidth } from "../../src/cli/render/table.js";
+import { tally, tallyKinds, verdict } from "../../src/client/drift.js";
 import { forAll } from "../for-all.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 

@@ -91,6 +91,7 @@ function isNamed(name: string): name is NamedKind {
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--format": ["table", "json"],
   "--availability": ["active", "pause", "drain"],
+  "--type": ["service", "task", "node"],
   "--role": ["manager", "worker"],
   "--autolock": ["true", "false"],
   "--runtime": ["process", "container"],

@@ -1,6 +1,7 @@
 import { InspectorService, type NodeObservation } from "../../api/generated/tswarm/v1/link.js";
 import { NodeObservation as NodeObservationCodec } from "../../api/generated-json/tswarm/v1/link.js";
 import type { Connection } from "../../client/connection.js";
+import { itemState, tally } from "../../client/drift.js";
 import { byName, listNetworks, listServices, networkName, serviceName } from "../../client/objects.js";
 import { mayBeId, pickOne } from "../../client/resolve.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
@@ -10,7 +11,6 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { networkSubnets, networkVnis } from "../network/columns.js";
 import { printJson } from "../render/list.js";
-import { itemState, tally } from "./drift.js";
 import { readablePlace } from "./readable.js";
 import { renderObservations } from "./render.js";
 

@@ -1,6 +1,6 @@
 import type { NodeObservation, ObservedItem } from "../../api/generated/tswarm/v1/link.js";
+import { isDrifted, itemState, nodeError, tally, tallyKinds, verdict } from "../../client/drift.js";
 import { type Column, renderTable, visible } from "../render/table.js";
-import { isDrifted, itemState, nodeError, tally, tallyKinds, verdict } from "./drift.js";
 import { contrast } from "./readable.js";
 
 const RED = "\x1b[31m";

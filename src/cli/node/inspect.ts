@@ -1,6 +1,7 @@
 import { NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manager.js";
 import { Node } from "../../api/generated-json/docker/swarmkit/v1/objects.js";
+import { diskProblem, encryptionText, networkProblems } from "../../client/node-remarks.js";
 import { findNode, listClusters, listNetworks, listTasks, nodeName, readManagerStatus } from "../../client/objects.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -22,7 +23,6 @@ import { genericText } from "../service/spec/generic-resource.js";
 import { renderTasks } from "../task/columns.js";
 import { nodeCertificates } from "./certificate.js";
 import { agentOf, containersText, engineOf } from "./containers.js";
-import { diskProblem, encryptionText, networkProblems } from "./problems.js";
 
 /** Implements `tsctl node inspect NODE…`. */
 export const inspectNodes: Action = async (invocation) => {

@@ -1,6 +1,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NODE_FILTERS } from "../../client/filters.js";
+import { diskProblem, networkProblems } from "../../client/node-remarks.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
@@ -12,7 +13,6 @@ import { availability, capital, formatEnum, managerStatus, nodeState } from "../
 import { readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
 import { agentOf, engineOf, unfitEngine } from "./containers.js";
-import { diskProblem, networkProblems } from "./problems.js";
 
 const RECOVERING =
   "the manager's disk lost Raft entries that it had acknowledged; it does not vote until the leader has restored them";

@@ -8,7 +8,4 @@ export function parseWords(text: string, flag: string): string[] {
   return words;
 }
 
-/** Quotes a word for a shell's command line, if it needs quotes. */
-export function quote(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
+export { quote } from "../../model/text/shell-quote.js";

@@ -1,14 +1,18 @@
+export interface Subject {
+  readonly kind: "cluster" | "service" | "node" | "network" | "volume";
+  readonly id: string;
+  readonly name: string;
+}
+
 /** Something that is wrong in the cluster, with its cause. All texts are single lines with names instead of ids. */
 export interface Problem {
   /** It stays the same for as long as the problem lasts. */
   readonly key: string;
   /** An error means that something does not serve. */
   readonly severity: "error" | "warning";
-  readonly subject: {
-    readonly kind: "cluster" | "service" | "node" | "network" | "volume";
-    readonly id: string;
-    readonly name: string;
-  };
+  readonly subject: Subject;
+  /** The other services and nodes that suffer from it. They have no problem of their own for that. */
+  readonly affected?: readonly Subject[];
   /** What a user notices: "0 of 3 replicas run". */
   readonly summary: string;
   /** Why: "its tasks exit with status 1 right after the start". */
@@ -16,4 +20,6 @@ export interface Problem {
   /** The command that helps, ready to be pasted into a shell. */
   readonly command: string;
   readonly sinceMs: number | undefined;
+  /** The task whose output may say more. */
+  readonly taskId?: string | undefined;
 }

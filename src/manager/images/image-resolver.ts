@@ -5,12 +5,12 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ImageReport } from "../../api/generated/tswarm/v1/service_images.js";
+import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type ImageRecord, type ImageRecords, recordText } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
-import { nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { hasEngine, ImageFinder, looksImagesUp } from "./image-finder.js";
 import { chooseLocal, isRefused, refusalText, warningText } from "./local-choice.js";
 import { planResolution, type ResolveOptions, type TagLookUp } from "./resolution-plan.js";

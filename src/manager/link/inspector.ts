@@ -39,9 +39,9 @@ export class Inspector {
 
   /** Asks every node; each answer is the node's state, or the reason why there is none. */
   async observe(request: ObserveRequest): Promise<ObserveResponse> {
-    const nodes = [...this.#store.view((read) => read.all("node"))].sort((a, b) =>
-      hostname(a).localeCompare(hostname(b)),
-    );
+    const nodes = [...this.#store.view((read) => read.all("node"))]
+      .filter(({ id }) => !request.nodeId || id === request.nodeId)
+      .sort((a, b) => hostname(a).localeCompare(hostname(b)));
     return { nodes: await Promise.all(nodes.map((node) => this.#observeNode(node, request))) };
   }
 

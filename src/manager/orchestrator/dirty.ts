@@ -5,9 +5,9 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
-import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
 

@@ -2,9 +2,9 @@
 
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { type Constraint, nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
 import type { SlotRules } from "./reconcile-slot.js";

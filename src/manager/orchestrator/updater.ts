@@ -12,8 +12,8 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
+import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { volumeUses } from "../../model/volume-use.js";
-import { nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
 import { successorLabels } from "../task-succession.js";

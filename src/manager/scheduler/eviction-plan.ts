@@ -7,10 +7,10 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { startsAfter } from "../task-succession.js";
-import { ConstraintError, nodeMatches, parseConstraints } from "./constraint.js";
 import { demandOf } from "./demand.js";
 import { coversGeneric, genericAmounts } from "./generic-resources.js";
 import { lacksEngine } from "./plugins.js";

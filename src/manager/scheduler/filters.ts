@@ -3,10 +3,10 @@
  * accept it. Volumes of the cluster will be another filter, before the last one.
  */
 
+import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
-import { fitsPlatform, nodeMatches } from "./constraint.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";
 import type { Requirements } from "./requirements.js";

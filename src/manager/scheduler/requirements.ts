@@ -2,10 +2,10 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type Constraint, ConstraintError, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { hostAccessOf } from "../../model/host-access.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
-import { type Constraint, ConstraintError, parseConstraints } from "./constraint.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
 import { type SpreadLabel, spreadLabels } from "./label-tree.js";

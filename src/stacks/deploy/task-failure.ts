@@ -1,13 +1,11 @@
 /** Finds the task that shows best why a service does not run, and what it has written last. */
 
-import type { LogMessage } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import type { ServiceView } from "../../client/convergence/view.js";
-import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
+import { readLastLines } from "../../client/logs/last-lines.js";
 import { createdMs, listServices, listTasks, taskName } from "../../client/objects.js";
-import { tailOf } from "../../model/logs/log-protocol.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 
 export interface TaskFailure {
@@ -45,18 +43,5 @@ export async function lastLines(
   count: number,
   now: () => number,
 ): Promise<readonly string[]> {
-  const messages: LogMessage[] = [];
-  const selector = { serviceIds: [], nodeIds: [], taskIds: [taskId] };
-  const options = { follow: false, tail: tailOf(count), since: undefined };
-  const reading = new ClusterLogReader(connection, selector, options, {
-    show: async (more) => void messages.push(...more),
-    warn: () => undefined,
-    now,
-  });
-  await reading.run().catch(() => undefined);
-  return Buffer.concat(messages.map(({ data }) => data))
-    .toString("utf8")
-    .split("\n")
-    .filter((line) => line.trim() !== "")
-    .slice(-count);
+  return (await readLastLines(connection, taskId, count, now)).lines;
 }

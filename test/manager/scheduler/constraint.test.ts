@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ConstraintError, nodeMatches, parseConstraints } from "../../../src/manager/scheduler/constraint.js";
+import { ConstraintError, nodeMatches, parseConstraints } from "../../../src/model/constraint.js";
 
 interface Vector {
   readonly name: string;

@@ -9,6 +9,7 @@ import {
 } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
+import { nameList } from "../../../client/name-list.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks, nodeName } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
 import { isDockerNode, isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
@@ -20,7 +21,6 @@ import { renderSections } from "../../render/sections.js";
 import { type Column, renderTable } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { askForViews } from "../members/views.js";
-import { nameList } from "../prose.js";
 import { checkClientAddresses, type SendProbes } from "./clients.js";
 import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
 import { checkGossip, renderGossipWarnings } from "./gossip.js";

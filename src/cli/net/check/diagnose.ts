@@ -4,8 +4,8 @@ import type { TrafficPathName } from "../../../../netns/host-firewall/traffic-pa
 import type { NodeObservation, ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generated/tswarm/v1/probe.js";
 import { humanDuration } from "../../../api/time.js";
+import { isDrifted, itemState } from "../../../client/drift.js";
 import { wireguardPort } from "../../../model/data-path.js";
-import { isDrifted, itemState } from "../drift.js";
 import type { PlannedProbe, ProbeSubject } from "./plan.js";
 
 /** A planned probe together with its result. */

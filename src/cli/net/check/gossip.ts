@@ -4,12 +4,13 @@
  */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
+import { nameList } from "../../../client/name-list.js";
 import { nodeName } from "../../../client/objects.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/gossip-port.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { visible } from "../../render/table.js";
 import { hasAnswered, isGossiping, type NodeView } from "../members/views.js";
-import { nameList, proseLines } from "../prose.js";
+import { proseLines } from "../prose.js";
 import type { SendProbes } from "./clients.js";
 import { ringPairs } from "./plan.js";
 

@@ -2,11 +2,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { GenericResource, Resources } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { ConstraintError, parseConstraints } from "../../../model/constraint.js";
 import { asWritten } from "../../../model/service-images.js";
 import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { withoutPull } from "../../orchestrator/dirty.js";
-import { ConstraintError, parseConstraints } from "../../scheduler/constraint.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";

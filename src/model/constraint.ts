@@ -3,10 +3,10 @@
  * node.hostname, node.ip (an address or a subnet), node.role, node.platform.os, node.platform.arch, node.labels.* and engine.labels.*. Platforms are
  * compared under all their names.
  */
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeRole, type Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
-import { contains, parseAddress, rangeOf } from "../../model/address.js";
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole, type Platform } from "../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../collections/get-or-add.js";
+import { contains, parseAddress, rangeOf } from "./address.js";
 
 export interface Constraint {
   readonly key: string;

@@ -1,14 +1,14 @@
 /** Describes the problems that a node reports in its labels: subnet clashes, unsupported encryption and disk pressure. */
-import type { Network, Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { networkName } from "../../client/objects.js";
+import type { Network, Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import {
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
   ENCRYPTION_PROBLEM_LABEL,
   isTswarmAgent,
   ROUTES_LABEL,
-} from "../../model/labels/node-labels.js";
-import { describeClash, type NetworkSubnet, subnetClashes } from "../../model/subnet-clash.js";
+} from "../model/labels/node-labels.js";
+import { describeClash, type NetworkSubnet, subnetClashes } from "../model/subnet-clash.js";
+import { networkName } from "./objects.js";
 
 /**
  * Returns a function that lists a node's problems. Only the ingress network counts, since every node is on it; a node's tasks decide which other

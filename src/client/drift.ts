@@ -1,4 +1,4 @@
-import { ItemState, type NodeObservation, type ObservedItem } from "../../api/generated/tswarm/v1/link.js";
+import { ItemState, type NodeObservation, type ObservedItem } from "../api/generated/tswarm/v1/link.js";
 
 /** How many objects of one kind a node wants and has. */
 export interface KindTally {

@@ -1,0 +1,142 @@
+/** Writes explanations and problems for a terminal of 80 columns, and as JSON. This module is pure. */
+import { humanDuration } from "../../api/time.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import type { Explanation, PastEvent, TaskOutput } from "../../client/diagnosis/explanation.js";
+import type { Problem } from "../../client/diagnosis/problem.js";
+import { counted } from "../../client/diagnosis/wording.js";
+import { displayWidth, visible } from "../render/table.js";
+import { capital } from "../render/words.js";
+import { wrap } from "../render/wrap.js";
+
+const WIDTH = 80;
+/** The page of a healthy object shows only this many events. */
+const HEALTHY_EVENTS = 3;
+
+export function explanationPage(explanation: Explanation, nowMs: number): string {
+  const { subject, verdict, summary, problems, findings, history, logs, unanswered, command } = explanation;
+  const known = unanswered.length > 0 ? "Nothing is known to be wrong" : "Nothing is wrong";
+  const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
+  return page([
+    paragraph(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
+    ...problems.map((problem) => problemLines(problem, explanation, nowMs)),
+    section(
+      problems.length > 0 ? "What the cluster knows" : "",
+      columns(findings.map(({ source, text }, at) => [findings[at - 1]?.source === source ? "" : source, text])),
+    ),
+    section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
+    logs ? logLines(logs) : [],
+    section("No answer", columns(unanswered.map(({ source, reason }) => [source, reason]))),
+    section("Next step", command === "" ? [] : commandLines(command)),
+  ]);
+}
+
+export function clusterPage({ services, nodes }: ClusterSnapshot, problems: readonly Problem[], nowMs: number): string {
+  if (problems.length === 0) {
+    return `Nothing is wrong with ${counted(services.size, "service")} and ${counted(nodes.size, "node")}.\n`;
+  }
+  return page(
+    problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
+  );
+}
+
+/** @param explanation the page that the problem is on, whose title need not be repeated */
+function problemLines(problem: Problem, explanation: Explanation | undefined, nowMs: number): readonly string[] {
+  const { severity, subject, summary, cause, sinceMs, command } = problem;
+  const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
+  const since = sinceMs === undefined ? "" : ` (since ${ago(sinceMs, nowMs)})`;
+  const title = `${capital(severity)}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}${since}`;
+  const isLast = explanation === undefined || explanation.command === command;
+  return [...paragraph(title), ...indented(`${capital(cause)}.`, "  "), ...(isLast ? [] : commandLines(command))];
+}
+
+function historyLines(history: readonly PastEvent[], nowMs: number): readonly string[] {
+  return columns(
+    history.map(({ timeMs, message, author }) => [
+      ago(timeMs, nowMs),
+      author === "" ? message : `${message} (by ${author})`,
+    ]),
+  );
+}
+
+function logLines({ task, node, lines }: TaskOutput): readonly string[] {
+  if (lines.length === 0) return paragraph(`Task ${task} on ${node} has written no output.`);
+  // Colours of the program would show as escaped text.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is to go
+  const plain = lines.map((line) => visible(line.replace(/\u001b\[[\d;]*m/g, "")).trimEnd());
+  const rows = plain.flatMap((line) =>
+    pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`),
+  );
+  return [...paragraph(`Last output of ${task} on ${node}:`), ...rows];
+}
+
+/** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
+function commandLines(command: string): readonly string[] {
+  const [first = "", ...words] = visible(command).match(/(?:'[^']*'|\\.|\S)+/g) ?? [];
+  const lines = [`  ${first}`];
+  for (const [at, word] of words.entries()) {
+    const longer = `${lines.at(-1)} ${word}`;
+    const room = at === words.length - 1 ? WIDTH : WIDTH - 2;
+    if (displayWidth(longer) <= room) lines[lines.length - 1] = longer;
+    else lines.splice(-1, 1, `${lines.at(-1)} \\`, `    ${word}`);
+  }
+  return lines;
+}
+
+function columns(rows: readonly (readonly [label: string, text: string])[]): readonly string[] {
+  const width = Math.max(0, ...rows.map(([label]) => label.length));
+  return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
+}
+
+function paragraph(text: string): readonly string[] {
+  return indented(text, "");
+}
+
+/** Wraps a text after a prefix, below which the further lines are blank. */
+function indented(text: string, prefix: string): readonly string[] {
+  const cells = WIDTH - prefix.length;
+  return wrap(visible(text), cells, "")
+    .flatMap((line) => pieces(line, cells))
+    .map((line, at) => (at === 0 ? prefix : " ".repeat(prefix.length)) + line);
+}
+
+/** Breaks a text anywhere into pieces of at most a number of cells. */
+function pieces(text: string, cells: number): readonly string[] {
+  const result = [""];
+  let used = 0;
+  for (const character of text) {
+    const width = displayWidth(character);
+    if (used + width > cells) {
+      result.push("");
+      used = 0;
+    }
+    result[result.length - 1] += character;
+    used += width;
+  }
+  return result;
+}
+
+function section(title: string, lines: readonly string[]): readonly string[] {
+  return lines.length > 0 && title !== "" ? [`${title}:`, ...lines] : lines;
+}
+
+function page(blocks: readonly (readonly string[])[]): string {
+  return blocks.flatMap((lines) => (lines.length > 0 ? `${lines.join("\n")}\n` : [])).join("\n");
+}
+
+function ago(timeMs: number, nowMs: number): string {
+  return `${humanDuration(Math.max(1000, nowMs - timeMs))} ago`;
+}
+
+/** Returns a problem with all of its keys, which are documented and must not change. */
+export function problemJson({ sinceMs, affected = [], taskId = "", ...rest }: Problem): Record<string, unknown> {
+  return { ...rest, affected, since: sinceMs === undefined ? "" : new Date(sinceMs).toISOString(), taskId };
+}
+
+export function explanationJson(explanation: Explanation): Record<string, unknown> {
+  return {
+    ...explanation,
+    problems: explanation.problems.map(problemJson),
+    history: explanation.history.map(({ timeMs, ...rest }) => ({ time: new Date(timeMs).toISOString(), ...rest })),
+    logs: explanation.logs ?? null,
+  };
+}

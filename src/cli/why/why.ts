@@ -1,0 +1,68 @@
+import { type ClusterSnapshot, takeSnapshot } from "../../client/cluster-snapshot.js";
+import type { Connection } from "../../client/connection.js";
+import { explain } from "../../client/diagnosis/explain.js";
+import type { Target } from "../../client/diagnosis/explanation.js";
+import { AmbiguousKindError, findTarget, TARGET_KINDS } from "../../client/diagnosis/find-target.js";
+import { findProblems } from "../../client/diagnosis/problems.js";
+import { NotFoundError } from "../../client/failure.js";
+import { findNode, SELF } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { oneOf } from "../values/amount.js";
+import { clusterPage, explanationJson, explanationPage, problemJson } from "./page.js";
+
+/** Implements `tsctl why [SERVICE|TASK|NODE]`. */
+const why: Action = async (invocation) => {
+  const { args, terminal, settings } = invocation;
+  const kind = new FlagReader(invocation.flags).value("--type", oneOf(...TARGET_KINDS));
+  const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE");
+  if (kind && argument === undefined) throw new UsageError(`--type needs the name of a ${kind}`);
+  const connection = await invocation.connect();
+  const snapshot = await takeSnapshot(connection);
+  const nowMs = terminal.now();
+  const isJson = settings.format === "json";
+  if (argument === undefined) {
+    const problems = findProblems(snapshot, nowMs, connection.staleMs);
+    if (isJson) printJson(invocation, problems.map(problemJson));
+    else terminal.write(clusterPage(snapshot, problems, nowMs));
+    return undefined;
+  }
+  const target = await resolveTarget(connection, snapshot, argument, kind);
+  const explanation = await explain(connection, snapshot, target, nowMs, settings.waitTimeoutMs);
+  if (isJson) printJson(invocation, explanationJson(explanation));
+  else terminal.write(explanationPage(explanation, nowMs));
+  return undefined;
+};
+
+async function resolveTarget(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  argument: string,
+  kind: Target["kind"] | undefined,
+): Promise<Target> {
+  try {
+    return findTarget(snapshot, argument, kind);
+  } catch (error) {
+    if (error instanceof AmbiguousKindError) {
+      throw new CommandError(`${error.message}: add ${error.kinds.map((one) => `--type ${one}`).join(" or ")}`);
+    }
+    if (!(error instanceof NotFoundError) || argument !== SELF || (kind ?? "node") !== "node") throw error;
+    return { kind: "node", id: (await findNode(connection, SELF)).id };
+  }
+}
+
+/** Defines `tsctl why` and its flags. */
+export const WHY_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--type <type>", "Only look for an object of this type (service, task, node)")
+      .addHelpText(
+        "after",
+        "\nThe nodes, the history and the logs have 3s to respond, or --timeout if that is\nset.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why host3 --format json",
+      );
+  },
+  run: why,
+};

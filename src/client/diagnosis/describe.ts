@@ -1,0 +1,159 @@
+/** The part of an explanation that follows from a snapshot alone. This module is pure. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  NodeStatus_State as NodeState,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { formatEnum } from "../../model/text/format.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { isUpdating } from "../convergence/assess.js";
+import { NotFoundError } from "../failure.js";
+import { createdMs } from "../objects.js";
+import type { DriftScope } from "./drift.js";
+import type { Explanation, Target } from "./explanation.js";
+import { changedMs, isDown, isWanted, stateOf } from "./facts.js";
+import { failureCause } from "./failure-causes.js";
+import { nodeFindings, serviceFindings, taskFindings, taskSummary } from "./findings.js";
+import { moveProblems } from "./move-problems.js";
+import { nodeDiagnosis, quorumProblems } from "./node-problems.js";
+import type { Problem } from "./problem.js";
+import { findProblems, problemsOf } from "./problems.js";
+import { diagnoseService } from "./service-problems.js";
+import { isFailure } from "./slots.js";
+import { counted, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+
+export interface Description extends Pick<Explanation, "subject" | "summary" | "problems" | "findings"> {
+  readonly isChanging: boolean;
+  /** What to ask the data plane about; undefined when the object has nothing there. */
+  readonly driftScope: DriftScope | undefined;
+  /** Whose history to read. */
+  readonly historyOf: { readonly serviceId: string } | { readonly nodeId: string };
+}
+
+/** @param leaderlessMs for how long the managers have had no leader @throws NotFoundError */
+export function describe(
+  snapshot: ClusterSnapshot,
+  { kind, id }: Target,
+  nowMs: number,
+  leaderlessMs = 0,
+): Description {
+  const found = <T>(object: T | undefined): T => {
+    if (object === undefined) throw new NotFoundError(`no such ${kind}: ${id}`);
+    return object;
+  };
+  const description =
+    kind === "service"
+      ? describeService(snapshot, found(snapshot.services.get(id)), nowMs)
+      : kind === "task"
+        ? describeTask(snapshot, found(snapshot.tasks.get(id)), nowMs)
+        : describeNode(snapshot, found(snapshot.nodes.get(id)), nowMs);
+  const quorum = quorumProblems(snapshot, nowMs, leaderlessMs);
+  // Without a leader, all the rest is out of date.
+  const problems =
+    leaderlessMs > 0 ? [...quorum, ...description.problems] : [...description.problems, ...problemsOf(quorum, id)];
+  return { ...description, problems };
+}
+
+function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: number): Description {
+  const { id } = service;
+  const the = { snapshot, service, nowMs };
+  const { slots, summary, isComplete, problems } = diagnoseService(the);
+  const running = slots.flatMap(({ tasks }) => tasks.filter(isNetworked));
+  // Every node passes the connections to a published port on through its tunnels.
+  const isInMesh =
+    running.length > 0 && service.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS);
+  const paths = pathProblems(snapshot, [...snapshot.nodes.values()], nowMs);
+  return {
+    subject: { ...serviceSubject(service), kind: "service" },
+    summary,
+    problems: [
+      ...problems.map(({ problem }) => problem),
+      ...problemsOf(moveProblems(snapshot, nowMs), id),
+      ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
+    ],
+    findings: serviceFindings(the, slots),
+    isChanging: !isComplete || isUpdating(service),
+    driftScope: running.length > 0 ? { serviceId: id } : undefined,
+    historyOf: { serviceId: id },
+  };
+}
+
+/** The limit on the broken paths on the page of a service. */
+const MAX_PATHS = 3;
+
+function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Description {
+  const { id, serviceId, nodeId } = task;
+  const service = snapshot.services.get(serviceId);
+  const node = snapshot.nodes.get(nodeId);
+  const summary = taskSummary(snapshot, task, nowMs);
+  const slot = (snapshot.tasksByService.get(serviceId) ?? [])
+    .filter((other) => other.slot === task.slot && (task.slot > 0 || other.nodeId === nodeId))
+    .sort((a, b) => createdMs(b) - createdMs(a));
+  const problems: Problem[] = [];
+  if (service) {
+    const the = { snapshot, service, nowMs };
+    const ofSlot = diagnoseService(the, task).problems.map(({ problem }) => problem);
+    if (isWanted(task) || slot[0] === task) problems.push(...ofSlot);
+    else if (isFailure(task)) {
+      const { text: cause, command } = failureCause(the, task);
+      // A failure from which the slot has recovered calls for no change.
+      const help =
+        ofSlot.length > 0
+          ? ({ severity: "error", command } as const)
+          : ({ severity: "warning", command: tsctl("task logs", id) } as const);
+      problems.push({
+        key: `task/${id}`,
+        subject: serviceSubject(service),
+        summary,
+        cause,
+        ...help,
+        sinceMs: changedMs(task),
+        taskId: id,
+      });
+    }
+  }
+  if (node && isNetworked(task)) problems.push(...pathProblems(snapshot, [node], nowMs));
+  if (node && isDown(node) && stateOf(task) <= TaskState.RUNNING && problems.length === 0) {
+    problems.push(...nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => problem));
+  }
+  return {
+    subject: { kind: "task", id, name: shownTaskName(snapshot, task) },
+    summary,
+    problems,
+    findings: taskFindings(snapshot, task, slot, nowMs, problems.length > 0),
+    isChanging: isWanted(task)
+      ? stateOf(task) < TaskState.RUNNING
+      : stateOf(task) <= TaskState.RUNNING && node !== undefined,
+    driftScope: service && isNetworked(task) && !isDown(node) ? { serviceId, nodeId } : undefined,
+    historyOf: service ? { serviceId } : { nodeId },
+  };
+}
+
+function describeNode(snapshot: ClusterSnapshot, node: Node, nowMs: number): Description {
+  const { id } = node;
+  const state = node.status?.state ?? NodeState.UNKNOWN;
+  const running = (snapshot.tasksByNode.get(id) ?? []).filter((task) => stateOf(task) === TaskState.RUNNING).length;
+  // The cluster's list knows what a problem does to services, but joins those that many nodes have.
+  const withEffects = new Map(findProblems(snapshot, nowMs).map((problem) => [problem.key, problem]));
+  return {
+    subject: { ...nodeSubject(node), kind: "node" },
+    summary:
+      state === NodeState.READY ? `ready, with ${counted(running, "running task")}` : formatEnum(NodeState, state),
+    problems: nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => withEffects.get(problem.key) ?? problem),
+    findings: nodeFindings(snapshot, node, nowMs),
+    isChanging: state !== NodeState.READY,
+    driftScope: state === NodeState.READY ? { nodeId: id } : undefined,
+    historyOf: { nodeId: id },
+  };
+}
+
+function pathProblems(snapshot: ClusterSnapshot, nodes: readonly Node[], nowMs: number): readonly Problem[] {
+  return nodes
+    .flatMap(nodeDiagnosis(snapshot, nowMs))
+    .flatMap(({ trouble, problem }) => (trouble === "path" ? problem : []));
+}
+
+function isNetworked(task: Task): boolean {
+  return isWanted(task) && stateOf(task) === TaskState.RUNNING && task.networks.length > 0;
+}

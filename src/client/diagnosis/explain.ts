@@ -1,0 +1,134 @@
+/** Explains one object: what the snapshot says, joined with the answers of the nodes, the history and the logs, which are asked at the same time. */
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { Timeout } from "../../async/timeout.js";
+import { authorText } from "../../model/author.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { type Connection, TimeoutError } from "../connection.js";
+import { ClientError } from "../failure.js";
+import { readEvents } from "../history/events.js";
+import { readLastLines } from "../logs/last-lines.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import { type Description, describe } from "./describe.js";
+import { type DriftSurvey, surveyDrift } from "./drift.js";
+import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
+import { isDown, stateOf } from "./facts.js";
+import { withoutValues } from "./hidden-values.js";
+import { counted, hostOf, readable, shownTaskName } from "./wording.js";
+
+/** How long each source has to answer. */
+const DEFAULT_LIMIT_MS = 3000;
+const EVENTS = 6;
+const LOG_LINES = 10;
+const MAX_LINE_LENGTH = 1000;
+/** The limit on the nodes with drift that a page names. */
+const MAX_DRIFTED_NODES = 3;
+
+/**
+ * Explains a service, a task or a node. A source that fails or is late is named in the result.
+ * @throws NotFoundError when the snapshot has no such object
+ */
+export async function explain(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  target: Target,
+  nowMs: number,
+  limitMs = DEFAULT_LIMIT_MS,
+): Promise<Explanation> {
+  const description = describe(snapshot, target, nowMs, connection.staleMs);
+  const { subject, summary, driftScope, isChanging } = description;
+  const taskId = description.problems.find((problem) => problem.taskId)?.taskId;
+  const [drift, history, logs] = await Promise.all([
+    ask("data plane", connection, limitMs, async (c) => driftScope && surveyDrift(c, snapshot, driftScope, limitMs)),
+    ask("history", connection, limitMs, (c) => recentEvents(c, snapshot, description)),
+    ask("logs", connection, limitMs, (c) => taskOutput(c, snapshot, taskId)),
+  ]);
+  const problems = [...description.problems, ...(drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? [])];
+  const errors = problems.filter(({ severity }) => severity === "error");
+  const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
+  const noPins: Unanswered[] = snapshot.pins ? [] : [{ source: "volumes", reason: "the leader did not answer" }];
+  return {
+    subject,
+    verdict: sorted[0]?.severity ?? (isChanging ? "changing" : "ok"),
+    summary,
+    problems: sorted,
+    findings: [...description.findings, ...driftFindings(drift.answer)],
+    history: history.answer ?? [],
+    logs: logs.answer,
+    unanswered: [...noPins, ...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed],
+    command: sorted[0]?.command ?? "",
+  };
+}
+
+/** Asks a source within a time limit, after which its streams are closed. */
+async function ask<Answer>(
+  source: Unanswered["source"],
+  connection: Connection,
+  limitMs: number,
+  question: (connection: Connection) => Promise<Answer>,
+): Promise<{ readonly answer?: Answer; readonly failed: readonly Unanswered[] }> {
+  const ended = new AbortController();
+  const limited: Connection = {
+    ...connection,
+    stream: (method, request) => connection.stream(method, request, ended.signal),
+  };
+  const late = { failed: [{ source, reason: `no answer within ${humanDuration(limitMs)}` }] };
+  const timeout = new Timeout(limitMs);
+  try {
+    const answered = question(limited).then((answer) => ({ answer, failed: [] }));
+    return await Promise.race([answered, timeout.expired.then(() => late)]);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (error instanceof TimeoutError) return late;
+    return { failed: [{ source, reason: error.message }] };
+  } finally {
+    timeout.cancel();
+    ended.abort();
+  }
+}
+
+async function recentEvents(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  { historyOf }: Description,
+): Promise<readonly PastEvent[]> {
+  const past: PastEvent[] = [];
+  for await (const event of readEvents(connection, { ...historyOf, last: EVENTS })) {
+    const { time, message, author, warning, serviceId } = event;
+    // A warning may quote the error of a task.
+    const service = warning ? snapshot.services.get(serviceId) : undefined;
+    const text = service ? withoutValues(message, service.spec?.task, serviceName(service)) : message;
+    past.push({ timeMs: timestampMs(time), message: readable(snapshot, text), author: authorText(author), warning });
+  }
+  return past;
+}
+
+/** @returns undefined for a task that has not started @throws ClientError when its node does not answer */
+async function taskOutput(
+  connection: Connection,
+  snapshot: ClusterSnapshot,
+  taskId: string | undefined,
+): Promise<TaskOutput | undefined> {
+  const task = snapshot.tasks.get(taskId ?? "");
+  if (!task || stateOf(task) < TaskState.STARTING || stateOf(task) === TaskState.REJECTED) return undefined;
+  const node = hostOf(snapshot, task.nodeId);
+  if (isDown(snapshot.nodes.get(task.nodeId))) throw new ClientError(`node ${node} is down`);
+  const { lines, problem } = await readLastLines(connection, task.id, LOG_LINES, Date.now);
+  if (lines.length === 0 && problem) throw new ClientError(readable(snapshot, problem));
+  const cut = lines.map((line) => (line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}…` : line));
+  return { taskId: task.id, task: shownTaskName(snapshot, task), node, lines: cut };
+}
+
+function driftFindings(survey: DriftSurvey | undefined): readonly Finding[] {
+  if (!survey || survey.answered === 0) return [];
+  const drifted = survey.problems.map(({ subject }) => subject.name);
+  const text = drifted.length > 0 ? `drift on ${nameList(drifted)}` : `no drift on ${counted(survey.answered, "node")}`;
+  return [{ source: "data plane", isWrong: drifted.length > 0, text }];
+}
+
+function silentNodes(survey: DriftSurvey | undefined): readonly Unanswered[] {
+  const [first] = survey?.silent ?? [];
+  if (!survey || !first) return [];
+  return [{ source: "data plane", reason: `${nameList(survey.silent.map(({ node }) => node))}: ${first.reason}` }];
+}

@@ -1,0 +1,63 @@
+/** What `tsctl why` and the dashboard say about one object. All texts are single lines. */
+import type { Problem } from "./problem.js";
+
+export interface Target {
+  readonly kind: "service" | "task" | "node";
+  readonly id: string;
+}
+
+/** The parts of the cluster that know something about an object. */
+export type Source =
+  | "orchestrator"
+  | "scheduler"
+  | "allocator"
+  | "volumes"
+  | "agent"
+  | "engine"
+  | "data plane"
+  | "raft";
+
+export interface Finding {
+  readonly source: Source;
+  readonly isWrong: boolean;
+  readonly text: string;
+}
+
+export interface PastEvent {
+  readonly timeMs: number;
+  readonly message: string;
+  /** Empty for what the cluster did by itself. */
+  readonly author: string;
+  readonly warning: boolean;
+}
+
+export interface TaskOutput {
+  readonly taskId: string;
+  readonly task: string;
+  readonly node: string;
+  readonly lines: readonly string[];
+}
+
+export interface Unanswered {
+  readonly source: Source | "history" | "logs";
+  readonly reason: string;
+}
+
+export interface Explanation {
+  readonly subject: Target & { readonly name: string };
+  /** "changing" means that nothing is wrong, and that the object is not yet as it was asked for. */
+  readonly verdict: "ok" | "changing" | "warning" | "error";
+  /** The object's state in a few words: "2 of 3 replicas run". */
+  readonly summary: string;
+  /** The worst first. */
+  readonly problems: readonly Problem[];
+  readonly findings: readonly Finding[];
+  /** The last events, the oldest first. */
+  readonly history: readonly PastEvent[];
+  /** The last lines of the task that shows a problem. */
+  readonly logs: TaskOutput | undefined;
+  /** The sources that were asked in vain, so that the rest may be incomplete. */
+  readonly unanswered: readonly Unanswered[];
+  /** The command that helps with the first problem; empty when there is none. */
+  readonly command: string;
+}

@@ -1,0 +1,65 @@
+/** Small questions about tasks and nodes that all diagnoses ask. This module is pure. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
+import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { createdMs } from "../objects.js";
+import { withoutValues } from "./hidden-values.js";
+import { readable } from "./wording.js";
+
+/** A service at one moment. */
+export interface ServiceCase {
+  readonly snapshot: ClusterSnapshot;
+  readonly service: Service;
+  readonly nowMs: number;
+}
+
+/** Why tasks of a service do not serve. */
+export interface Cause {
+  readonly text: string;
+  readonly command: string;
+  /** The node or the network whose own trouble this follows from, with what the service lacks: "waits for its volume data". */
+  readonly blames?: { readonly kind: "node" | "network"; readonly id: string; readonly effect: string };
+}
+
+export function stateOf({ status }: Task): TaskState {
+  return status?.state ?? TaskState.NEW;
+}
+
+export function isWanted({ desiredState }: Task): boolean {
+  return desiredState <= TaskState.COMPLETE;
+}
+
+/** When the task entered its state. A manager's time is preferred, because the clocks of agents may be wrong. */
+export function changedMs(task: Task): number {
+  return timestampMs(task.status?.appliedAt ?? task.status?.timestamp) || createdMs(task);
+}
+
+/** Returns a task's error as it may be shown, without the words that say only whose it is. */
+export function errorText(snapshot: ClusterSnapshot, { status, spec, serviceAnnotations }: Task): string {
+  const name = serviceAnnotations?.name ?? "";
+  const err = status?.err ?? "";
+  const own = err.startsWith(`${name}.`) ? err.replace(/^\S+: /, "") : err.replace(/^task: /, "");
+  return readable(snapshot, withoutValues(own, spec, name));
+}
+
+export function isDown(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.DOWN;
+}
+
+/** Whether the node takes new tasks. */
+export function isOpen(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.READY && node.spec?.availability === Availability.ACTIVE;
+}
+
+export function nodeLabel(node: Node | undefined, label: string): string | undefined {
+  return node?.description?.engine?.labels[label];
+}
+
+/** Returns why a node runs no containers; undefined when it does, is about to, or was told to run none. */
+export function engineProblem(node: Node | undefined): string | undefined {
+  const problem = nodeLabel(node, ENGINE_PROBLEM_LABEL);
+  return problem === ENGINE_UNPROVEN ? undefined : problem;
+}

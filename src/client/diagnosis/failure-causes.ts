@@ -1,0 +1,184 @@
+/** Explains why tasks end, do not start on their nodes, or run without serving. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { durationMs, humanDuration, timestampMs } from "../../api/time.js";
+import { parseImage, shortReference } from "../../model/image-reference.js";
+import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
+import { endedFromOutside } from "../../model/outside-ends.js";
+import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
+import { portNoteOf } from "../../model/port-notes.js";
+import { isJob } from "../../model/service-spec.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { formatBytes, formatEnum } from "../../model/text/format.js";
+import { quote } from "../../model/text/shell-quote.js";
+import { containerOf } from "../../model/workload.js";
+import { createdMs, serviceName } from "../objects.js";
+import { type Cause, changedMs, engineProblem, errorText, type ServiceCase, stateOf } from "./facts.js";
+import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
+
+/** A task that ends within this time has crashed at its start. */
+const EARLY_MS = 10_000;
+/** For this long an update is the likely reason why its tasks fail. */
+const RECENT_UPDATE_MS = 3_600_000;
+const MIB = 2 ** 20;
+/** The exit statuses that say more than a number: those of shells, and 128 plus a signal. */
+const STATUS_MEANINGS: Readonly<Record<string, string>> = {
+  126: "a command cannot be executed",
+  127: "a command was not found",
+  132: "SIGILL, an illegal instruction",
+  134: "SIGABRT",
+  137: "SIGKILL",
+  139: "SIGSEGV, a segmentation fault",
+  143: "SIGTERM",
+};
+
+/** Explains the end of a task that has failed, was rejected, or has completed although it should run. */
+export function failureCause(the: ServiceCase, task: Task): Cause {
+  const { snapshot, service } = the;
+  const name = serviceName(service);
+  const err = errorText(snapshot, task);
+  const host = hostOf(snapshot, task.nodeId);
+  const image = containerOf(task.spec)?.image;
+  const program = image ? `image ${shortReference(image)}` : "its command";
+  const command = rollBackCommand(the) ?? tsctl("service logs --tail 50", name);
+  if (stateOf(task) === TaskState.COMPLETE) {
+    const text = `${program} exits with status 0 and is started again: a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
+    return { text, command };
+  }
+  if (endedFromOutside(task)) return { text: `its task on ${host} was ended from outside: ${err}`, command };
+  if (/^unhealthy|unhealthy container$/.test(err)) {
+    return { text: `its health check fails: ${err.replace(/^unhealthy: /, "")}`, command };
+  }
+  const [, status, detail] = /^non-zero exit \((\d+)\)(?:: (.*))?$/.exec(err) ?? [];
+  if (status === undefined) return startCause(the, task, err);
+  if (detail?.includes("out of memory")) return memoryCause(the, task, detail.includes("probably"));
+  const meaning = detail ?? STATUS_MEANINGS[status];
+  const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
+  const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
+  return { text: `${isJob(service.spec) ? "" : "it crashes: "}${exit} ${when}`, command };
+}
+
+/** Estimates for how long an ended task ran. Most have waited for their restart delay first. */
+function ranMs(task: Task): number {
+  const delayMs = durationMs(task.spec?.restart?.delay ?? DEFAULT_RESTART.delay, 0);
+  return changedMs(task) - createdMs(task) - delayMs;
+}
+
+function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: boolean): Cause {
+  const limitBytes = task.spec?.resources?.limits?.memoryBytes ?? 0;
+  const killed = `it ${isGuess ? "probably " : ""}runs out of memory and is killed`;
+  if (limitBytes === 0) {
+    const text = `${killed}: it has no memory limit, and ${hostOf(snapshot, task.nodeId)} has no memory left`;
+    return { text, command: "tsctl task stats" };
+  }
+  return {
+    text: `${killed} at its limit of ${formatBytes(limitBytes)}`,
+    command: tsctl("service update --limit-memory", `${Math.ceil((2 * limitBytes) / MIB)}M`, serviceName(service)),
+  };
+}
+
+/** Explains why a node cannot prepare or start a task. */
+function startCause(the: ServiceCase, task: Task, err: string): Cause {
+  const { snapshot, service } = the;
+  const name = serviceName(service);
+  const node = snapshot.nodes.get(task.nodeId);
+  const image = containerOf(task.spec)?.image ?? "";
+  const text = `it cannot start on ${hostOf(snapshot, task.nodeId)}: ${err || "no reason was given"}`;
+  if (node && image && engineProblem(node)) {
+    const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
+    return { text, command: onHost(node, "tsctl doctor"), blames };
+  }
+  const rollBack = rollBackCommand(the);
+  if (err.includes("registry access denied") && !err.includes("check the image name")) {
+    return { text, command: tsctl("service update --with-registry-auth", name) };
+  }
+  if (rollBack) return { text, command: rollBack };
+  if (err.includes("the pull policy is never")) return { text, command: tsctl("service update --pull missing", name) };
+  if (node && /cannot be pulled|No such image/.test(err) && parseImage(image)) {
+    return { text, command: onHost(node, `docker pull ${quote(image)}`) };
+  }
+  return { text, command: tsctl("service inspect", name) };
+}
+
+/** Returns the command that undoes a recent update of the tasks; undefined when there was none. */
+export function rollBackCommand({ service, nowMs }: ServiceCase): string | undefined {
+  const { previousSpec, spec, updateStatus } = service;
+  if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
+  const isRecent =
+    updateStatus.state === UpdateState.PAUSED || nowMs - timestampMs(updateStatus.startedAt) < RECENT_UPDATE_MS;
+  if (!isRecent) return undefined;
+  // A forced restart has changed nothing that could be undone.
+  const before = previousSpec.task && { ...previousSpec.task, forceUpdate: spec?.task?.forceUpdate ?? 0 };
+  return isSameTask(before, spec?.task) ? undefined : tsctl("service rollback", serviceName(service));
+}
+
+/** Explains a slot whose last task is not replaced. */
+export function givenUpCause(the: ServiceCase, task: Task): Cause {
+  const said = /^not restarted: (.*)/.exec(task.status?.message ?? "")?.[1];
+  const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow that";
+  const restart = tsctl("service update --force", serviceName(the.service));
+  const state = stateOf(task);
+  const isOwn = state >= TaskState.COMPLETE && state <= TaskState.REJECTED && state !== TaskState.SHUTDOWN;
+  const end = isOwn ? failureCause(the, task) : { text: `${shownTaskName(the.snapshot, task)} was stopped` };
+  const command = "command" in end && !endedFromOutside(task) ? end.command : restart;
+  return { text: `${end.text}; it is not restarted: ${why}`, command };
+}
+
+/** Explains a task that makes no progress towards running. */
+export function stuckCause(the: ServiceCase, task: Task): Cause {
+  const { snapshot, service } = the;
+  const err = errorText(snapshot, task);
+  if (err.startsWith("not healthy yet: ")) {
+    return {
+      text: `its health check has not passed yet: ${err.slice("not healthy yet: ".length)}`,
+      command: rollBackCommand(the) ?? tsctl("service logs --tail 50", serviceName(service)),
+    };
+  }
+  if (err) return startCause(the, task, err);
+  const node = snapshot.nodes.get(task.nodeId);
+  const state = formatEnum(TaskState, stateOf(task));
+  const said = readable(snapshot, task.status?.message ?? "");
+  const where = node ? ` on ${hostOf(snapshot, node.id)}` : "";
+  return {
+    text: `${shownTaskName(snapshot, task)} stays in the state ${state}${where}${said && said !== state ? `: ${said}` : ""}`,
+    command: node ? onHost(node, "tsctl doctor") : tsctl("task inspect", task.id),
+  };
+}
+
+/** Explains a running task on whose published ports nothing listens. @returns also whether no published port is served at all */
+export function silentPortCause({ service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
+  const { silent, listening, loopback } = portNoteOf(task)!;
+  const name = serviceName(service);
+  const ports = (task.endpoint?.ports ?? service.endpoint?.ports ?? []).map((port) => {
+    const protocol = formatEnum(Protocol, port.protocol);
+    return { ...port, protocol, target: `${port.targetPort}/${protocol}` };
+  });
+  const dead = ports.filter(({ target }) => silent.includes(target));
+  const isTotal = !ports.some(({ target }) => listening.includes(target));
+  const published = dead.map(({ publishedPort }) => publishedPort).filter((port) => port > 0);
+  const leads = published.length > 0 ? `, the target of published port ${published.join(", ")}` : "";
+  const start = `nothing listens on port ${silent.join(", ")} in its tasks${leads}`;
+  const logs = tsctl("service logs --tail 50", name);
+  if (loopback.length > 0) {
+    const text = `${start}: the program has bound ${loopback.join(", ")} to localhost only, and has to listen on 0.0.0.0`;
+    return { text, command: tsctl("service inspect", name), isTotal };
+  }
+  if (listening.length === 0) return { text: `${start}: they listen on no port at all`, command: logs, isTotal };
+  const text = `${start}: they listen on ${listening.join(", ")}`;
+  const [port] = dead;
+  const spare = listening.filter((one) => one.endsWith(`/${port?.protocol}`) && ports.every((p) => p.target !== one));
+  if (!port?.publishedPort || dead.length > 1 || spare.length !== 1) return { text, command: logs, isTotal };
+  const target = Number.parseInt(spare[0]!, 10);
+  const suffix = port.protocol === "tcp" ? "" : `/${port.protocol}`;
+  const added =
+    port.publishMode === PublishMode.HOST
+      ? `published=${port.publishedPort},target=${target},protocol=${port.protocol},mode=host`
+      : `${port.publishedPort}:${target}${suffix}`;
+  const flags = `--publish-rm ${port.targetPort}${suffix} --publish-add ${added}`;
+  return { text, command: tsctl(`service update ${flags}`, name), isTotal };
+}

@@ -1,0 +1,240 @@
+/** Lists what each part of the cluster has recorded about a service, a task or a node. This module is pure. */
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeStatus_State as NodeState,
+  PortConfig_Protocol as Protocol,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { bareAddress } from "../../model/address.js";
+import { shortReference } from "../../model/image-reference.js";
+import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
+import { EVICTED_LABEL } from "../../model/labels/task-label.js";
+import { pathNotesOf } from "../../model/path-notes.js";
+import { portNoteOf } from "../../model/port-notes.js";
+import { formatBytes, formatEnum } from "../../model/text/format.js";
+import { containerOf } from "../../model/workload.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { networkName, serviceName } from "../objects.js";
+import { isUnderWay } from "../volumes/follow-move.js";
+import { heldBy } from "../volumes/volume-states.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
+import type { Finding, Source } from "./explanation.js";
+import {
+  changedMs,
+  engineProblem,
+  errorText,
+  isDown,
+  isWanted,
+  nodeLabel,
+  type ServiceCase,
+  stateOf,
+} from "./facts.js";
+import { withoutValues } from "./hidden-values.js";
+import { quorumOf } from "./node-problems.js";
+import { isFailure, type Slot } from "./slots.js";
+import { counted, hostOf, readable, shownTaskName } from "./wording.js";
+
+/** The limit on the lines of one source, which keeps the page of a large service short. */
+const MAX_LINES = 4;
+/** For how long a finished update is worth a line. */
+const UPDATE_SHOWN_MS = 3_600_000;
+
+export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): readonly Finding[] {
+  const { snapshot, service, nowMs } = the;
+  const wanted = slots.flatMap(({ tasks }) => tasks.filter(isWanted));
+  const nodes = [...new Set(wanted.flatMap((task) => (isPlaced(task) && snapshot.nodes.get(task.nodeId)) || []))];
+  const hosts = nodes.map(({ id }) => hostOf(snapshot, id));
+  const addresses = (service.endpoint?.virtualIps ?? []).flatMap(({ networkId, addr }) => {
+    const network = snapshot.networks.get(networkId);
+    return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];
+  });
+  const ports = (service.endpoint?.ports ?? []).map(
+    ({ publishedPort, targetPort, protocol }) =>
+      `${publishedPort || "*"}:${targetPort}/${formatEnum(Protocol, protocol)}`,
+  );
+  const allocated = [...addresses, ...(ports.length > 0 ? [`publishes ${nameList(ports)}`] : [])];
+  const unwell = slots.flatMap(({ symptom, state, tasks }) => {
+    const task = symptom?.task ?? (state === "missing" ? tasks[0] : undefined);
+    return task ? taskFinding(snapshot, task, nowMs, symptom !== undefined) : [];
+  });
+  return limited([
+    ...updateFindings(the),
+    ...fine("scheduler", hosts.length > 0 && `its tasks are on ${nameList(hosts)}`),
+    ...fine("allocator", allocated.join("; ")),
+    ...volumeFindings(the),
+    ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
+    ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),
+  ]);
+}
+
+/** @param slot the tasks of the same slot, the newest first */
+export function taskFindings(
+  snapshot: ClusterSnapshot,
+  task: Task,
+  slot: readonly Task[],
+  nowMs: number,
+  isWrong: boolean,
+): readonly Finding[] {
+  const node = snapshot.nodes.get(task.nodeId);
+  const [newest = task] = slot;
+  const successor = newest === task ? "" : `; its slot now has task ${newest.id}, which is ${stateText(newest)}`;
+  const evicted = task.annotations?.labels[EVICTED_LABEL];
+  const desired = `its desired state is ${formatEnum(TaskState, task.desiredState)}`;
+  const addresses = task.networks.flatMap(({ network, addresses: [address] }) =>
+    network && address ? `${bareAddress(address)} on ${networkName(network)}` : [],
+  );
+  const failures = slot.filter((other) => other !== task && isFailure(other));
+  return limited([
+    ...fine("orchestrator", `${desired}${evicted ? ` (${readable(snapshot, evicted)})` : ""}${successor}`),
+    ...fine("allocator", stateOf(task) <= TaskState.RUNNING && addresses.join(", ")),
+    taskFinding(snapshot, task, nowMs, isWrong && (!!task.status?.err || !!portNoteOf(task) || !!whyHeldBack(task))),
+    ...(isWrong ? failures.map((other) => taskFinding(snapshot, other, nowMs, true)) : []),
+    ...wrong("agent", isDown(node) && `node ${hostOf(snapshot, task.nodeId)} is down, so this may be out of date`),
+    ...engineFindings(snapshot, containerOf(task.spec)?.image, node ? [node] : []),
+  ]);
+}
+
+export function nodeFindings(snapshot: ClusterSnapshot, node: Node, nowMs: number): readonly Finding[] {
+  const tasks = (snapshot.tasksByNode.get(node.id) ?? []).filter(isWanted);
+  const { state = NodeState.UNKNOWN, addr = "" } = node.status ?? {};
+  const { engine, resources } = node.description ?? {};
+  const reserved = (field: "nanoCpus" | "memoryBytes") =>
+    tasks.reduce((sum, { spec }) => sum + (spec?.resources?.reservations?.[field] ?? 0), 0);
+  const availability = node.spec?.availability ?? Availability.ACTIVE;
+  const takes = availability === Availability.ACTIVE ? "" : ", so it gets no new tasks";
+  const room = resources
+    ? `; ${reserved("nanoCpus") / 1e9} of ${counted(resources.nanoCpus / 1e9, "CPU")} and ${formatBytes(reserved("memoryBytes"))} of ${formatBytes(resources.memoryBytes)} are reserved`
+    : "";
+  const volumes = snapshot.pins ? heldBy(node.id, snapshot.pins).map(({ name }) => name) : [];
+  const facts = [formatEnum(NodeState, state), addr && `address ${addr}`, engine && `version ${engine.engineVersion}`];
+  const { managers, unreachable } = quorumOf(snapshot);
+  const role = node.managerStatus?.leader ? "the leader" : unreachable.includes(node) ? "unreachable" : "a follower";
+  const raft = `${role}; ${managers.length - unreachable.length} of ${counted(managers.length, "manager")} reachable`;
+  const unwell = isDown(node) ? [] : tasks.filter((task) => task.status?.err || portNoteOf(task));
+  const problem = engineProblem(node);
+  return limited([
+    ...fine("scheduler", `its availability is ${formatEnum(Availability, availability)}${takes}${room}`),
+    ...fine("volumes", volumes.length > 0 && `it holds ${nameList(volumes)}`),
+    { source: "agent", isWrong: state !== NodeState.READY, text: readable(snapshot, facts.filter(Boolean).join(", ")) },
+    ...unwell.slice(0, MAX_LINES).map((task) => taskFinding(snapshot, task, nowMs, false)),
+    ...fine(
+      "engine",
+      readable(snapshot, problem ? `no containers: ${problem}` : (nodeLabel(node, ENGINE_LABEL) ?? "")),
+    ),
+    ...pathNotesOf(node).flatMap((note) => wrong("data plane", readable(snapshot, note))),
+    ...(node.managerStatus ? [{ source: "raft", isWrong: unreachable.includes(node), text: raft } as const] : []),
+  ]);
+}
+
+/** Describes a task's state: "failed on host1 5 seconds ago". */
+export function taskSummary(snapshot: ClusterSnapshot, task: Task, nowMs: number): string {
+  const where = isPlaced(task) ? ` on ${hostOf(snapshot, task.nodeId)}` : "";
+  const span = humanDuration(Math.max(0, nowMs - changedMs(task)));
+  return `${stateText(task)}${where} ${stateOf(task) <= TaskState.RUNNING ? `for ${span}` : `${span} ago`}`;
+}
+
+/** Quotes a task's status, under the name of the part that has written it. */
+function taskFinding(snapshot: ClusterSnapshot, task: Task, nowMs: number, isWrong: boolean): Finding {
+  const state = stateOf(task);
+  const held = whyHeldBack(task);
+  const note = portNoteOf(task);
+  const said = held
+    ? readable(snapshot, held)
+    : errorText(snapshot, task) ||
+      (note && `nothing listens on ${note.silent.join(", ")}`) ||
+      progressText(snapshot, task);
+  const source = held ? "orchestrator" : state === TaskState.NEW ? "allocator" : isPlaced(task) ? "agent" : "scheduler";
+  const text = `${shownTaskName(snapshot, task)} ${taskSummary(snapshot, task, nowMs)}${said && `: ${said}`}`;
+  return { source: held && state === TaskState.PENDING ? "scheduler" : source, isWrong, text };
+}
+
+/** Returns a status message that says more than the state does, such as the progress of a pull. */
+function progressText(snapshot: ClusterSnapshot, task: Task): string {
+  const message = task.status?.message ?? "";
+  return stateOf(task) < TaskState.RUNNING && /\d/.test(message) ? readable(snapshot, message) : "";
+}
+
+function updateFindings({ snapshot, service, nowMs }: ServiceCase): readonly Finding[] {
+  const { state = UpdateState.UNKNOWN, message = "", startedAt, completedAt } = service.updateStatus ?? {};
+  const agoMs = Math.max(0, nowMs - timestampMs(completedAt ?? startedAt));
+  if (state === UpdateState.UNKNOWN || (completedAt && agoMs > UPDATE_SHOWN_MS)) return [];
+  const said = readable(snapshot, withoutValues(message, service.spec?.task, serviceName(service)));
+  const text = `${said || formatEnum(UpdateState, state)}${completedAt ? " " : "; it began "}${humanDuration(agoMs)} ago`;
+  const isWrong = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
+  return [{ source: "orchestrator", isWrong, text }];
+}
+
+function volumeFindings({ snapshot, service }: ServiceCase): readonly Finding[] {
+  const { pins = [], uses = [], moves = [] } = snapshot.pins ?? {};
+  const names = new Set(uses.flatMap((use) => (use.serviceId === service.id && use.isPinned ? use.volume : [])));
+  const held = pins.filter(({ name, nodeId }) => names.has(name) && nodeId !== "");
+  const findings = held.map(({ name, nodeId, nodeName, moveId }): Finding => {
+    const node = snapshot.nodes.get(nodeId);
+    const move = moves.find((one) => one.id === moveId && isUnderWay(one));
+    const state = !node ? ", which was removed" : isDown(node) ? ", which is down" : "";
+    const text = `${name} is on ${node ? hostOf(snapshot, nodeId) : nodeName}${state}`;
+    return { source: "volumes", isWrong: state !== "", text: move ? `${text}, and moves to ${move.toNodeName}` : text };
+  });
+  return findings.sort((a, b) => Number(b.isWrong) - Number(a.isWrong));
+}
+
+function engineFindings(
+  snapshot: ClusterSnapshot,
+  image: string | undefined,
+  nodes: readonly Node[],
+): readonly Finding[] {
+  if (image === undefined) return [];
+  const engines = [...new Set(nodes.flatMap((node) => nodeLabel(node, ENGINE_LABEL) ?? []))];
+  return [
+    ...fine(
+      "engine",
+      readable(snapshot, `image ${shortReference(image)}${engines.length > 0 ? ` on ${nameList(engines)}` : ""}`),
+    ),
+    ...nodes.flatMap((node) => {
+      const problem = engineProblem(node);
+      return wrong("engine", problem && readable(snapshot, `${hostOf(snapshot, node.id)}: ${problem}`));
+    }),
+  ];
+}
+
+const SOURCES: readonly Source[] = [
+  "orchestrator",
+  "allocator",
+  "scheduler",
+  "volumes",
+  "agent",
+  "engine",
+  "data plane",
+  "raft",
+];
+
+/** Sorts findings in the order in which a task passes their sources, and cuts each source short. */
+function limited(findings: readonly Finding[]): readonly Finding[] {
+  return SOURCES.flatMap((source) => {
+    const own = findings.filter((finding) => finding.source === source);
+    if (own.length <= MAX_LINES) return own;
+    const rest = own.slice(MAX_LINES - 1);
+    const more = { source, isWrong: rest.some(({ isWrong }) => isWrong), text: `and ${rest.length} more` };
+    return [...own.slice(0, MAX_LINES - 1), more];
+  });
+}
+
+function isPlaced(task: Task): boolean {
+  return task.nodeId !== "" && stateOf(task) >= TaskState.ASSIGNED;
+}
+
+function stateText(task: Task): string {
+  return formatEnum(TaskState, stateOf(task));
+}
+
+function fine(source: Source, text: string | false): readonly Finding[] {
+  return text ? [{ source, isWrong: false, text }] : [];
+}
+
+function wrong(source: Source, text: string | false | undefined): readonly Finding[] {
+  return text ? [{ source, isWrong: true, text }] : [];
+}

@@ -1,0 +1,157 @@
+/** Finds the problems of nodes and of the managers' quorum. This module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeStatus_State as NodeState,
+  RaftMemberStatus_Reachability as Reachability,
+  TaskState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { ENGINE_LABEL, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
+import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
+import { containerOf } from "../../model/workload.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { diskProblem, networkProblems } from "../node-remarks.js";
+import { engineProblem, isDown, isWanted, nodeLabel, stateOf } from "./facts.js";
+import type { Problem, Subject } from "./problem.js";
+import {
+  CLUSTER,
+  counted,
+  hostOf,
+  nodeArgument,
+  nodeSubject,
+  onHost,
+  readable,
+  serviceSubject,
+  tsctl,
+} from "./wording.js";
+
+export type NodeTrouble = "down" | "silent" | "engine" | "manager" | "path" | "disk" | "balancer" | "subnet" | "clone";
+
+export interface NodeProblem {
+  readonly trouble: NodeTrouble;
+  readonly problem: Problem;
+}
+
+/** How long a node may look for a manager, as it does when it joins and after an election. */
+const SILENCE_GRACE_MS = 15_000;
+const AT_RISK = "the cluster loses its quorum if one more manager fails";
+
+/** Returns the command that shows whether a node's agent runs. */
+export function agentCommand(node: Node): string {
+  return onHost(node, `systemctl status ${isDockerNode(node.description) ? "docker" : "tswarmd"}`);
+}
+
+/** Returns a function that lists the problems of a node. */
+export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: Node) => readonly NodeProblem[] {
+  const clashes = networkProblems([...snapshot.networks.values()]);
+  const runsContainers = [...snapshot.services.values()].some(({ spec }) => containerOf(spec?.task));
+  const quorum = quorumOf(snapshot);
+  return (node) => {
+    const found: NodeProblem[] = [];
+    const add = (trouble: NodeTrouble, summary: string, cause: string, command: string, more?: Partial<Problem>) => {
+      const about = { key: `node/${node.id}/${trouble}`, subject: nodeSubject(node), sinceMs: undefined };
+      const texts = { summary, cause: readable(snapshot, cause), command };
+      found.push({ trouble, problem: { ...about, severity: "warning", ...texts, ...more } });
+    };
+    const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
+    const sinceMs = timestampMs(node.meta?.updatedAt) || undefined;
+    const isUnreachable = quorum.unreachable.includes(node);
+    // With several such managers, the quorum is a problem of its own.
+    const risk = isUnreachable && quorum.unreachable.length === 1 && quorum.spare === 0 ? `; ${AT_RISK}` : "";
+    if (state === NodeState.DOWN) {
+      const isDrained = node.spec?.availability === Availability.DRAIN;
+      const cause = `its host is off or cut off from the managers, or its agent has stopped${message && ` (${message})`}`;
+      const severity = isDrained && !risk ? "warning" : "error";
+      add("down", `the node is down${isDrained ? " and drained" : ""}`, cause + risk, agentCommand(node), {
+        severity,
+        sinceMs,
+      });
+      return found;
+    }
+    if (state !== NodeState.READY) {
+      const cause = `its agent has no session with a manager${message && ` (${message})`}${risk}`;
+      if (nowMs - (sinceMs ?? 0) >= SILENCE_GRACE_MS)
+        add("silent", "the node is not responding", cause, agentCommand(node), { sinceMs });
+      return found;
+    }
+    if (isUnreachable) {
+      const cause = `the leader gets no answer from ${node.managerStatus?.addr || "it"}, although the node's agent runs${risk}`;
+      const unit = isDockerNode(node.description) ? "docker" : "tswarm-manager";
+      add("manager", "its manager is unreachable", cause, onHost(node, `systemctl status ${unit}`));
+    }
+    const paths = pathNotesOf(node);
+    if (paths.length > 0) {
+      const cause = `${paths.join("; ")}: the hosts are up, so a firewall between them probably blocks the tunnel`;
+      const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
+      add("path", "a tunnel to the node is blocked", cause, "tsctl net check", more);
+    }
+    const engine = engineProblem(node);
+    // A node without an engine may be meant for processes.
+    if (engine && (runsContainers || nodeLabel(node, ENGINE_LABEL) !== undefined)) {
+      add("engine", "the node runs no containers", engine, onHost(node, "tsctl doctor"));
+    }
+    const disk = diskProblem(node);
+    if (disk)
+      add("disk", "the node gets no new tasks", disk, tsctl("image prune --node", nodeArgument(snapshot, node)));
+    const balancer = nodeLabel(node, LOAD_BALANCER_PROBLEM_LABEL);
+    if (balancer)
+      add("balancer", "the node does not use the cluster's load balancer", balancer, onHost(node, "tsctl doctor"));
+    const [clash] = clashes(node);
+    if (clash) add("subnet", "a subnet of the cluster is also in use outside", clash, "tsctl net ls");
+    const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
+    if (message.includes("has the identity of this node")) {
+      add("clone", "two hosts claim to be this node", notes.join(NOTE_SEPARATOR), tsctl("node inspect", node.id));
+    }
+    return found;
+  };
+}
+
+/** Returns the services that have a task with a network on the node. */
+function networkedServices({ services, tasksByNode }: ClusterSnapshot, { id }: Node): readonly Subject[] {
+  const tasks = (tasksByNode.get(id) ?? []).filter(
+    (task) => isWanted(task) && stateOf(task) === TaskState.RUNNING && task.networks.length > 0,
+  );
+  const ids = new Set(tasks.map(({ serviceId }) => serviceId));
+  return [...ids].flatMap((serviceId) => services.get(serviceId) ?? []).map(serviceSubject);
+}
+
+export interface Quorum {
+  readonly managers: readonly Node[];
+  readonly unreachable: readonly Node[];
+  /** How many more managers may fail. */
+  readonly spare: number;
+}
+
+export function quorumOf({ nodes }: ClusterSnapshot): Quorum {
+  const managers = [...nodes.values()].filter(({ managerStatus }) => managerStatus !== undefined);
+  const unreachable = managers.filter(({ managerStatus }) => managerStatus?.reachability === Reachability.UNREACHABLE);
+  const spare = managers.length - unreachable.length - (Math.floor(managers.length / 2) + 1);
+  return { managers, unreachable, spare };
+}
+
+/** Finds what threatens the quorum, beyond the failure of one manager. @param leaderlessMs for how long there has been no leader */
+export function quorumProblems(snapshot: ClusterSnapshot, nowMs: number, leaderlessMs: number): readonly Problem[] {
+  const { managers, unreachable, spare } = quorumOf(snapshot);
+  const about = { key: "cluster/quorum", subject: CLUSTER, affected: managers.map(nodeSubject), sinceMs: undefined };
+  if (leaderlessMs > 0 || (managers.length > 0 && spare < 0)) {
+    const since = leaderlessMs > 0 ? ` for ${humanDuration(leaderlessMs)}` : "";
+    const cause = `more than half of the ${counted(managers.length, "manager")} must reach each other; until then tasks keep running, but none is replaced and nothing can be changed`;
+    const summary = `the managers have had no leader${since}`;
+    const sinceMs = leaderlessMs > 0 ? nowMs - leaderlessMs : undefined;
+    return [{ ...about, severity: "error", summary, cause, command: "tsctl debug raft", sinceMs }];
+  }
+  const atRisk = { ...about, severity: "warning", summary: AT_RISK } as const;
+  if (spare === 0 && unreachable.length > 1) {
+    const names = nameList(unreachable.map(({ id }) => hostOf(snapshot, id)));
+    const cause = `${unreachable.length} of ${managers.length} managers are unreachable: ${names}`;
+    return [{ ...atRisk, cause, command: "tsctl debug raft" }];
+  }
+  if (managers.length !== 2 || unreachable.length > 0) return [];
+  const worker = [...snapshot.nodes.values()].find((node) => !node.managerStatus && !isDown(node));
+  const follower = managers.find(({ managerStatus }) => !managerStatus?.leader) ?? managers[0]!;
+  const command = tsctl(worker ? "node promote" : "node demote", nodeArgument(snapshot, worker ?? follower));
+  const summary = "the cluster loses its quorum if either manager fails";
+  return [{ ...atRisk, summary, cause: "it has two managers, and needs both: use one or three", command }];
+}

@@ -1,0 +1,157 @@
+/** Explains why the scheduler finds no node. It says only how many nodes each filter has refused; the snapshot says which, and why. Pure. */
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { formatBytes } from "../../model/text/format.js";
+import { containerOf } from "../../model/workload.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import { type Cause, engineProblem, isDown, isOpen, isWanted, type ServiceCase, stateOf } from "./facts.js";
+import { agentCommand } from "./node-problems.js";
+import { counted, hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
+
+const MIB = 2 ** 20;
+/** The least memory that a task may reserve. */
+const MIN_RESERVED_MIB = 4;
+
+/** Returns the nodes that satisfy constraints; none for one that cannot be read. */
+export function matchingNodes(nodes: Iterable<Node>, expressions: readonly string[]): readonly Node[] {
+  try {
+    const constraints = parseConstraints(expressions);
+    return [...nodes].filter((node) => nodeMatches(constraints, node));
+  } catch (error) {
+    if (error instanceof ConstraintError) return [];
+    throw error;
+  }
+}
+
+/** Explains a pending task. @param before the slot's previous task */
+export function placementCause(the: ServiceCase, task: Task, before: Task | undefined): Cause {
+  const { snapshot } = the;
+  const expressions = task.spec?.placement?.constraints ?? [];
+  const bound = snapshot.nodes.get(task.nodeId);
+  const allowed = matchingNodes(bound ? [bound] : snapshot.nodes.values(), expressions);
+  if (allowed.length === 0 && expressions.length > 0) return constraintCause(the, expressions);
+  const lacksEngine = (node: Node) => containerOf(task.spec) !== undefined && engineProblem(node) !== undefined;
+  const usable = allowed.filter((node) => isOpen(node) && !lacksEngine(node));
+  if (usable.length === 0 && allowed.length > 0) return closedCause(the, allowed, lacksEngine);
+  const cause = refusalCause(the, task, usable);
+  const left = snapshot.nodes.get(before?.nodeId ?? "");
+  if (!left || !allowed.includes(left) || !(isDown(left) || lacksEngine(left))) return cause;
+  return { ...cause, blames: { kind: "node", id: left.id, effect: "fits on no other node" } };
+}
+
+/** Explains constraints that no node satisfies. */
+export function constraintCause({ snapshot, service }: ServiceCase, expressions: readonly string[]): Cause {
+  const unmet = expressions.find((one) => matchingNodes(snapshot.nodes.values(), [one]).length === 0);
+  const text = unmet
+    ? `no node satisfies its constraint ${unmet}`
+    : `no node satisfies all of its constraints ${expressions.join(", ")}`;
+  const [, key, value] = /^node\.labels\.(\S+?)\s*==\s*(.+)$/.exec(unmet ?? "") ?? [];
+  // Only the operator knows which node should have the label.
+  const command = key
+    ? tsctl("node update --label-add", `${key}=${value}`, "NODE")
+    : tsctl("service update --constraint-rm", unmet ?? expressions.at(-1)!, serviceName(service));
+  return { text: readable(snapshot, text), command };
+}
+
+/** Explains that none of the nodes on which a task may run takes it. */
+function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksEngine: (node: Node) => boolean): Cause {
+  const isSetAside = (node: Node) => !isDown(node) && node.spec?.availability !== Availability.ACTIVE;
+  const node = allowed.find((one) => isSetAside(one) && !lacksEngine(one)) ?? allowed.find(isOpen) ?? allowed[0]!;
+  const host = hostOf(snapshot, node.id);
+  const which =
+    allowed.length === 1
+      ? `it can only run on ${host}, which`
+      : `none of the ${allowed.length} nodes that may run it takes it: ${host}`;
+  if (isSetAside(node)) {
+    const text = `${which} is ${node.spec?.availability === Availability.DRAIN ? "drained" : "paused"}`;
+    return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
+  }
+  const blames = { kind: "node", id: node.id, effect: "has no other node to run on" } as const;
+  if (isOpen(node)) {
+    const text = readable(snapshot, `${which} runs no containers: ${engineProblem(node)}`);
+    return { text, command: onHost(node, "tsctl doctor"), blames };
+  }
+  return { text: `${which} is ${isDown(node) ? "down" : "not responding"}`, command: agentCommand(node), blames };
+}
+
+/** Explains the refusal that is nearest to success, which is that of the scheduler's last filter. */
+function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Cause {
+  const { snapshot, service } = the;
+  const name = serviceName(service);
+  const said = readable(snapshot, task.status?.err ?? "");
+  const inspect = usable[0] ? tsctl("node inspect", nodeArgument(snapshot, usable[0])) : "tsctl node ls";
+  if (said.includes("max replicas per node")) {
+    const mode = service.spec?.mode;
+    const limit = task.spec?.placement?.maxReplicas ?? 0;
+    const needed = Math.ceil((mode?.$case === "replicated" ? mode.value.replicas : 0) / Math.max(1, usable.length));
+    return {
+      text: `it allows ${counted(limit, "replica")} per node, and only ${counted(usable.length, "node")} can run it`,
+      command: tsctl("service update --replicas-max-per-node", String(Math.max(needed, limit + 1)), name),
+    };
+  }
+  if (said.includes("host-mode port already in use")) return hostPortCause(the, task, usable);
+  if (said.includes("unsupported platform")) {
+    const wanted = (task.spec?.placement?.platforms ?? []).map(({ os, architecture }) => `${os}/${architecture}`);
+    const had = usable.map(({ description }) => `${description?.platform?.os}/${description?.platform?.architecture}`);
+    const text = `its image is built for ${nameList(wanted)}, and the nodes are ${nameList([...new Set(had)])}`;
+    return { text: readable(snapshot, text), command: tsctl("service inspect", name) };
+  }
+  const advice = /\): (.+)$/.exec(said)?.[1];
+  if (advice) return { text: advice, command: inspect };
+  const short = said.includes("insufficient resources") ? resourceCause(the, task, usable) : undefined;
+  return short ?? { text: `the scheduler finds ${said.replace(/^(?!no )/, "no node: ")}`, command: inspect };
+}
+
+function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause {
+  const hostPorts = ({ endpoint }: Task) =>
+    (endpoint?.ports ?? []).flatMap((port) => (port.publishMode === PublishMode.HOST && port.publishedPort) || []);
+  const own = hostPorts(task);
+  const holders = usable
+    .flatMap(({ id }) => snapshot.tasksByNode.get(id) ?? [])
+    .filter((other) => holdsResources(other) && hostPorts(other).some((port) => own.includes(port)));
+  const others = holders.filter(({ serviceId }) => serviceId !== service.id);
+  const port = `port ${own.join(", ")} in host mode`;
+  if (others.length === 0 && holders.length > 0) {
+    return {
+      text: `it publishes ${port}, so each node can run one replica, and only ${counted(usable.length, "node")} can run it`,
+      command: tsctl("service scale", `${serviceName(service)}=${holders.length}`),
+    };
+  }
+  const names = [...new Set(others.map(({ serviceAnnotations }) => serviceAnnotations?.name ?? ""))];
+  const by = names.length > 0 ? `service ${nameList(names)}` : "another task";
+  return { text: `it publishes ${port}, which ${by} has taken`, command: "tsctl task ls" };
+}
+
+/** Names the reservation for which no node has room; undefined when each fits somewhere. */
+function resourceCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause | undefined {
+  for (const field of ["memoryBytes", "nanoCpus"] as const) {
+    const reserved = ({ spec }: Task) => spec?.resources?.reservations?.[field] ?? 0;
+    const rooms = usable.map(({ id, description }) => {
+      const taken = (snapshot.tasksByNode.get(id) ?? [])
+        .filter(holdsResources)
+        .reduce((sum, t) => sum + reserved(t), 0);
+      return { id, left: Math.max(0, (description?.resources?.[field] ?? 0) - taken) };
+    });
+    const best = rooms.sort((a, b) => b.left - a.left)[0];
+    if (!best || best.left >= reserved(task)) continue;
+    const isMemory = field === "memoryBytes";
+    const amount = (value: number) => (isMemory ? `${formatBytes(value)} of memory` : counted(value / 1e9, "CPU"));
+    const fits = isMemory ? Math.floor(best.left / MIB) : Math.floor(best.left / 1e7) / 100;
+    const value = isMemory ? (fits >= MIN_RESERVED_MIB ? `${fits}M` : "0") : String(fits);
+    return {
+      text: `each task reserves ${amount(reserved(task))}, and no node has more than ${amount(best.left)} left (${hostOf(snapshot, best.id)})`,
+      command: tsctl(`service update --reserve-${isMemory ? "memory" : "cpu"}`, value, serviceName(service)),
+    };
+  }
+  const generic = (task.spec?.resources?.reservations?.generic ?? []).map(({ resource }) => resource?.value.kind ?? "");
+  if (generic.length === 0) return undefined;
+  const text = readable(snapshot, `no node has enough of the generic resource ${nameList(generic)} left`);
+  return { text, command: tsctl("service inspect", serviceName(service)) };
+}
+
+function holdsResources(task: Task): boolean {
+  return isWanted(task) && stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING;
+}

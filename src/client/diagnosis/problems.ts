@@ -1,0 +1,129 @@
+/** Finds what is wrong in a cluster. A cause that many objects suffer from is one problem. This module is pure. */
+import { getOrAdd } from "../../collections/get-or-add.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { byName, networkName } from "../objects.js";
+import { moveProblems } from "./move-problems.js";
+import { type NodeProblem, type NodeTrouble, nodeDiagnosis, quorumProblems } from "./node-problems.js";
+import type { Problem, Subject } from "./problem.js";
+import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
+import { CLUSTER } from "./wording.js";
+
+/** More nodes than this with the same trouble are one problem of the cluster. */
+const MAX_ALIKE = 3;
+/** The limit on the services whose trouble a problem spells out. */
+const MAX_EFFECTS = 3;
+/** The troubles of a node that keep its tasks from running. */
+const OUTAGES: readonly NodeTrouble[] = ["down", "silent", "engine"];
+const OF_MANY_NODES: Readonly<Record<NodeTrouble, string>> = {
+  down: "are down",
+  silent: "are not responding",
+  engine: "run no containers",
+  manager: "have unreachable managers",
+  path: "have blocked tunnels",
+  disk: "have full disks",
+  balancer: "do not use the cluster's load balancer",
+  subnet: "have routes into a subnet of the cluster",
+  clone: "are each claimed by two hosts",
+};
+
+/**
+ * Returns the problems, the worst first. Some appear and end with the passing of time alone.
+ * @param leaderlessMs for how long the managers have had no leader, which the snapshot cannot show
+ */
+export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderlessMs = 0): readonly Problem[] {
+  const ofNodes = [...snapshot.nodes.values()].flatMap(nodeDiagnosis(snapshot, nowMs));
+  const outages = new Set(
+    ofNodes.flatMap(({ trouble, problem }) => (OUTAGES.includes(trouble) ? problem.subject.id : [])),
+  );
+  const own: Problem[] = [];
+  const victims = new Map<string, ServiceProblem[]>();
+  for (const service of snapshot.services.values()) {
+    // The trouble of a pre-start step is that of its service.
+    if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
+    for (const found of diagnoseService({ snapshot, service, nowMs }).problems) {
+      const { blames } = found;
+      if (blames && (blames.kind === "network" || outages.has(blames.id)))
+        getOrAdd(victims, blames.id, () => []).push(found);
+      else own.push(found.problem);
+    }
+  }
+  const withEffects = ofNodes.map(({ trouble, problem }) => {
+    const hurt = OUTAGES.includes(trouble) ? victims.get(problem.subject.id) : undefined;
+    return { trouble, problem: hurt ? withVictims(problem, hurt) : problem, hasVictims: hurt !== undefined };
+  });
+  return worstFirst([
+    ...quorumProblems(snapshot, nowMs, leaderlessMs),
+    ...withEffects.flatMap(({ problem, hasVictims }) => (hasVictims ? problem : [])),
+    ...joinAlike(withEffects.filter(({ hasVictims }) => !hasVictims)),
+    ...[...snapshot.networks.values()].flatMap((network) => {
+      const hurt = victims.get(network.id);
+      return hurt ? networkProblem({ kind: "network", id: network.id, name: networkName(network) }, hurt) : [];
+    }),
+    ...moveProblems(snapshot, nowMs),
+    ...own,
+  ]);
+}
+
+/** Returns the problems that an object has or suffers from. */
+export function problemsOf(problems: readonly Problem[], id: string): readonly Problem[] {
+  return problems.filter(({ subject, affected }) => subject.id === id || affected?.some((one) => one.id === id));
+}
+
+const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "service"];
+
+/** Sorts errors before warnings, and what others depend on before services. */
+export function worstFirst(problems: readonly Problem[]): readonly Problem[] {
+  const rank = ({ severity, subject }: Problem) =>
+    (severity === "error" ? 0 : KIND_ORDER.length) + KIND_ORDER.indexOf(subject.kind);
+  return [...problems].sort(
+    (a, b) => rank(a) - rank(b) || byName(a.subject.name, b.subject.name) || byName(a.key, b.key),
+  );
+}
+
+/** Adds to a problem what it does to services. */
+function withVictims(problem: Problem, victims: readonly ServiceProblem[]): Problem {
+  const byService = new Map(victims.map((victim) => [victim.problem.subject.id, victim]));
+  const sorted = [...byService.values()].sort((a, b) => byName(a.problem.subject.name, b.problem.subject.name));
+  const affected = sorted.map((victim) => victim.problem.subject);
+  const effects = sorted
+    .slice(0, MAX_EFFECTS)
+    .map((one) => `service ${one.problem.subject.name} ${one.blames?.effect}`);
+  const names = nameList(affected.map(({ name }) => name));
+  return {
+    ...problem,
+    severity: victims.some((victim) => victim.problem.severity === "error") ? "error" : problem.severity,
+    affected,
+    summary: `${problem.summary}, and ${names} ${affected.length === 1 ? "lacks" : "lack"} replicas`,
+    cause: [problem.cause, ...effects].join("; "),
+  };
+}
+
+function networkProblem(subject: Subject, victims: readonly ServiceProblem[]): Problem {
+  const { cause, command, severity, sinceMs } = victims[0]!.problem;
+  const summary = "the network has no free addresses";
+  return withVictims(
+    { key: `network/${subject.id}/addresses`, severity, subject, summary, cause, command, sinceMs },
+    victims,
+  );
+}
+
+/** Makes one problem of the same trouble on many nodes, with the cause and the command of the worst. */
+function joinAlike(ofNodes: readonly NodeProblem[]): readonly Problem[] {
+  const byTrouble = new Map<NodeTrouble, Problem[]>();
+  for (const { trouble, problem } of ofNodes) getOrAdd(byTrouble, trouble, () => []).push(problem);
+  return [...byTrouble].flatMap(([trouble, problems]) => {
+    if (problems.length <= MAX_ALIKE) return problems;
+    const first = worstFirst(problems)[0]!;
+    const nodes = problems.map(({ subject }) => subject);
+    const affected = new Map([...nodes, ...problems.flatMap((one) => one.affected ?? [])].map((one) => [one.id, one]));
+    return {
+      ...first,
+      key: `cluster/${trouble}`,
+      subject: CLUSTER,
+      affected: [...affected.values()],
+      summary: `${nodes.length} nodes ${OF_MANY_NODES[trouble]}: ${nameList(nodes.map(({ name }) => name))}`,
+      cause: `${first.subject.name}: ${first.cause}`,
+    };
+  });
+}

@@ -1,0 +1,199 @@
+/** Finds the problems of one service: one for each cause, however many of its slots have it. This module is pure. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { isJob } from "../../model/service-spec.js";
+import { serviceName } from "../objects.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
+import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCause } from "./failure-causes.js";
+import { withoutValues } from "./hidden-values.js";
+import { agentCommand } from "./node-problems.js";
+import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
+import type { Problem } from "./problem.js";
+import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
+import { allocationCause, heldCause } from "./waiting-causes.js";
+import { hostOf, readable, serviceSubject, tsctl } from "./wording.js";
+
+/** A problem of a service, with the object that it follows from, if any. */
+export interface ServiceProblem {
+  readonly problem: Problem;
+  readonly blames?: Cause["blames"];
+}
+
+export interface ServiceDiagnosis {
+  readonly slots: readonly Slot[];
+  /** "2 of 3 replicas run". */
+  readonly summary: string;
+  /** Whether every slot that should have a task has one that runs or is done. */
+  readonly isComplete: boolean;
+  readonly problems: readonly ServiceProblem[];
+}
+
+/** The limit on the problems of one service; a further one shows when these are solved. */
+const MAX_PROBLEMS = 5;
+
+/** @param only limits the problems to those of this task's slot */
+export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis {
+  const { service } = the;
+  const slots = surveySlots(the);
+  const count = (state: Slot["state"]) => slots.filter((slot) => slot.state === state).length;
+  const [running, done] = [count("running"), count("done")];
+  const wanted = wantedSlots(service) ?? slots.length;
+  const isComplete = (isJob(service.spec) ? done : running + done) >= wanted;
+  const counts = { summary: summaryOf(service, running, done, wanted), isComplete };
+  if (only) {
+    const own = slots.filter(({ tasks }) => tasks.includes(only));
+    return { ...counts, slots, problems: slotProblems(the, own, counts.summary) };
+  }
+  const ofSlots =
+    slots.length > 0 ? slotProblems(the, slots, counts.summary) : emptyGlobalProblems(the, counts.summary);
+  return { ...counts, slots, problems: withUpdate(the, ofSlots, counts) };
+}
+
+/** Returns the id of the service whose pre-start steps a job runs; undefined for any other service. */
+export function stepOwnerId({ spec }: Service): string | undefined {
+  return spec?.annotations?.labels[PRE_START_OF_LABEL];
+}
+
+function wantedSlots({ spec }: Service): number | undefined {
+  if (spec?.mode?.$case === "replicated") return spec.mode.value.replicas;
+  return spec?.mode?.$case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
+}
+
+function summaryOf(service: Service, running: number, done: number, wanted: number): string {
+  const isGlobal = wantedSlots(service) === undefined;
+  if (wanted === 0) return isGlobal ? "it has no task on any node" : "it is scaled to 0";
+  const noun = isGlobal || isJob(service.spec) ? "tasks" : "replicas";
+  if (isJob(service.spec) || done === wanted) return `${done} of ${wanted} ${noun} have completed`;
+  return `${running} of ${wanted} ${noun} run${done > 0 ? `, ${done} completed` : ""}`;
+}
+
+function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string): readonly ServiceProblem[] {
+  const groups = new Map<string, Slot[]>();
+  for (const slot of slots) if (slot.symptom) getOrAdd(groups, groupKey(slot.symptom), () => []).push(slot);
+  return [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
+    const slot = group.reduce((a, b) => (changedMs(b.symptom!.task) > changedMs(a.symptom!.task) ? b : a));
+    const { kind, task } = slot.symptom!;
+    const { text, command, blames, isTotal = true } = causeOf(the, slot);
+    const isRunning = group.every(({ state }) => state === "running");
+    // An old task that serves while its successor waits is no outage, unlike one between two crashes.
+    const isOutage = kind === "silent" ? isTotal : kind === "failing" || !isRunning;
+    const but = { silent: ", but connections are refused", failing: isRunning ? ", but they keep failing" : "" };
+    const problem: Problem = {
+      key: `service/${the.service.id}/${key}`,
+      severity: isOutage ? "error" : "warning",
+      subject: serviceSubject(the.service),
+      summary: summary + (kind === "silent" || kind === "failing" ? but[kind] : ""),
+      cause: text,
+      command,
+      sinceMs: group.reduce((first, { symptom }) => Math.min(first, symptom!.sinceMs), Number.POSITIVE_INFINITY),
+      taskId: ["failing", "given-up", "stuck", "silent"].includes(kind) ? task.id : undefined,
+    };
+    return { problem, blames };
+  });
+}
+
+/** Tasks that wait for different nodes have different causes. */
+function groupKey({ kind, task }: Symptom): string {
+  if (kind === "held") return `${kind}/${/ on node ([^\s,:]+)/.exec(whyHeldBack(task))?.[1] ?? ""}`;
+  return kind === "lost" ? `${kind}/${task.nodeId}` : kind;
+}
+
+function causeOf(the: ServiceCase, { symptom, tasks }: Slot): Cause & { readonly isTotal?: boolean } {
+  const { kind, task } = symptom!;
+  switch (kind) {
+    case "failing":
+      return failureCause(the, task);
+    case "given-up":
+      return givenUpCause(the, task);
+    case "held":
+      return heldCause(the, task);
+    case "unallocated":
+      return allocationCause(the, task);
+    case "unplaced":
+      return placementCause(the, task, tasks[tasks.indexOf(task) + 1]);
+    case "stuck":
+      return stuckCause(the, task);
+    case "silent":
+      return silentPortCause(the, task);
+    case "lost":
+      return lostCause(the, task);
+  }
+}
+
+function lostCause({ snapshot, service }: ServiceCase, { nodeId }: Task): Cause {
+  const node = snapshot.nodes.get(nodeId);
+  return {
+    text: `its task is on ${hostOf(snapshot, nodeId)}, which ${node ? "is down" : "was removed"}, and has no replacement`,
+    command: node ? agentCommand(node) : tsctl("service update --force", serviceName(service)),
+    blames: { kind: "node", id: nodeId, effect: "has a task there that is not replaced" },
+  };
+}
+
+/** A global service gets no pending task for constraints that no node satisfies, so nothing else shows them. */
+function emptyGlobalProblems(the: ServiceCase, summary: string): readonly ServiceProblem[] {
+  const { service, snapshot } = the;
+  const constraints = service.spec?.task?.placement?.constraints ?? [];
+  if (wantedSlots(service) !== undefined || constraints.length === 0) return [];
+  if (matchingNodes(snapshot.nodes.values(), constraints).length > 0) return [];
+  const { text: cause, command } = constraintCause(the, constraints);
+  const about = { key: `service/${service.id}/unplaced`, subject: serviceSubject(service), sinceMs: undefined };
+  return [{ problem: { ...about, severity: "warning", summary, cause, command } }];
+}
+
+/** Joins an update that is paused, or that waits for a failing pre-start step, with its cause. */
+function withUpdate(
+  the: ServiceCase,
+  ofSlots: readonly ServiceProblem[],
+  { summary, isComplete }: Pick<ServiceDiagnosis, "summary" | "isComplete">,
+): readonly ServiceProblem[] {
+  const { service } = the;
+  const state = service.updateStatus?.state;
+  const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
+  const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(the) : undefined;
+  if (!isPaused && !step) return ofSlots;
+  const own = step ? undefined : ofSlots.find(({ blames }) => !blames);
+  const { cause, command, taskId } = step ?? own?.problem ?? pausedCause(the);
+  const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
+  const problem: Problem = {
+    key: `service/${service.id}/update`,
+    severity: !isComplete || own?.problem.severity === "error" ? "error" : "warning",
+    subject: serviceSubject(service),
+    summary: `its ${what} ${isPaused ? "is paused" : "waits"}, and ${summary}`,
+    cause: step ? `its pre-start step does not succeed: ${cause}` : cause,
+    command,
+    sinceMs: timestampMs(service.updateStatus?.startedAt) || undefined,
+    taskId,
+  };
+  return [{ problem }, ...ofSlots.filter((one) => one !== own)];
+}
+
+function stepProblem(the: ServiceCase): Problem | undefined {
+  const job = [...the.snapshot.services.values()].find((one) => stepOwnerId(one) === the.service.id);
+  const problem = job && diagnoseService({ ...the, service: job }).problems[0]?.problem;
+  if (!problem) return undefined;
+  // The job's specification is the cluster's to write, so only its logs are of use.
+  const command = problem.command.startsWith("tsctl service update")
+    ? tsctl("service inspect", serviceName(the.service))
+    : problem.command;
+  return { ...problem, cause: problem.cause.replace(/; it is not restarted: .*/, ""), command };
+}
+
+/** Explains a paused update of a service whose slots show nothing wrong any more. */
+function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "command" | "taskId"> {
+  const { service, snapshot } = the;
+  const name = serviceName(service);
+  const message = service.updateStatus?.message ?? "";
+  const task = snapshot.tasks.get(/termination of task (\S+)/.exec(message)?.[1]?.replace(";", "") ?? "");
+  const command = rollBackCommand(the) ?? tsctl("service update", name);
+  if (task && isFailure(task)) {
+    return { cause: `a new task failed: ${failureCause(the, task).text}`, command, taskId: task.id };
+  }
+  return {
+    cause: readable(snapshot, withoutValues(message, service.spec?.task, name)) || "no reason is known",
+    command,
+  };
+}

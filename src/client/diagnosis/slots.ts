@@ -1,0 +1,172 @@
+/** Sorts a service's tasks into slots, and finds what is wrong with each. What passes by itself in a moment is not wrong. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { durationMs } from "../../api/time.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
+import { endedFromOutside } from "../../model/outside-ends.js";
+import { portNoteOf } from "../../model/port-notes.js";
+import { isJob } from "../../model/service-spec.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { readWorkload } from "../../model/workload.js";
+import { isUpdating } from "../convergence/assess.js";
+import { isStopping } from "../convergence/view.js";
+import { createdMs } from "../objects.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
+import { changedMs, isDown, isOpen, isWanted, type ServiceCase, stateOf } from "./facts.js";
+
+export interface Symptom {
+  readonly kind: "failing" | "given-up" | "held" | "unallocated" | "unplaced" | "stuck" | "lost" | "silent";
+  /** The task that shows it. */
+  readonly task: Task;
+  readonly sinceMs: number;
+}
+
+export interface Slot {
+  /** The newest first. */
+  readonly tasks: readonly Task[];
+  /** "done" is a slot whose task has completed and is not to run again. */
+  readonly state: "running" | "done" | "missing";
+  readonly symptom: Symptom | undefined;
+}
+
+/** How long a task may wait for an address or a node, or retry a step. Most such waits end when another task has stopped. */
+const WAIT_GRACE_MS = 5000;
+/** How long a new task may fail its health check beyond the check's start period. */
+const HEALTH_GRACE_MS = 60_000;
+/** How long a task may stay in a state without a word from its node. */
+const STUCK_MS = 300_000;
+/** A task that follows crashes has recovered after twice their lifetime, within these bounds. */
+const MIN_RECOVERY_MS = 15_000;
+const MAX_RECOVERY_MS = 600_000;
+/** How long a task that listens nowhere is taken to be starting, after the time for which its node has waited. */
+const LISTEN_GRACE_MS = 10_000;
+/** Matches the reasons to hold a task back that end by themselves. */
+const PASSING = /^waits for task \S+ to stop$|^volume \S+ is moving /;
+
+/** Returns the slots that should have a task; those of a job are of its present run. */
+export function surveySlots(the: ServiceCase): readonly Slot[] {
+  const { service, snapshot } = the;
+  const mode = service.spec?.mode?.$case;
+  const isGlobal = mode === "global" || mode === "globalJob";
+  const iteration = isJob(service.spec) ? (service.jobStatus?.jobIteration?.index ?? 0) : undefined;
+  const all = snapshot.tasksByService.get(service.id) ?? [];
+  const bySlot = new Map<string | number, Task[]>();
+  for (const task of all) {
+    if (task.desiredState >= TaskState.REMOVE) continue;
+    if (iteration !== undefined && (task.jobIteration?.index ?? 0) !== iteration) continue;
+    getOrAdd(bySlot, isGlobal ? task.nodeId : task.slot, () => []).push(task);
+  }
+  const makesRoom = isUpdating(service) && all.some((task) => isStopping(task) && isReachable(the, task));
+  const slots: Slot[] = [];
+  for (const tasks of bySlot.values()) {
+    tasks.sort((a, b) => createdMs(b) - createdMs(a));
+    if (!isGlobal || belongsOnNode(the, tasks)) slots.push(surveySlot(the, tasks, makesRoom));
+  }
+  return slots;
+}
+
+/** Whether a global service should have a task on the node of these. */
+function belongsOnNode(the: ServiceCase, tasks: readonly Task[]): boolean {
+  const newest = tasks[0]!;
+  if (!isReachable(the, newest)) return false;
+  return tasks.some(isWanted) || (isOpen(the.snapshot.nodes.get(newest.nodeId)) && hasEndedByItself(newest));
+}
+
+function surveySlot(the: ServiceCase, tasks: readonly Task[], makesRoom: boolean): Slot {
+  const newest = tasks[0]!;
+  const current = tasks.find(isWanted);
+  const isDone = isJob(the.service.spec)
+    ? tasks.some((task) => stateOf(task) === TaskState.COMPLETE)
+    : stateOf(newest) === TaskState.COMPLETE && !isFailure(newest);
+  if (isDone) return { tasks, state: "done", symptom: undefined };
+  const runs = tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING && isReachable(the, task));
+  const state = runs ? "running" : "missing";
+  if (current) return { tasks, state, symptom: symptomOf(the, tasks, current, makesRoom) };
+  return { tasks, state, symptom: isGivenUp(newest) ? since("given-up", newest) : undefined };
+}
+
+function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, makesRoom: boolean): Symptom | undefined {
+  const state = stateOf(current);
+  if (state === TaskState.RUNNING) return runningSymptom(the, tasks, current);
+  const waitedMs = the.nowMs - createdMs(current);
+  const waiting = (kind: Symptom["kind"], graceMs: number) =>
+    waitedMs >= graceMs ? { kind, task: current, sinceMs: createdMs(current) } : undefined;
+  const held = whyHeldBack(current);
+  if (held) return PASSING.test(held) ? undefined : waiting("held", WAIT_GRACE_MS);
+  const err = state < TaskState.RUNNING ? current.status?.err : "";
+  if (err && state <= TaskState.PENDING) {
+    return waiting(state === TaskState.NEW ? "unallocated" : "unplaced", makesRoom ? STUCK_MS : WAIT_GRACE_MS);
+  }
+  const failures = failuresInRow(tasks, current);
+  if (failures.length > 0) return failing(failures);
+  if (err?.includes("not healthy yet")) {
+    const startMs = durationMs(readWorkload(current.spec).settings.healthcheck?.startPeriod, 0);
+    return waiting("stuck", startMs + HEALTH_GRACE_MS);
+  }
+  if (err) return waiting("stuck", WAIT_GRACE_MS);
+  const isDue = state < TaskState.RUNNING && !(state === TaskState.READY && current.desiredState === TaskState.READY);
+  return isDue && the.nowMs - changedMs(current) >= STUCK_MS ? since("stuck", current) : undefined;
+}
+
+function runningSymptom(the: ServiceCase, tasks: readonly Task[], current: Task): Symptom | undefined {
+  if (!isReachable(the, current)) return since("lost", current);
+  const upMs = the.nowMs - changedMs(current);
+  // A task that a node has rejected says nothing about the one that runs.
+  const crashes =
+    upMs < MAX_RECOVERY_MS ? failuresInRow(tasks, current).filter((one) => stateOf(one) !== TaskState.REJECTED) : [];
+  if (crashes.length >= 2) {
+    const lifetimeMs = changedMs(crashes[0]!) - createdMs(crashes[0]!);
+    if (lifetimeMs < MAX_RECOVERY_MS && upMs < Math.max(MIN_RECOVERY_MS, 2 * lifetimeMs)) return failing(crashes);
+  }
+  const note = portNoteOf(current);
+  if (!note) return undefined;
+  const hasStarted = note.listening.length + note.loopback.length > 0 || upMs >= LISTEN_GRACE_MS;
+  return hasStarted ? since("silent", current) : undefined;
+}
+
+/** Returns the failures of the current task's version with which the slot's history ends, the newest first. */
+function failuresInRow(tasks: readonly Task[], current: Task): readonly Task[] {
+  const failures: Task[] = [];
+  for (const task of tasks) {
+    if (task === current && !isFailure(task)) continue;
+    if (!isFailure(task) || !hasSameVersion(task, current)) break;
+    failures.push(task);
+  }
+  return failures;
+}
+
+function hasSameVersion(a: Task, b: Task): boolean {
+  return (a.specVersion !== undefined && a.specVersion.index === b.specVersion?.index) || isSameTask(a.spec, b.spec);
+}
+
+/** Whether a task has failed by its own fault, or has completed although it should go on running. */
+export function isFailure(task: Task): boolean {
+  if (stateOf(task) !== TaskState.COMPLETE) return hasEndedByItself(task) && !endedFromOutside(task);
+  return !task.jobIteration && (task.spec?.restart?.condition ?? Restart.ANY) === Restart.ANY;
+}
+
+function hasEndedByItself(task: Task): boolean {
+  const state = stateOf(task);
+  return state === TaskState.COMPLETE || state === TaskState.FAILED || state === TaskState.REJECTED;
+}
+
+/** Whether the last task of a slot gets no replacement. */
+function isGivenUp({ annotations, spec, status }: Task): boolean {
+  if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || status?.message.startsWith("not restarted"))
+    return true;
+  return spec?.restart?.condition === Restart.NONE || (spec?.restart?.maxAttempts ?? 0) > 0;
+}
+
+function isReachable({ snapshot }: ServiceCase, { nodeId }: Task): boolean {
+  const node = snapshot.nodes.get(nodeId);
+  return node !== undefined && !isDown(node);
+}
+
+function failing(failures: readonly Task[]): Symptom {
+  return { kind: "failing", task: failures[0]!, sinceMs: changedMs(failures.at(-1)!) };
+}
+
+function since(kind: Symptom["kind"], task: Task): Symptom {
+  return { kind, task, sinceMs: changedMs(task) };
+}

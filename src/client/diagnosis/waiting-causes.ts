@@ -1,0 +1,57 @@
+/** Explains why tasks wait for a volume, a predecessor or an address. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { networkName, nodeName, serviceName } from "../objects.js";
+import { whyHeldBack } from "../volumes/waiting-task.js";
+import { type Cause, engineProblem, isDown, type ServiceCase } from "./facts.js";
+import { agentCommand } from "./node-problems.js";
+import { hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
+
+/**
+ * Explains a task that the cluster holds back. The cluster's reason also names the commands that give data up; the one that is offered here never
+ * does.
+ */
+export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause {
+  const reason = whyHeldBack(task);
+  const volume = /^volume (\S+)/.exec(reason)?.[1];
+  const said = readable(snapshot, reason);
+  const text = volume ? `it waits for a volume: ${said}` : `it ${said}`;
+  const awaited = snapshot.tasks.get(/waits for task (\S+)/.exec(reason)?.[1] ?? "");
+  const holderId = awaited?.nodeId ?? snapshot.pins?.pins.find(({ name }) => name === volume)?.nodeId;
+  const hostname = / on node ([^\s,:]+)/.exec(reason)?.[1];
+  const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
+  const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));
+  if (!node || hostname === undefined) return { text, command: inspect };
+  const effect = volume ? `waits for its volume ${volume}, which is on that node` : "waits for its task there to stop";
+  const blames = { kind: "node", id: node.id, effect } as const;
+  if (isDown(node)) {
+    const where = `${hostOf(snapshot, node.id)}, which is down`;
+    const waits = `it waits for its volume ${volume} on node ${where}, and starts when that node is back`;
+    return { text: volume ? waits : text, command: agentCommand(node), blames };
+  }
+  if (node.spec?.availability === Availability.PAUSE) {
+    return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };
+  }
+  if (node.spec?.availability === Availability.DRAIN) {
+    return { text, command: tsctl("node update --availability drain --move-volumes", nodeArgument(snapshot, node)) };
+  }
+  const lacksEngine = engineProblem(node) !== undefined && task.spec?.runtime?.$case === "container";
+  return lacksEngine ? { text, command: onHost(node, "tsctl doctor"), blames } : { text, command: inspect };
+}
+
+/** Explains a task that gets no address, or whose service gets no port. */
+export function allocationCause({ snapshot, service }: ServiceCase, task: Task): Cause {
+  const reason = readable(snapshot, task.status?.err ?? "");
+  const name = /^(?:no available IP addresses in )?network (\S+) (?:\(|has no subnet)/.exec(reason)?.[1];
+  const network = [...snapshot.networks.values()].find((one) => networkName(one) === name);
+  if (network && name) {
+    const blames = { kind: "network", id: network.id, effect: "waits for an address" } as const;
+    return { text: reason, command: tsctl("network inspect", name), blames };
+  }
+  const text = `its network or port cannot be allocated: ${reason}`;
+  if (reason.includes("no ingress network")) return { text, command: "tsctl network create --ingress ingress" };
+  return {
+    text,
+    command: /\bport\b/.test(reason) ? "tsctl service ls" : tsctl("service inspect", serviceName(service)),
+  };
+}

@@ -1,0 +1,71 @@
+/** Names the cluster's objects in sentences and in commands. This module is pure. */
+import { isIP } from "node:net";
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { quote } from "../../model/text/shell-quote.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { networkName, nodeName, serviceName, taskName } from "../objects.js";
+import type { Subject } from "./problem.js";
+
+export const CLUSTER: Subject = { kind: "cluster", id: "", name: "cluster" };
+
+/** The limit on a text that a node or a program has written. */
+const MAX_TEXT_LENGTH = 600;
+/** Matches an id, and the slot's name that precedes it in the full name of a task. */
+const ID = /([\w-]+\.(?:\d+|[0-9a-z]{25})\.)?\b([0-9a-z]{25})\b/g;
+
+export function serviceSubject(service: Service): Subject {
+  return { kind: "service", id: service.id, name: serviceName(service) };
+}
+
+export function nodeSubject(node: Node): Subject {
+  return { kind: "node", id: node.id, name: nodeName(node) || node.id };
+}
+
+/** Returns a node's host name; its id when it has none or was removed. */
+export function hostOf({ nodes }: ClusterSnapshot, nodeId: string): string {
+  const node = nodes.get(nodeId);
+  return (node && nodeName(node)) || nodeId;
+}
+
+/** Returns a task's name as lists show it: `web.2`, or `agent.host1` in a global service. */
+export function shownTaskName(snapshot: ClusterSnapshot, task: Task): string {
+  const service = task.serviceAnnotations?.name;
+  return service && task.slot === 0 && task.nodeId ? `${service}.${hostOf(snapshot, task.nodeId)}` : taskName(task);
+}
+
+/** Makes one line of a text of the cluster, with names in place of the ids that are known. */
+export function readable(snapshot: ClusterSnapshot, text: string): string {
+  const line = text.replace(/\s+/g, " ").trim();
+  const named = line.replace(ID, (whole, slotName: string | undefined, id: string) => {
+    const [task, service, network] = [snapshot.tasks.get(id), snapshot.services.get(id), snapshot.networks.get(id)];
+    if (task) return shownTaskName(snapshot, task);
+    if (slotName) return whole;
+    return service ? serviceName(service) : network ? networkName(network) : hostOf(snapshot, id);
+  });
+  return named.length > MAX_TEXT_LENGTH ? `${named.slice(0, MAX_TEXT_LENGTH)}…` : named;
+}
+
+/** Counts things: "1 task", "2 tasks". */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Writes a command line of tsctl. @param words the command and its flags @param values each is quoted where a shell needs that */
+export function tsctl(words: string, ...values: readonly string[]): string {
+  return ["tsctl", words, ...values.map(quote)].join(" ");
+}
+
+/** Returns the argument that names a node. A node chooses its own host name, which may look like a flag or be that of another node. */
+export function nodeArgument({ nodes }: ClusterSnapshot, node: Node): string {
+  const name = nodeName(node);
+  if (!/^\w[\w.-]*$/.test(name)) return node.id;
+  for (const other of nodes.values()) if (other !== node && nodeName(other) === name) return node.id;
+  return name;
+}
+
+/** Writes a command line that runs a command on a node's host; for a node without a known address, one that shows the node. */
+export function onHost(node: Node, command: string): string {
+  const address = node.status?.addr ?? "";
+  const isKnown = isIP(address) !== 0 && address !== "0.0.0.0";
+  return isKnown ? `ssh ${quote(address)} ${command}` : tsctl("node inspect", node.id);
+}
