@@ -23,6 +23,8 @@ export interface LogOptions {
   /** The number of last lines, in the form that SwarmKit uses. */
   readonly tail: number;
   readonly since: Timestamp | undefined;
+  /** Ends the reading early. */
+  readonly signal?: AbortSignal;
 }
 
 /** Receives the log lines and warnings that are read. */
@@ -78,7 +80,7 @@ export class ClusterLogReader {
         });
         break;
       } catch (error) {
-        if (this.#isIncomplete(error)) break;
+        if (this.#options.signal?.aborted || this.#isIncomplete(error)) break;
         const now = this.#consumer.now();
         // A stream without lines gives no other sign that it is established.
         if (now - begunAtMs > STABLE_MS) {
@@ -99,14 +101,15 @@ export class ClusterLogReader {
   }
 
   async #readOnce(onMessages: () => void): Promise<void> {
-    const { follow, tail, since } = this.#options;
+    const { follow, tail, since, signal } = this.#options;
+    if (signal?.aborted) return;
     const resumeAt = this.#resumePoint.since;
     this.#resumePoint.broke();
     const request: SubscribeLogsRequest = {
       selector: this.#selector,
       options: { streams: STREAMS, follow, tail: resumeAt ? TAIL_ALL : tail, since: resumeAt ?? since },
     };
-    for await (const { messages } of this.#connection.stream(LOG_SERVICES.reader.subscribeLogs, request)) {
+    for await (const { messages } of this.#connection.stream(LOG_SERVICES.reader.subscribeLogs, request, signal)) {
       this.#isEstablished = true;
       if (messages.length > 0) onMessages();
       for (const message of messages) if (isNotice(message)) this.#warn(message.data.toString());

@@ -37,3 +37,8 @@ const MOMENT = new Intl.DateTimeFormat("en", { dateStyle: "medium", timeStyle: "
 export const formatClock = (ms: number): string => CLOCK.format(ms);
 export const formatDay = (ms: number): string => DAY.format(ms);
 export const formatMoment = (ms: number): string => MOMENT.format(ms);
+
+/** Formats a share of a processor; a dash while it is not known. */
+export function formatPercent(percent: number | undefined): string {
+  return percent === undefined ? "–" : `${percent.toFixed(1)} %`;
+}

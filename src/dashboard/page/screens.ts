@@ -1,6 +1,24 @@
 /** The screens by the names of their views: see views/views.ts. */
 import type { ComponentType } from "preact";
+import { HistoryScreen } from "./screens/history.js";
+import { NetworksScreen } from "./screens/networks.js";
+import { NodeScreen } from "./screens/node.js";
+import { NodesScreen } from "./screens/nodes.js";
+import { OverviewScreen } from "./screens/overview.js";
+import { ServiceScreen } from "./screens/service.js";
+import { ServicesScreen } from "./screens/services.js";
+import { TaskScreen } from "./screens/task.js";
+import { VolumesScreen } from "./screens/volumes.js";
 
 export const SCREENS: Readonly<Record<string, ComponentType>> = {
+  overview: OverviewScreen,
+  services: ServicesScreen,
+  service: ServiceScreen,
+  task: TaskScreen,
+  nodes: NodesScreen,
+  node: NodeScreen,
+  networks: NetworksScreen,
+  volumes: VolumesScreen,
+  history: HistoryScreen,
   // The screens of the data plane.
 };

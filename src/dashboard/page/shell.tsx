@@ -1,5 +1,7 @@
 /** What is around every screen: the navigation, the session, and whether the data is live. */
 import { useContext, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { ShellData } from "../views/problems.js";
+import { Actions } from "./actions/actions.js";
 import { signOut } from "./api.js";
 import { Icon, type IconName, Logo } from "./components/icon.js";
 import { Card, Empty, Notice, PageHeader } from "./components/layout.js";
@@ -60,7 +62,9 @@ export function Shell({ onSignedOut }: { onSignedOut(reason: string, hadSession:
             </Notice>
           </div>
         )}
-        <Screen key={subject} view={route.view ?? "overview"} />
+        <Actions subject={subject}>
+          <Screen key={subject} view={route.view ?? "overview"} />
+        </Actions>
       </main>
     </Live.Provider>
   );
@@ -105,7 +109,7 @@ function Screen({ view }: { readonly view: string }) {
 }
 
 function Navigation({ view }: { readonly view: string }) {
-  const { problems = 0, errors = 0 } = usePart<{ problems: number; errors: number }>("shell").data ?? {};
+  const { problems = 0, errors = 0 } = usePart<ShellData>("shell").data ?? {};
   return (
     <nav aria-label="Sections">
       {SECTIONS.map((views) => {

@@ -13,11 +13,11 @@ export interface Page<Row> {
 }
 
 /** Returns the page that the route's `page` names, or the nearest one that exists. */
-export function pageOf<Row>(rows: readonly Row[], route: Route): Page<Row> {
-  const last = Math.max(1, Math.ceil(rows.length / PAGE_SIZE));
+export function pageOf<Row>(rows: readonly Row[], route: Route, size = PAGE_SIZE): Page<Row> {
+  const last = Math.max(1, Math.ceil(rows.length / size));
   const number = Math.min(last, Math.max(1, Math.trunc(Number(route.page)) || 1));
-  const start = (number - 1) * PAGE_SIZE;
-  return { rows: rows.slice(start, start + PAGE_SIZE), number, size: PAGE_SIZE, total: rows.length };
+  const start = (number - 1) * size;
+  return { rows: rows.slice(start, start + size), number, size, total: rows.length };
 }
 
 export function mapPage<From, To>(page: Page<From>, convert: (row: From) => To): Page<To> {

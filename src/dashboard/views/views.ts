@@ -1,9 +1,28 @@
 /** The views by the names that a route's `view` has. The page has a screen for each: see page/screens.ts. */
+import { historyView } from "./history.js";
+import { networksView } from "./networks.js";
+import { nodesView, nodeView } from "./nodes.js";
+import { overviewView } from "./overview.js";
+import { SHELL_PART } from "./problems.js";
+import { serviceView } from "./service.js";
+import { servicesView } from "./services.js";
+import { taskView } from "./task.js";
 import type { View } from "./view.js";
+import { volumesView } from "./volumes.js";
 
 const ALL: Readonly<Record<string, View>> = {
-  overview: () => ({}),
+  overview: overviewView,
+  services: servicesView,
+  service: serviceView,
+  task: taskView,
+  nodes: nodesView,
+  node: nodeView,
+  networks: networksView,
+  volumes: volumesView,
+  history: historyView,
   // The views of the data plane.
 };
 
-export const VIEWS: Readonly<Record<string, View>> = ALL;
+export const VIEWS: Readonly<Record<string, View>> = Object.fromEntries(
+  Object.entries(ALL).map(([name, view]): [string, View] => [name, (route) => ({ ...view(route), shell: SHELL_PART })]),
+);

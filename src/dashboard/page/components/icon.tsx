@@ -11,6 +11,8 @@ const PATHS = {
   volumes: "M3.5 5c0-3.2 13-3.2 13 0s-13 3.2-13 0v10c0 3.2 13 3.2 13 0V5M3.5 10c0 3.2 13 3.2 13 0",
   traffic: "M2 10.5h3.5l2.5-7 4 13 2.5-6H18",
   history: `${circle(10, 10, 7.5)}M10 5.5V10l3 2`,
+  person: `${circle(10, 6.5, 3)}M4 17a6 5 0 0 1 12 0`,
+  pause: "M7 4.5v11M13 4.5v11",
   logs: "M3.5 5h13M3.5 10h13M3.5 15h8",
   search: `${circle(9, 9, 5.5)}M13 13l4 4`,
   copy: "M7.5 7.5H17V17H7.5zM12.5 4.5V3H3v9.5h1.5",

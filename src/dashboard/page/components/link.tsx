@@ -4,6 +4,7 @@ import { hrefOf, type Target } from "../route.js";
 interface LinkProps {
   readonly to: Target;
   readonly class?: string;
+  readonly tabIndex?: number;
   readonly children: ComponentChildren;
 }
 

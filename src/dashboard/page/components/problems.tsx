@@ -1,0 +1,75 @@
+/** Shows what is wrong, why, and the command that helps. */
+import type { ProblemRow } from "../../views/problems.js";
+import { capital, formatCount } from "../format.js";
+import { type Target, useRoute } from "../route.js";
+import { Command } from "./command.js";
+import { Link } from "./link.js";
+import { StatusIcon } from "./status.js";
+import { Ago } from "./time.js";
+
+type Subject = ProblemRow["subject"];
+
+function targetOf({ kind, id, name }: Subject): Target {
+  if (kind === "cluster") return { view: "nodes" };
+  return kind === "volume" ? { view: "volumes", q: name } : { view: kind, id };
+}
+
+export function Problems({ problems }: { readonly problems: readonly ProblemRow[] }) {
+  return (
+    <ul class="problems">
+      {problems.map((problem) => (
+        <Problem key={problem.key} problem={problem} />
+      ))}
+    </ul>
+  );
+}
+
+function Problem({ problem }: { readonly problem: ProblemRow }) {
+  const { severity, subject, summary, cause, command, sinceMs, affected, moreAffected, taskId } = problem;
+  const { id } = useRoute();
+  const isHere = subject.id === id;
+  const others = affected.filter((one) => one.id !== id);
+  return (
+    <li class={severity}>
+      <StatusIcon tone={severity} label={capital(severity)} />
+      <div>
+        <div class="headline">
+          <h3>
+            {!isHere && (
+              <>
+                <Link to={targetOf(subject)}>{subject.name}</Link>{" "}
+              </>
+            )}
+            <span>{isHere ? capital(summary) : summary}</span>
+          </h3>
+          {sinceMs !== undefined && (
+            <span class="muted since">
+              for <Ago ms={sinceMs} bare />
+            </span>
+          )}
+        </div>
+        <p>{capital(cause)}</p>
+        {others.length > 0 && (
+          <p class="affected">
+            Affects{" "}
+            {others.map((one, at) => (
+              <span key={one.id}>
+                {at > 0 && ", "}
+                <Link to={targetOf(one)}>{one.name}</Link>
+              </span>
+            ))}
+            {moreAffected > 0 && ` and ${formatCount(moreAffected)} more`}
+          </p>
+        )}
+        <div class="remedy">
+          {command && <Command text={command} />}
+          {problem.key.endsWith("/path") && <Link to={{ view: "networks" }}>Networks</Link>}
+          {taskId && <Link to={{ view: "task", id: taskId }}>Task log</Link>}
+          {(subject.kind === "service" || subject.kind === "node") && !isHere && (
+            <Link to={{ ...targetOf(subject), tab: "why" }}>Diagnosis</Link>
+          )}
+        </div>
+      </div>
+    </li>
+  );
+}

@@ -1,0 +1,147 @@
+import type { RevisionRow } from "../../views/history.js";
+import type { ServiceData, Setting } from "../../views/service.js";
+import { ActionButton } from "../actions/actions.js";
+import { ServiceActions } from "../actions/service-actions.js";
+import { Changes } from "../components/changes.js";
+import { Diagnosis } from "../components/diagnosis.js";
+import { History } from "../components/events.js";
+import { Card, Empty, Facts, PageHeader, Tabs } from "../components/layout.js";
+import { Link } from "../components/link.js";
+import { Loaded, LoadedObject } from "../components/loaded.js";
+import { Logs } from "../components/logs.js";
+import { Problems } from "../components/problems.js";
+import { RolloutProgress } from "../components/rollout.js";
+import { Badge } from "../components/status.js";
+import { Ago } from "../components/time.js";
+import { capital, formatCount } from "../format.js";
+import { Runs, SERVICES, Tags } from "./services.js";
+import { Slots } from "./slots.js";
+
+export function ServiceScreen() {
+  return (
+    <LoadedObject<ServiceData> part="service" parent={SERVICES}>
+      {(service) => <Service {...service} />}
+    </LoadedObject>
+  );
+}
+
+function Service(service: ServiceData) {
+  const { name, stack, status, mode, ready, wanted, isJob, problems, rollout } = service;
+  const detail = `${formatCount(ready)} of ${formatCount(wanted)} ${isJob ? "complete" : "running"} · ${mode}`;
+  const parent = stack ? { title: `Stack ${stack}`, to: { view: "services", stack } } : SERVICES;
+  return (
+    <>
+      <PageHeader title={name} parent={parent} status={status} detail={detail}>
+        <ServiceActions {...service} />
+      </PageHeader>
+      {problems.length > 0 && (
+        <Card>
+          <Problems problems={problems} />
+        </Card>
+      )}
+      {rollout && (
+        <Card title="Rollout" aside={capital(rollout.message)} padded>
+          <RolloutProgress {...rollout} />
+        </Card>
+      )}
+      <Tabs
+        tabs={{
+          tasks: ["Tasks", () => <Tasks {...service} />],
+          logs: ["Logs", () => <Logs namesTasks />],
+          why: ["Diagnosis", () => <Diagnosis />],
+          revisions: ["Revisions", () => <Revisions {...service} />],
+          history: ["History", () => <History />],
+          settings: ["Settings", () => <Settings />],
+        }}
+      />
+    </>
+  );
+}
+
+function Tasks({ id, runs, image, ports, networks, changedMs, wanted }: ServiceData) {
+  const networkLinks = networks.map((network) => (
+    <p key={network.id}>
+      <Link to={{ view: "network", id: network.id, service: id }}>{network.name}</Link>{" "}
+      <code class="muted">{network.virtualIp}</code>
+    </p>
+  ));
+  return (
+    <>
+      <div class="card summary">
+        <Facts
+          facts={[
+            [image ? "Image" : "Command", <Runs key="runs" text={runs} />],
+            ["Published ports", ports.length > 0 ? <Tags texts={ports} /> : "None"],
+            ["Networks", networks.length > 0 ? networkLinks : "None"],
+            ["Last change", changedMs > 0 ? <Ago ms={changedMs} /> : ""],
+          ]}
+        />
+      </div>
+      <Slots wanted={wanted} />
+    </>
+  );
+}
+
+function Revisions({ id: serviceId, name, isJob }: ServiceData) {
+  const revision = ({ number, timeMs, author, note, runs, changes }: RevisionRow, at: number) => (
+    <li key={number}>
+      <div>
+        <p class="revision-title">
+          <strong>Revision {number}</strong>
+          {at === 0 && <Badge tone="ok">Current</Badge>}
+          {note && <span class="tag">{note}</span>}
+          <span class="muted">
+            <Ago ms={timeMs} />
+            {author && ` · ${author}`}
+          </span>
+        </p>
+        {changes.length > 0 ? <Changes changes={changes} folds /> : <Runs text={runs} />}
+      </div>
+      {at > 0 && !isJob && (
+        <ActionButton
+          verb="Roll back"
+          object={`${name} to revision ${number}`}
+          action={() => ({ kind: "roll-back", serviceId, revision: number })}
+        />
+      )}
+    </li>
+  );
+  return (
+    <Card>
+      <Loaded<readonly RevisionRow[]> part="revisions">
+        {(rows) =>
+          rows.length > 0 ? <ol class="revisions">{rows.map(revision)}</ol> : <Empty title="No revisions are kept" />
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+function Settings() {
+  const factsOf = (settings: readonly Setting[]) =>
+    settings.map(({ field, value }) => {
+      const shown = value === undefined ? <span class="muted">hidden</span> : <code>{value}</code>;
+      return [field.replace(/^env /, ""), shown] as const;
+    });
+  const isVariable = ({ field }: Setting) => field.startsWith("env ");
+  return (
+    <Loaded<readonly Setting[]> part="settings">
+      {(settings) => (
+        <>
+          <Card title="Specification" aside="Named as the flags of tsctl service create" padded>
+            <Facts facts={factsOf(settings.filter((one) => !isVariable(one)))} />
+          </Card>
+          {settings.some(isVariable) && (
+            <Card title="Environment" padded>
+              {/* Screens get shared, so values that may be secret take a click. */}
+              <details>
+                <summary>Show the variables</summary>
+                <Facts facts={factsOf(settings.filter(isVariable))} />
+              </details>
+            </Card>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,106 @@
+import type { ServiceRow } from "../../views/service-rows.js";
+import type { ServicesData, StackSummary } from "../../views/services.js";
+import { Card, Empty, PageHeader } from "../components/layout.js";
+import { Link } from "../components/link.js";
+import { Loaded } from "../components/loaded.js";
+import { Choice, NoMatch, Pager, Search } from "../components/paging.js";
+import { Meter, State } from "../components/status.js";
+import { type Column, Table } from "../components/table.js";
+import { counted, formatCount } from "../format.js";
+import { usePart } from "../live.js";
+import { useRoute } from "../route.js";
+import { NoServices } from "./overview.js";
+
+export const SERVICES = { title: "Services", to: { view: "services" } };
+
+const COLUMNS: readonly Column<ServiceRow>[] = [
+  {
+    title: "Service",
+    width: "26%",
+    cell: ({ id, name, mode }) => (
+      <>
+        <Link class="name" to={{ view: "service", id }}>
+          {name}
+        </Link>{" "}
+        {mode !== "replicated" && <span class="tag">{mode}</span>}
+      </>
+    ),
+  },
+  { title: "Status", width: "16%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
+  {
+    title: "Tasks",
+    width: "14%",
+    numeric: true,
+    cell: ({ ready, wanted, status }) => (
+      <span class="gauge">
+        {formatCount(ready)} / {formatCount(wanted)}
+        <Meter value={ready} max={wanted} tone={status.tone} />
+      </span>
+    ),
+  },
+  { title: "Runs", width: "30%", optional: true, cell: ({ runs }) => <Runs text={runs} /> },
+  { title: "Ports", optional: true, cell: ({ ports }) => <Tags texts={ports} /> },
+];
+
+export function Runs({ text }: { readonly text: string }) {
+  return (
+    <code class="clipped muted" title={text}>
+      {text}
+    </code>
+  );
+}
+
+export function Tags({ texts }: { readonly texts: readonly string[] }) {
+  return (
+    <span class="tags">
+      {texts.map((text) => (
+        <span key={text} class="tag">
+          {text}
+        </span>
+      ))}
+    </span>
+  );
+}
+
+export function ServicesScreen() {
+  const { stack } = useRoute();
+  const { data } = usePart<ServicesData>("services");
+  const detail = data && `${counted(data.total, "service")}${data.troubled > 0 ? `, ${data.troubled} in trouble` : ""}`;
+  return (
+    <>
+      <PageHeader title={stack ?? "Services"} parent={stack ? SERVICES : undefined} detail={detail ?? "…"}>
+        <Choice name="show" options={{ "": "All", trouble: "In trouble" }} />
+        <Search label="Search services" />
+      </PageHeader>
+      <Loaded<ServicesData> part="services">{(data) => <Services {...data} />}</Loaded>
+    </>
+  );
+}
+
+function Services({ page, stacks, total }: ServicesData) {
+  const { q, stack } = useRoute();
+  if (page.total === 0) {
+    const none = stack ? <Empty icon="search" title="There is no such stack" /> : <NoServices />;
+    const filtered = q ? <NoMatch /> : <Empty icon="check" title="No service is in trouble" />;
+    return <Card>{total === 0 ? none : filtered}</Card>;
+  }
+  return (
+    <>
+      {stacks.map((summary) => (
+        <Card key={summary.name} title={summary.name || "No stack"} aside={summaryText(summary)}>
+          <Table
+            label={`Services of ${summary.name || "no stack"}`}
+            columns={COLUMNS}
+            rows={page.rows.filter((row) => row.stack === summary.name)}
+            rowKey={({ id }) => id}
+          />
+        </Card>
+      ))}
+      <Pager page={page} />
+    </>
+  );
+}
+
+function summaryText({ services, running, wanted }: StackSummary): string {
+  return `${counted(services, "service")} · ${formatCount(running)} of ${counted(wanted, "task")} running`;
+}

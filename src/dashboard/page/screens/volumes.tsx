@@ -1,0 +1,82 @@
+import type { VolumeRow, VolumesData } from "../../views/volumes.js";
+import { Card, Empty, PageHeader } from "../components/layout.js";
+import { Link } from "../components/link.js";
+import { Loaded, Loading } from "../components/loaded.js";
+import { NoMatch, Pager, Search } from "../components/paging.js";
+import { State } from "../components/status.js";
+import { type Column, Table } from "../components/table.js";
+import { capital, formatBytes } from "../format.js";
+import { usePart } from "../live.js";
+import { useRoute } from "../route.js";
+
+const VOLUMES = { title: "Volumes", to: { view: "volumes" } };
+
+const COLUMNS: readonly Column<VolumeRow>[] = [
+  { title: "Volume", cell: ({ name }) => <span class="name">{name}</span> },
+  { title: "State", width: "15%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
+  { title: "Node", width: "15%", cell: ({ node }) => <Link to={{ view: "node", id: node.id }}>{node.name}</Link> },
+  {
+    title: "Services",
+    width: "22%",
+    optional: true,
+    cell: ({ services }) => (
+      <span class="tags">
+        {services.map(({ id, name }) => (
+          <Link key={id} to={{ view: "service", id }}>
+            {name}
+          </Link>
+        ))}
+      </span>
+    ),
+  },
+  { title: "Driver", width: "9%", optional: true, cell: ({ driver }) => <span class="muted">{driver}</span> },
+  {
+    title: "Size",
+    width: "11%",
+    numeric: true,
+    cell: ({ sizeBytes }) => (sizeBytes === undefined ? "–" : formatBytes(sizeBytes)),
+  },
+];
+
+export function VolumesScreen() {
+  const node = usePart<VolumesData>("volumes").data?.node;
+  return (
+    <>
+      <PageHeader
+        title={node ? `Volumes on ${node}` : "Volumes"}
+        parent={node ? VOLUMES : undefined}
+        detail="The tasks that use a pinned volume run only on its node"
+      >
+        <Search label="Search volumes" />
+      </PageHeader>
+      <Card>
+        <Loaded<VolumesData> part="volumes">{(data) => <Volumes {...data} />}</Loaded>
+      </Card>
+    </>
+  );
+}
+
+function Volumes({ page, gaps, isAsking }: VolumesData) {
+  const { q } = useRoute();
+  const none = (
+    <Empty icon="volumes" title="No volumes">
+      A named volume appears here once a task has mounted it.
+    </Empty>
+  );
+  return (
+    <>
+      {page.total === 0 && (isAsking ? <Loading /> : q ? <NoMatch /> : none)}
+      {page.total > 0 && (
+        <Table
+          label="Volumes"
+          columns={COLUMNS}
+          rows={page.rows}
+          rowKey={({ name, node }) => `${node.id} ${name}`}
+          note={({ advice }) => capital(advice)}
+        />
+      )}
+      <Pager page={page} />
+      {gaps.length > 0 && <p class="card-footer muted">The list may be incomplete: {gaps.join("; ")}.</p>}
+    </>
+  );
+}

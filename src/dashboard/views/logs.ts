@@ -1,0 +1,109 @@
+/** Follows the logs of the service or the task that a route names, also of tasks that have ended. */
+import { setTimeout as pause } from "node:timers/promises";
+import { stripVTControlCharacters } from "node:util";
+import { type LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
+import { timestampMs } from "../../api/time.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
+import { tailOf } from "../../model/logs/log-protocol.js";
+import { cut, routeService, routeTask, taskTitle } from "./objects.js";
+import { searchOf } from "./paging.js";
+import { hasEnded } from "./task-rows.js";
+import type { FollowedPart } from "./view.js";
+
+/** The number of earlier lines that the tasks share. A search goes through ten times as many. */
+const TAIL_LINES = 500;
+const SEARCHED_LINES = 10 * TAIL_LINES;
+/** Lines are sent at this interval, and no more than a tail's worth at once: a flood must neither freeze the tab nor make the log lag. */
+const INTERVAL_MS = 200;
+/** After this many intervals without a line the page is told that there is none. */
+const EMPTY_INTERVALS = 5;
+const MAX_LINE_LENGTH = 2000;
+
+export interface LogLine {
+  /** It grows with each line of a stream. */
+  readonly number: number;
+  readonly timeMs: number;
+  /** A notice is not from a task: it says what is missing. */
+  readonly stream: "stdout" | "stderr" | "notice";
+  readonly taskId: string;
+  readonly task: string;
+  readonly text: string;
+}
+
+type NewLine = Omit<LogLine, "number">;
+
+export function logLine(snapshot: ClusterSnapshot, { context, timestamp, stream, data }: LogMessage): NewLine {
+  const taskId = context?.taskId ?? "";
+  const task = snapshot.tasks.get(taskId);
+  // A character takes four bytes at most.
+  const text = data.toString("utf8", 0, 4 * MAX_LINE_LENGTH).trimEnd();
+  return {
+    timeMs: timestampMs(timestamp),
+    stream: stream === LogStream.LOG_STREAM_STDERR ? "stderr" : "stdout",
+    taskId,
+    task: task ? taskTitle(snapshot, task) : taskId.slice(0, 12),
+    text: cut(stripVTControlCharacters(text), MAX_LINE_LENGTH),
+  };
+}
+
+function notice(text: string, timeMs: number): NewLine {
+  return { timeMs, stream: "notice", taskId: "", task: "", text };
+}
+
+/** Holds the newest lines until they are sent, and counts those that it had to drop. */
+export class PendingLines {
+  #lines: NewLine[] = [];
+  #dropped = 0;
+  #count = 0;
+
+  add(lines: readonly NewLine[]): void {
+    const all = this.#lines.concat(lines);
+    this.#dropped += Math.max(0, all.length - TAIL_LINES);
+    this.#lines = all.slice(-TAIL_LINES);
+  }
+
+  take(): readonly LogLine[] {
+    const text = `${this.#dropped} lines are left out: "tsctl service logs" shows all`;
+    const lines = this.#dropped > 0 ? [notice(text, this.#lines[0]!.timeMs), ...this.#lines] : this.#lines;
+    [this.#lines, this.#dropped] = [[], 0];
+    return lines.map((line) => ({ ...line, number: ++this.#count }));
+  }
+}
+
+export const LOGS_PART: FollowedPart = {
+  async follow(context, send, signal) {
+    const { route, connection, snapshot, now } = context;
+    const task = route.view === "task" ? routeTask(context) : undefined;
+    const serviceIds = task ? [] : [routeService(context).id];
+    const tasks = task ? 1 : (snapshot().tasksByService.get(serviceIds[0]!)?.length ?? 1);
+    const tail = tailOf(Math.floor((route.q ? SEARCHED_LINES : TAIL_LINES) / tasks));
+    const matches = searchOf(route);
+    const pending = new PendingLines();
+    const reader = new ClusterLogReader(
+      connection,
+      { serviceIds, nodeIds: [], taskIds: task ? [task.id] : [] },
+      { follow: !(task && hasEnded(task)), tail, since: undefined, signal },
+      {
+        async show(messages) {
+          const lines = messages.map((message) => logLine(snapshot(), message));
+          pending.add(lines.filter((line) => matches(() => [line.task, line.text])));
+        },
+        warn: (text) => pending.add([notice(cut(text), now())]),
+        now,
+      },
+    );
+    let isOver = false;
+    const reading = reader.run();
+    void Promise.allSettled([reading]).then(() => {
+      isOver = true;
+    });
+    for (let round = 1, isLast = false; !isLast; round++) {
+      await pause(INTERVAL_MS);
+      isLast = isOver;
+      const lines = pending.take();
+      if (lines.length > 0 || isLast || round === EMPTY_INTERVALS) await send(lines);
+    }
+    await reading;
+  },
+};

@@ -1,0 +1,83 @@
+/** The first view: what is wrong and why, what is changing, and a summary of the rest. */
+import {
+  NodeStatus_State as NodeState,
+  RaftMemberStatus_Reachability as Reachability,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { byName } from "../../client/objects.js";
+import type { Route } from "../protocol.js";
+import { eventsPart } from "./history.js";
+import { mapPage, type Page, pageOf } from "./paging.js";
+import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
+import { type ServiceRow, serviceRows } from "./service-rows.js";
+import { type StackSummary, stacksOf } from "./services.js";
+import { byUrgency, isTrouble } from "./tone.js";
+import type { View } from "./view.js";
+
+const MAX_PROBLEMS = 10;
+const MAX_STACKS = 8;
+const MAX_SERVICES_OF_STACK = 8;
+const MAX_ROLLOUTS = 5;
+const RECENT_EVENTS = 8;
+
+/** How many of some objects are as they should be. */
+export interface Share {
+  readonly good: number;
+  readonly all: number;
+}
+
+export interface StackOverview extends StackSummary {
+  /** The services that most need attention; the others are folded. */
+  readonly shown: readonly Pick<ServiceRow, "id" | "name" | "status" | "ready" | "wanted">[];
+}
+
+export interface OverviewData {
+  readonly problems: Page<ProblemRow>;
+  readonly services: Share;
+  readonly tasks: Share;
+  readonly nodes: Share;
+  readonly managers: Share;
+  readonly rollouts: readonly ServiceRow[];
+  readonly stacks: readonly StackOverview[];
+  readonly moreStacks: number;
+}
+
+function shareOf<One>(all: readonly One[], isGood: (one: One) => boolean): Share {
+  return { good: all.filter(isGood).length, all: all.length };
+}
+
+export function overviewData(assessment: Assessment, route: Route): OverviewData {
+  const services = [...serviceRows(assessment).values()];
+  const nodes = [...assessment.snapshot.nodes.values()];
+  const managers = nodes.flatMap(({ managerStatus }) => managerStatus ?? []);
+  const stacks = stacksOf(assessment);
+  return {
+    problems: mapPage(pageOf(assessment.problems, route, MAX_PROBLEMS), problemRow),
+    services: shareOf(services, ({ status }) => !isTrouble(status.tone)),
+    tasks: {
+      good: stacks.reduce((sum, { running }) => sum + running, 0),
+      all: stacks.reduce((sum, { wanted }) => sum + wanted, 0),
+    },
+    nodes: shareOf(nodes, ({ status }) => status?.state === NodeState.READY),
+    managers: shareOf(managers, ({ reachability }) => reachability === Reachability.REACHABLE),
+    rollouts: services
+      .filter(({ rollout }) => rollout)
+      .sort((a, b) => byName(a.name, b.name))
+      .slice(0, MAX_ROLLOUTS),
+    stacks: stacks.slice(0, MAX_STACKS).map(({ rows, ...summary }) => {
+      const urgent = new Set(
+        rows.toSorted((a, b) => byUrgency(a.status.tone, b.status.tone)).slice(0, MAX_SERVICES_OF_STACK),
+      );
+      const shown = rows.filter((row) => urgent.has(row));
+      return {
+        ...summary,
+        shown: shown.map(({ id, name, status, ready, wanted }) => ({ id, name, status, ready, wanted })),
+      };
+    }),
+    moreStacks: Math.max(0, stacks.length - MAX_STACKS),
+  };
+}
+
+export const overviewView: View = (route) => ({
+  overview: { compute: (context) => overviewData(assess(context), route) },
+  events: eventsPart({}, RECENT_EVENTS),
+});

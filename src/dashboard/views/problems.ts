@@ -1,0 +1,75 @@
+/** The cluster's problems, found once for all views of a snapshot. */
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import type { Problem, Subject } from "../../client/diagnosis/problem.js";
+import { findProblems } from "../../client/diagnosis/problems.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { cut } from "./objects.js";
+import type { ComputedPart, ViewContext } from "./view.js";
+
+/** Problems appear when a grace period ends, without a change of the snapshot. */
+const KEPT_MS = 1000;
+const MAX_AFFECTED = 6;
+/** The number of problems on the page of one object. */
+const MAX_OF_OBJECT = 5;
+
+/** A snapshot with its problems. */
+export interface Assessment {
+  readonly snapshot: ClusterSnapshot;
+  /** Errors come first. */
+  readonly problems: readonly Problem[];
+  /** The problems that an object has or suffers from, by its id. */
+  readonly problemsById: ReadonlyMap<string, readonly Problem[]>;
+}
+
+const assessments = new WeakMap<ClusterSnapshot, Assessment & { readonly atMs: number }>();
+
+export function assess({ snapshot: take, now, connection }: ViewContext): Assessment {
+  const [snapshot, atMs] = [take(), now()];
+  const known = assessments.get(snapshot);
+  if (known && Math.abs(atMs - known.atMs) < KEPT_MS) return known;
+  const assessment = { ...assessmentOf(snapshot, findProblems(snapshot, atMs, connection.staleMs)), atMs };
+  assessments.set(snapshot, assessment);
+  return assessment;
+}
+
+export function assessmentOf(snapshot: ClusterSnapshot, problems: readonly Problem[]): Assessment {
+  const problemsById = new Map<string, Problem[]>();
+  for (const problem of problems) {
+    const ids = new Set([problem.subject, ...(problem.affected ?? [])].map(({ id }) => id));
+    for (const id of ids) getOrAdd(problemsById, id, () => []).push(problem);
+  }
+  return { snapshot, problems, problemsById };
+}
+
+export interface ProblemRow extends Problem {
+  readonly affected: readonly Subject[];
+  /** The number of affected objects that are not listed. */
+  readonly moreAffected: number;
+}
+
+export function problemRow(problem: Problem): ProblemRow {
+  const affected = (problem.affected ?? []).filter(({ id }) => id !== problem.subject.id);
+  return {
+    ...problem,
+    cause: cut(problem.cause),
+    affected: affected.slice(0, MAX_AFFECTED),
+    moreAffected: Math.max(0, affected.length - MAX_AFFECTED),
+  };
+}
+
+export function problemRowsOf({ problemsById }: Assessment, id: string): readonly ProblemRow[] {
+  return (problemsById.get(id) ?? []).slice(0, MAX_OF_OBJECT).map(problemRow);
+}
+
+export interface ShellData {
+  readonly problems: number;
+  readonly errors: number;
+}
+
+/** The part that every view has, for the navigation. */
+export const SHELL_PART: ComputedPart = {
+  compute(context): ShellData {
+    const { problems } = assess(context);
+    return { problems: problems.length, errors: problems.filter(({ severity }) => severity === "error").length };
+  },
+};

@@ -1,0 +1,152 @@
+/** Describes how a service is doing. These functions are pure. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { slotKey } from "../../client/convergence/view.js";
+import { createdMs, serviceMode } from "../../client/objects.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { isJob } from "../../model/service-spec.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { formatEnum } from "../../model/text/format.js";
+import { cut, type Reference, serviceReference } from "./objects.js";
+import type { Assessment } from "./problems.js";
+import { isOnLostNode, isRunning, isWanted, runsText } from "./task-rows.js";
+import type { Status } from "./tone.js";
+
+const STACK_LABEL = "com.docker.stack.namespace";
+const MAX_PORTS = 4;
+
+export interface Rollout {
+  readonly status: Status;
+  /** The number of slots that run the present specification. */
+  readonly updated: number;
+  readonly total: number;
+  readonly startedMs: number;
+  readonly message: string;
+}
+
+export interface ServiceRow extends Reference {
+  /** Empty for a service that is in no stack. */
+  readonly stack: string;
+  readonly status: Status;
+  readonly mode: string;
+  readonly isJob: boolean;
+  /** The number of slots that run, or of a job that have completed. */
+  readonly ready: number;
+  readonly wanted: number;
+  readonly runs: string;
+  readonly ports: readonly string[];
+  readonly rollout: Rollout | undefined;
+}
+
+const ROLLOUTS: Readonly<Partial<Record<UpdateState, Status>>> = {
+  [UpdateState.UPDATING]: { tone: "busy", text: "Updating" },
+  [UpdateState.ROLLBACK_STARTED]: { tone: "busy", text: "Rolling back" },
+  [UpdateState.PAUSED]: { tone: "warning", text: "Update paused" },
+  [UpdateState.ROLLBACK_PAUSED]: { tone: "warning", text: "Rollback paused" },
+};
+
+const rows = new WeakMap<Assessment, ReadonlyMap<string, ServiceRow>>();
+
+/** Returns the rows of all services by their ids. */
+export function serviceRows(assessment: Assessment): ReadonlyMap<string, ServiceRow> {
+  const { services } = assessment.snapshot;
+  return getOrAdd(rows, assessment, () => new Map([...services].map(([id, one]) => [id, serviceRow(assessment, one)])));
+}
+
+export function serviceRow({ snapshot, problemsById }: Assessment, service: Service): ServiceRow {
+  const tasks = snapshot.tasksByService.get(service.id) ?? [];
+  const counts = isJob(service.spec) ? countJob(snapshot, service, tasks) : countReplicas(snapshot, service, tasks);
+  const row = {
+    ...serviceReference(service),
+    ...counts,
+    stack: service.spec?.annotations?.labels[STACK_LABEL] ?? "",
+    mode: serviceMode(service),
+    isJob: isJob(service.spec),
+    runs: runsText(service.spec?.task),
+    ports: portTexts(service),
+    rollout: rolloutOf(snapshot, service, counts.wanted),
+  };
+  return { ...row, status: statusOf(row, problemsById.get(service.id)?.[0]?.severity) };
+}
+
+function statusOf(row: Omit<ServiceRow, "status">, severity: "error" | "warning" | undefined): Status {
+  const { ready, wanted, rollout } = row;
+  if (severity === "error") return { tone: "error", text: ready === 0 && !row.isJob ? "Down" : "Failing" };
+  if (rollout) return rollout.status;
+  if (severity === "warning") return { tone: "warning", text: "Degraded" };
+  if (wanted === 0) return { tone: "idle", text: row.mode === "replicated" ? "Stopped" : "No tasks" };
+  if (ready < wanted) return { tone: "busy", text: row.isJob ? "Running" : "Starting" };
+  return { tone: "ok", text: row.isJob ? "Complete" : "Healthy" };
+}
+
+function countSlots(tasks: readonly Task[], counts: (task: Task) => boolean): number {
+  const keys = new Set<string>();
+  for (const task of tasks) if (counts(task)) keys.add(slotKey(task));
+  return keys.size;
+}
+
+type Counts = Pick<ServiceRow, "ready" | "wanted">;
+
+function countReplicas(snapshot: ClusterSnapshot, { spec }: Service, tasks: readonly Task[]): Counts {
+  const ready = countSlots(tasks, (task) => isWanted(task) && isRunning(snapshot, task));
+  if (spec?.mode?.$case === "replicated") return { ready, wanted: spec.mode.value.replicas };
+  return { ready, wanted: countSlots(tasks, (task) => isWanted(task) && !isOnLostNode(snapshot, task)) };
+}
+
+function countJob(snapshot: ClusterSnapshot, { spec, jobStatus }: Service, tasks: readonly Task[]): Counts {
+  const run = tasks.filter(({ jobIteration }) => (jobIteration?.index ?? 0) === (jobStatus?.jobIteration?.index ?? 0));
+  const isComplete = ({ status }: Task) => status?.state === TaskState.COMPLETE;
+  const ready = countSlots(run, isComplete);
+  if (spec?.mode?.$case === "replicatedJob") return { ready, wanted: spec.mode.value.totalCompletions };
+  return { ready, wanted: countSlots(run, (task) => isComplete(task) || !isOnLostNode(snapshot, task)) };
+}
+
+function rolloutOf(snapshot: ClusterSnapshot, service: Service, total: number): Rollout | undefined {
+  const { updateStatus } = service;
+  const status = updateStatus && ROLLOUTS[updateStatus.state];
+  if (!status) return undefined;
+  const isOutdated = outdatedTest(service);
+  const tasks = snapshot.tasksByService.get(service.id) ?? [];
+  const updated = countSlots(tasks, (task) => isWanted(task) && isRunning(snapshot, task) && !isOutdated(task));
+  const startedMs = timestampMs(updateStatus.startedAt);
+  return { status, updated: Math.min(updated, total), total, startedMs, message: cut(updateStatus.message) };
+}
+
+/**
+ * Returns a test for the tasks that a rollout has yet to replace. Specifications are compared only for a rollback, which keeps the tasks that the update
+ * has not reached: to a viewer, those that differ in a hidden value look the same.
+ */
+export function outdatedTest({
+  updateStatus,
+  spec,
+  specVersion,
+  previousSpecVersion,
+}: Service): (task: Task) => boolean {
+  if (!updateStatus || !ROLLOUTS[updateStatus.state]) return () => false;
+  const startedMs = timestampMs(updateStatus.startedAt);
+  const isRollback = updateStatus.state >= UpdateState.ROLLBACK_STARTED;
+  const sameByVersion = new Map<number | undefined, boolean>();
+  return (task) => {
+    const version = task.specVersion?.index;
+    if (version === specVersion?.index) return false;
+    if (version === previousSpecVersion?.index) return true;
+    if (isRollback) return !getOrAdd(sameByVersion, version, () => isSameTask(task.spec, spec?.task));
+    return createdMs(task) < startedMs;
+  };
+}
+
+function portTexts({ endpoint, spec }: Service): readonly string[] {
+  const ports = endpoint?.ports.length ? endpoint.ports : (spec?.endpoint?.ports ?? []);
+  const texts = ports.slice(0, MAX_PORTS).map(({ publishedPort, targetPort, protocol, publishMode }) => {
+    const kind = protocol === Protocol.TCP ? "" : `/${formatEnum(Protocol, protocol)}`;
+    return `${publishedPort || "any"} → ${targetPort}${kind}${publishMode === PublishMode.HOST ? " (host)" : ""}`;
+  });
+  return ports.length > MAX_PORTS ? [...texts, `${ports.length - MAX_PORTS} more`] : texts;
+}

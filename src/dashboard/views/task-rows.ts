@@ -1,0 +1,122 @@
+/** Describes tasks, and groups those of a service into slots. These functions are pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../../api/time.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { isStopping, slotKey } from "../../client/convergence/view.js";
+import { createdMs } from "../../client/objects.js";
+import { whyHeldBack } from "../../client/volumes/waiting-task.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { bareAddress } from "../../model/address.js";
+import { shortReference } from "../../model/image-reference.js";
+import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
+import { portNoteOf } from "../../model/port-notes.js";
+import { formatEnum } from "../../model/text/format.js";
+import { readWorkload } from "../../model/workload.js";
+import { capital, cut, nodeReference, type Reference, taskTitle } from "./objects.js";
+import type { Status } from "./tone.js";
+
+export interface TaskRow extends Reference {
+  readonly status: Status;
+  /** Why the task is not where it should be; empty when nothing is wrong. */
+  readonly reason: string;
+  readonly sinceMs: number;
+  readonly node: Reference | undefined;
+  readonly runs: string;
+  /** Its address on the first of its own networks. */
+  readonly address: string;
+}
+
+const MAX_RUNS_LENGTH = 200;
+
+function stateOf({ status }: Task): TaskState {
+  return status?.state ?? TaskState.NEW;
+}
+
+/** Whether the cluster wants the task to run, or to complete. */
+export function isWanted({ desiredState }: Task): boolean {
+  return desiredState <= TaskState.COMPLETE;
+}
+
+export function hasEnded(task: Task): boolean {
+  return stateOf(task) > TaskState.RUNNING;
+}
+
+/** A task on a node that is down keeps its last state, although nothing is known of it. */
+export function isOnLostNode({ nodes }: ClusterSnapshot, { nodeId }: Task): boolean {
+  return nodeId !== "" && (nodes.get(nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
+}
+
+export function isRunning(snapshot: ClusterSnapshot, task: Task): boolean {
+  return stateOf(task) === TaskState.RUNNING && !isOnLostNode(snapshot, task);
+}
+
+/** Describes what runs: an image without its digest, or a command. */
+export function runsText(spec: Task["spec"]): string {
+  const workload = readWorkload(spec);
+  if (workload.kind === "other") return workload.runtime;
+  if (workload.kind === "process") return cut(workload.spec.command.join(" "), MAX_RUNS_LENGTH);
+  return shortReference(workload.spec.image).replace(/(:[^:/@]+)@.*$/, "$1");
+}
+
+export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
+  const state = stateOf(task);
+  const text = capital(formatEnum(TaskState, state));
+  if (state === TaskState.FAILED || state === TaskState.REJECTED) return { tone: "error", text };
+  if (state === TaskState.COMPLETE && task.jobIteration) return { tone: "ok", text };
+  if (hasEnded(task)) return { tone: "idle", text };
+  if (isOnLostNode(snapshot, task)) return { tone: isWanted(task) ? "error" : "idle", text: "Node down" };
+  if (isStopping(task)) return { tone: "busy", text: "Stopping" };
+  if (state === TaskState.RUNNING) return { tone: portNoteOf(task) ? "warning" : "ok", text };
+  return { tone: task.status?.err || whyHeldBack(task) ? "warning" : "busy", text };
+}
+
+function reasonOf(task: Task): string {
+  const isSilent = stateOf(task) === TaskState.RUNNING && portNoteOf(task) !== undefined;
+  const note = isSilent ? task.status!.message : whyHeldBack(task);
+  return errorOf(task) || task.annotations?.labels[EVICTED_LABEL] || note;
+}
+
+export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {
+  const attachment = task.networks.find(({ network }) => !network?.spec?.ingress) ?? task.networks[0];
+  return {
+    id: task.id,
+    name: taskTitle(snapshot, task),
+    status: taskStatus(snapshot, task),
+    reason: cut(reasonOf(task)),
+    sinceMs: timestampMs(task.status?.timestamp),
+    node: task.nodeId === "" ? undefined : nodeReference(snapshot, task.nodeId),
+    runs: runsText(task.spec),
+    address: hasEnded(task) ? "" : bareAddress(attachment?.addresses[0] ?? ""),
+  };
+}
+
+/** A replica of a service, or a node of a global one. */
+export interface Slot {
+  readonly key: string;
+  /** The newest task that is wanted, or else the newest. */
+  readonly current: Task;
+  /** The other tasks, newest first. */
+  readonly earlier: readonly Task[];
+}
+
+/** Groups the tasks of a service into slots, without those that scaling has given up and emptied. */
+export function slotsOf(tasks: readonly Task[]): readonly Slot[] {
+  const bySlot = new Map<string, Task[]>();
+  for (const task of tasks) getOrAdd(bySlot, slotKey(task), () => []).push(task);
+  return [...bySlot].flatMap(([key, inSlot]) => {
+    inSlot.sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || createdMs(b) - createdMs(a));
+    const [current, ...earlier] = inSlot as [Task, ...Task[]];
+    return current.desiredState === TaskState.REMOVE && hasEnded(current) ? [] : { key, current, earlier };
+  });
+}
+
+/** Returns the failed task that a slot is trying to replace. */
+export function failedAttempt(snapshot: ClusterSnapshot, { current, earlier: [last] }: Slot): Task | undefined {
+  const isRetry = last && isWanted(current) && taskStatus(snapshot, current).tone === "busy";
+  return isRetry && taskStatus(snapshot, last).tone === "error" ? last : undefined;
+}
+
+export function slotStatus(snapshot: ClusterSnapshot, slot: Slot): Status {
+  return failedAttempt(snapshot, slot) ? { tone: "error", text: "Restarting" } : taskStatus(snapshot, slot.current);
+}

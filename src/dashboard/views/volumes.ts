@@ -1,0 +1,164 @@
+/** The list of volumes: what the cluster has pinned, joined with what the nodes last said that they have. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { findVolumes, type VolumeListing } from "../../client/volumes/find-volumes.js";
+import { NO_PINS } from "../../client/volumes/pins.js";
+import { type KnownVolume, knownVolumes, type VolumeState } from "../../client/volumes/volume-states.js";
+import type { Route } from "../protocol.js";
+import { cut, type Reference } from "./objects.js";
+import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
+import { isTrouble, type Status } from "./tone.js";
+import type { ComputedPart, View } from "./view.js";
+
+/** A larger cluster is asked one node at a time, and otherwise shows only its pinned volumes. */
+const MAX_ASKED_NODES = 50;
+/** Measuring a volume walks all its files, so the nodes are asked seldom. */
+const ASK_INTERVAL_MS = 60_000;
+/** The pins and the nodes' answers are joined at this interval, which makes no call. */
+const JOIN_INTERVAL_MS = 500;
+const MAX_NAMED = 5;
+
+export interface VolumeRow {
+  readonly name: string;
+  readonly node: Reference;
+  readonly status: Status;
+  readonly driver: string;
+  readonly sizeBytes: number | undefined;
+  readonly services: readonly Reference[];
+  /** What to do about its state. */
+  readonly advice: string;
+}
+
+export interface VolumesData {
+  readonly page: Page<VolumeRow>;
+  /** Why the list may be incomplete. */
+  readonly gaps: readonly string[];
+  readonly isAsking: boolean;
+  /** The name of the only node whose volumes are listed. */
+  readonly node: string | undefined;
+}
+
+/** What some nodes have said. */
+export interface Answers extends VolumeListing {
+  readonly nodeIds: ReadonlySet<string>;
+}
+
+const NO_ANSWERS: Answers = { volumes: [], problems: [], silentNodeIds: new Set(), nodeIds: new Set() };
+
+const STATES: Readonly<Record<VolumeState, Status>> = {
+  pinned: { tone: "ok", text: "Pinned" },
+  moving: { tone: "busy", text: "Moving" },
+  unpinned: { tone: "idle", text: "Not pinned" },
+  remote: { tone: "idle", text: "Remote" },
+  "per-node": { tone: "idle", text: "Per node" },
+  released: { tone: "idle", text: "Released" },
+  "old-copy": { tone: "idle", text: "Old copy" },
+  stray: { tone: "warning", text: "Stray copy" },
+  undecided: { tone: "warning", text: "Undecided" },
+  missing: { tone: "error", text: "Missing" },
+  unreachable: { tone: "error", text: "Node down" },
+  "node-removed": { tone: "error", text: "Node removed" },
+};
+
+function adviceOf({ state, name, node, holder, move }: KnownVolume): string {
+  const choose = `choose a copy with "tsctl volume pin ${name} --node NODE"`;
+  const release = `start empty with "tsctl volume release ${name}"`;
+  switch (state) {
+    case "moving":
+      return `it moves from ${move?.fromNodeName} to ${move?.toNodeName}`;
+    case "stray":
+      return `services use the copy on ${holder}`;
+    case "undecided":
+      return `several nodes have a copy: ${choose}`;
+    case "missing":
+      return `restore it on ${node}, ${choose}, or ${release}`;
+    case "unreachable":
+      return `bring ${node} back, or ${release}`;
+    case "node-removed":
+      return `${choose}, or ${release}`;
+    default:
+      return "";
+  }
+}
+
+function chosenNodes({ nodes }: ClusterSnapshot, { node }: Route): readonly Node[] {
+  return [...nodes.values()].filter(({ id }) => node === undefined || id === node);
+}
+
+/** @param answers undefined while the nodes have not answered */
+export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefined, route: Route): VolumesData {
+  const pins = snapshot.pins ?? NO_PINS;
+  const nodes = chosenNodes(snapshot, route);
+  const down = new Set(nodes.filter(({ status }) => status?.state === NodeState.DOWN).map(({ id }) => id));
+  const { volumes: listed, problems, silentNodeIds, nodeIds } = answers ?? NO_ANSWERS;
+  const volumes = listed.filter(({ nodeId }) => !down.has(nodeId));
+  const unheard = nodes.map(({ id }) => id).filter((id) => down.has(id) || silentNodeIds.has(id) || !nodeIds.has(id));
+  const isWholeCluster = route.node === undefined;
+  const matches = searchOf(route);
+  const serviceIds = new Map(pins.uses.map(({ serviceName, serviceId }) => [serviceName, serviceId]));
+  const known = knownVolumes({ volumes, nodes, isWholeCluster, silentNodeIds: new Set(unheard) }, pins)
+    // Of a node that is up and has not answered, the pin is all that is known.
+    .map((one): KnownVolume => {
+      if (one.state !== "unreachable" || down.has(one.nodeId)) return one;
+      return { ...one, state: one.move ? "moving" : "pinned" };
+    })
+    .filter(({ name, node, services, state }) => matches(() => [name, node, STATES[state].text, ...services]))
+    .sort((a, b) => Number(isTrouble(STATES[b.state].tone)) - Number(isTrouble(STATES[a.state].tone)));
+  const gaps = [
+    ...(snapshot.pins ? [] : ["the leader has not said which volumes are pinned"]),
+    ...(nodes.length > MAX_ASKED_NODES
+      ? ["a cluster of this size lists its pinned volumes; a node's page leads to all of its own"]
+      : []),
+    ...problems.slice(0, MAX_NAMED).map((problem) => cut(problem)),
+  ];
+  const page = mapPage(pageOf(known, route), (volume) => ({
+    name: volume.name,
+    node: { id: volume.nodeId, name: volume.node },
+    status: STATES[volume.state],
+    driver: volume.driver,
+    sizeBytes: volume.usage?.sizeBytes,
+    services: volume.services.slice(0, MAX_NAMED).map((name) => ({ id: serviceIds.get(name) ?? "", name })),
+    advice: adviceOf(volume),
+  }));
+  return {
+    page,
+    gaps,
+    isAsking: !answers,
+    node: isWholeCluster ? undefined : (nodes[0]?.description?.hostname ?? route.node),
+  };
+}
+
+/** Asks the nodes in the background, so that a slow one delays nothing. They are asked again when the pins have changed. */
+function volumesPart(): ComputedPart {
+  let answers: Answers | undefined;
+  let asked = { atMs: Number.NEGATIVE_INFINITY, pins: "" };
+  let isAsking = false;
+  return {
+    intervalMs: JOIN_INTERVAL_MS,
+    compute({ connection, snapshot: take, route, now }) {
+      const snapshot = take();
+      const pins = snapshot.pins?.pins.map(({ name, nodeId, hasData }) => `${name} ${nodeId} ${hasData}`).join() ?? "";
+      const isNews = pins !== asked.pins;
+      // An earlier answer would show a volume that was just made or moved as missing.
+      if (isNews && answers) answers = { ...answers, nodeIds: new Set() };
+      if (!isAsking && (isNews || now() - asked.atMs > ASK_INTERVAL_MS)) {
+        const chosen = chosenNodes(snapshot, route);
+        const nodes = chosen.length > MAX_ASKED_NODES ? [] : chosen;
+        [asked, isAsking] = [{ atMs: now(), pins }, true];
+        void findVolumes(connection, nodes, "", true)
+          .then(
+            (listing): Answers => ({ ...listing, nodeIds: new Set(nodes.map(({ id }) => id)) }),
+            (error: Error): Answers => ({ ...NO_ANSWERS, problems: [error.message] }),
+          )
+          .then((latest) => {
+            [answers, isAsking] = [latest, false];
+          });
+      }
+      return volumesData(snapshot, answers, route);
+    },
+  };
+}
+
+/** The route's `node` chooses one node. */
+export const volumesView: View = () => ({ volumes: volumesPart() });
