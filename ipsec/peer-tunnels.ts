@@ -13,6 +13,8 @@ export class PeerTunnels {
   /** The associations that nothing needs, with the time at which that was first seen. */
   #unneeded = new Map<string, number>();
   #marks = false;
+  /** The number of objects that the last {@link extend} has written. */
+  written = 0;
 
   /** Whether frames have to be marked since the last {@link extend}. */
   get marks(): boolean {
@@ -27,6 +29,7 @@ export class PeerTunnels {
     using socket = XfrmSocket.open();
     const { extend, marks } = planIpsec(dumpState(socket), wanted);
     const refused = applySteps(socket, extend);
+    this.written = extend.length;
     this.#marks = marks;
     return refused;
   }

@@ -25,12 +25,18 @@ export class IpsecTunnels {
     return this.#peers.marks;
   }
 
+  /** The number of associations and policies that the last {@link extend} has written. */
+  get written(): number {
+    return this.#peers.written;
+  }
+
   /**
    * Creates and repairs the devices that the networks' VXLAN devices need, and the associations and policies of their peers.
    * @returns what the kernel refused, one line each
    * @throws Error when the devices cannot be created
    */
   extend(wanted: IpsecWanted): readonly string[] {
+    this.#peers.written = 0;
     if (wanted.vnis.length === 0) return [];
     this.#isIdle = false;
     this.#isolation.apply(wanted.localAddress);

@@ -11,10 +11,13 @@ export {
   ALGORITHMS,
   type Algorithm,
   type ApplyResult,
+  type BackendTraffic,
   type Destination,
   type DestinationDrift,
   type LoadBalancer,
   MARK_MAX,
   MARK_MIN,
+  type TrafficCounter,
+  type TrafficCounts,
   type VirtualService,
 } from "./load-balancer.js";

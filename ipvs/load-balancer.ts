@@ -88,6 +88,33 @@ export interface ApplyResult {
   readonly changed: number;
 }
 
+/** Bytes are those of whole IP packets. A connection is also a flow of datagrams. */
+export interface TrafficCounts {
+  readonly connections: number;
+  /** From clients to backends. */
+  readonly requestBytes: number;
+  readonly responseBytes: number;
+}
+
+export interface BackendTraffic extends TrafficCounts {
+  readonly serviceId: string;
+  readonly address: string;
+}
+
+/** Counts the traffic that a load balancer passes on, from the first call of {@link around}. The thread must be in its namespace. */
+export interface TrafficCounter {
+  /**
+   * Runs `apply`, which brings the load balancer to `wanted`, and keeps the counts of what it removes.
+   * @throws only what `apply` throws
+   */
+  around<T>(wanted: readonly VirtualService[], apply: () => T): T;
+  /**
+   * Returns the traffic since the last call, of the backends that had any.
+   * @throws Error when the kernel cannot count
+   */
+  take(): readonly BackendTraffic[];
+}
+
 /**
  * Balances the services of the network namespace that the calling thread is in; each namespace needs an instance of its own. It
  * is synchronous, so it belongs in the data-plane Worker. Before services are applied, `lo` must be up and the services' source
@@ -110,6 +137,8 @@ export interface LoadBalancer {
   readonly balancesIpv6: boolean;
   /** The algorithms that the driver has on this kernel; only round robin when absent. A service with another one is rejected. */
   readonly algorithms?: readonly Algorithm[];
+  /** Absent for a driver that counts no traffic. */
+  readonly counter?: TrafficCounter;
   /**
    * Brings the namespace's services to exactly `wanted`. It writes what differs from the last apply; the first time, and after
    * {@link observe} found a drift, it writes what differs from the kernel's state.

@@ -31,6 +31,7 @@ import {
   wantedRoutes,
   writeRoutes,
 } from "../virtual-routes.js";
+import { IpvsCounter } from "./counter.js";
 import { fwmarkDrift } from "./drift.js";
 import {
   observedFrontends,
@@ -77,6 +78,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
   readonly name = "ipvs";
   readonly balancesIpv6: boolean;
   readonly algorithms: readonly Algorithm[];
+  readonly counter = new IpvsCounter();
   readonly #iptables: IptablesCommands;
   readonly #marking: Marking;
   /** The services that the last apply wrote; undefined after a drift was found. */

@@ -18,6 +18,7 @@ import { hasChanges, type ServiceChanges, serviceChanges, sidesOf } from "../ser
 import { differingSysctls, familySettings, setSysctls } from "../sysctl.js";
 import { validateChanges } from "../validation.js";
 import { planRoutes, readRoutes, removeRoutes, wantedRoutes, writeRoutes } from "../virtual-routes.js";
+import { NftablesCounter } from "./counter.js";
 import { tableDrift, untouchedDrift } from "./drift.js";
 import { type KernelTables, planChange, planClear, planResync, type Shards, shardsAfter } from "./family-tables.js";
 import { readTable } from "./kernel-table.js";
@@ -38,6 +39,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
   readonly name = "nftables";
   readonly balancesIpv6: boolean;
   readonly algorithms: readonly Algorithm[];
+  readonly counter = new NftablesCounter();
   #known: CachedState | undefined;
 
   constructor({ balancesIpv6, algorithms = ["round-robin", "source-hash"] }: DriverFeatures) {
@@ -89,6 +91,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const removal = { remove: [...routes.keys()], write: [] };
     const flows = flowRulesOfResync([], routes.keys(), found.ip.state.publishedServices.keys());
     this.#execute(kernel, orderedSteps(removal, planClear(found), flows));
+    this.counter.clear(kernel.nft);
   }
 
   /** Applies changes to the kernel's known state. */

@@ -171,6 +171,7 @@ export class NftBatch {
     writer.attrU32be(4, set.keyType).attrU32be(5, set.keyLength);
     if (set.dataType !== undefined) writer.attrU32be(6, set.dataType).attrU32be(7, set.dataLength ?? 0);
     writer.attrU32be(10, set.id ?? this.#operations.length);
+    if (set.expiry) writer.attrU64be(11, BigInt(set.expiry.timeoutMs)).attrU32be(12, set.expiry.intervalMs);
     if (set.size !== undefined || set.fieldLengths) writeDescription(writer, set);
     if (set.userdata) writer.attrBytes(13, set.userdata);
     return this.#end(writer);

@@ -33,6 +33,8 @@ export const NFT_SET_CONSTANT = 0x2;
 export const NFT_SET_INTERVAL = 0x4;
 export const NFT_SET_MAP = 0x8;
 export const NFT_SET_TIMEOUT = 0x10;
+/** Rules add the set's elements, which may have counters. */
+export const NFT_SET_EVAL = 0x20;
 export const NFT_SET_CONCAT = 0x80;
 
 /** Flags of a set element. */
@@ -51,6 +53,10 @@ export const CT_STATE_ESTABLISHED = 0x2;
 export const CT_STATE_RELATED = 0x4;
 export const CT_STATE_NEW = 0x8;
 export const CT_STATE_UNTRACKED = 0x40;
+
+/** Bits of a register that `ct status` was loaded into: IPS_* of linux/netfilter/nf_conntrack_common.h. */
+export const CT_STATUS_CONFIRMED = 0x8;
+export const CT_STATUS_DST_NAT = 0x20;
 
 /** Flags of the expression `fib`, which select the address that is looked up. */
 export const NFTA_FIB_F_SADDR = 0x1;

@@ -12,6 +12,7 @@ import { type Attributes, forEachAttribute, parseAttributes, readU32be } from ".
 import type { MessageWriter } from "../netlink/message-writer.js";
 import { ELEMENT_LIST_MAX_BYTES } from "./constants.js";
 import type { Verdict } from "./expression.js";
+import { parseExpression } from "./expression-reader.js";
 import { writeValue } from "./expression-writer.js";
 import type { SetElement } from "./objects.js";
 import { NFTA_DATA_VALUE, NFTA_DATA_VERDICT, parseVerdict, writeVerdict } from "./verdict.js";
@@ -22,6 +23,7 @@ const NFTA_SET_ELEM_KEY = 1;
 const NFTA_SET_ELEM_DATA = 2;
 const NFTA_SET_ELEM_FLAGS = 3;
 const NFTA_SET_ELEM_USERDATA = 6;
+const NFTA_SET_ELEM_EXPR = 7;
 const NFTA_SET_ELEM_KEY_END = 10;
 
 /**
@@ -91,6 +93,10 @@ function parseElement(attributes: Attributes): SetElement {
   if (flags) element.flags = readU32be(flags);
   const userdata = attributes.get(NFTA_SET_ELEM_USERDATA);
   if (userdata) element.userdata = Buffer.from(userdata);
+  const stateful = attributes.get(NFTA_SET_ELEM_EXPR);
+  const expression = stateful && parseExpression(stateful);
+  if (expression?.kind === "counter")
+    element.counter = { packets: expression.packets ?? 0n, bytes: expression.bytes ?? 0n };
   return element;
 }
 

@@ -33,7 +33,8 @@ export function parseExpressions(payload: Buffer): Expression[] {
   return expressions;
 }
 
-function parseExpression(element: Buffer): Expression {
+/** Reads one expression with its name. @throws NetlinkFormatError */
+export function parseExpression(element: Buffer): Expression {
   const parts = parseAttributes(element);
   const nameBytes = parts.get(NFTA_EXPR_NAME);
   if (!nameBytes) throw new NetlinkFormatError("an expression without a name");
@@ -92,6 +93,8 @@ function parseField(attributes: Attributes, field: Field): unknown {
     }
     case "invert":
       return readU32be(payload) & 1 ? true : undefined;
+    case "counter":
+      return parseExpression(payload).kind === "counter" ? true : undefined;
     case "constant":
       return undefined;
     case "choice":

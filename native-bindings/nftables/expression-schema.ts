@@ -8,6 +8,7 @@
 import {
   COMPARE_OPERATORS,
   CT_KEYS,
+  DYNSET_OPERATIONS,
   type Expression,
   FIB_RESULTS,
   META_KEYS,
@@ -20,7 +21,7 @@ import {
 } from "./expression.js";
 
 export type FieldCodec =
-  | { readonly as: "u8" | "u32" | "u64" | "string" | "value" | "invert" }
+  | { readonly as: "u8" | "u32" | "u64" | "string" | "value" | "invert" | "counter" }
   /**
    * A field that always has the kernel's default and is therefore never sent. With another value, an expression is not the one
    * that this schema describes.
@@ -94,6 +95,12 @@ export const EXPRESSION_FIELDS: Readonly<Record<SchemaKind, readonly Field[]>> =
     required("set", 1, text),
     optional("setId", 4, u32),
     optional("invert", 5, { as: "invert" }),
+  ],
+  dynset: [
+    required("source", 4, u32),
+    required("operation", 3, choice(DYNSET_OPERATIONS)),
+    required("set", 1, text),
+    required("counter", 7, { as: "counter" }),
   ],
   nat: [
     required("type", 1, choice(NAT_TYPES)),

@@ -34,6 +34,8 @@ export function describeExpression(expression: Expression, nameSet: (name: strin
       const into = destination === undefined ? "" : ` => reg ${destination}`;
       return `lookup reg ${source} ${invert ? "not in " : ""}${nameSet(set)}${into}`;
     }
+    case "dynset":
+      return `dynset ${expression.operation} reg ${expression.source} ${expression.set} counter`;
     case "nat":
       return `nat ${expression.type} ${expression.family}${named(expression, ["address", "addressMax", "port", "portMax", "flags"])}`;
     case "masq":

@@ -15,8 +15,8 @@ export const NFTA_IMMEDIATE_DATA = 2;
  * Writes one list element with the expression's name and fields.
  * @throws RangeError for a value that its field cannot have
  */
-export function writeExpression(writer: MessageWriter, expression: Expression): void {
-  const element = writer.nestBegin(NFTA_LIST_ELEM);
+export function writeExpression(writer: MessageWriter, expression: Expression, attribute = NFTA_LIST_ELEM): void {
+  const element = writer.nestBegin(attribute);
   if (expression.kind === "unknown") {
     writer.attrString(NFTA_EXPR_NAME, expression.name);
     writer.attrBytes(NFTA_EXPR_DATA | NLA_F_NESTED, expression.data);
@@ -77,6 +77,9 @@ function writeField(writer: MessageWriter, expression: Expression, field: Field)
       return;
     case "invert":
       writer.attrU32be(attribute, value ? 1 : 0);
+      return;
+    case "counter":
+      writeExpression(writer, { kind: "counter" }, attribute);
       return;
     case "choice": {
       const number = codec.numberOf.get(value as string);

@@ -36,7 +36,19 @@ export const META_KEYS = {
 } as const;
 export type MetaKey = keyof typeof META_KEYS;
 
-export const CT_KEYS = { state: 0, direction: 1, status: 2, mark: 3, protocol: 10, zone: 17 } as const;
+export const CT_KEYS = {
+  state: 0,
+  direction: 1,
+  status: 2,
+  mark: 3,
+  protocol: 10,
+  destinationPort: 12,
+  zone: 17,
+  sourceIp: 19,
+  destinationIp: 20,
+  sourceIp6: 21,
+  destinationIp6: 22,
+} as const;
 export type CtKey = keyof typeof CT_KEYS;
 
 export const PAYLOAD_BASES = { link: 0, network: 1, transport: 2 } as const;
@@ -46,6 +58,7 @@ export const NAT_FAMILIES = { ip: 2, ip6: 10 } as const;
 export const REJECT_TYPES = { icmp: 0, "tcp-reset": 1, icmpx: 2 } as const;
 export const FIB_RESULTS = { oif: 1, oifname: 2, type: 3 } as const;
 export const NUMGEN_MODES = { increment: 0, random: 1 } as const;
+export const DYNSET_OPERATIONS = { add: 0, update: 1 } as const;
 
 /** What `xfrm` loads of the IPsec transformation of a packet. */
 export const XFRM_KEYS = { requestId: 5, spi: 6 } as const;
@@ -96,6 +109,17 @@ export type Expression =
       readonly destination?: number;
       readonly setId?: number;
       readonly invert?: boolean;
+    }
+  /**
+   * Adds the key in the register(s) from `source` to a set, and counts the packet in that element; `update` also renews its timeout. A
+   * `dynset` that does anything else with the element is read as `unknown`.
+   */
+  | {
+      readonly kind: "dynset";
+      readonly set: string;
+      readonly operation: keyof typeof DYNSET_OPERATIONS;
+      readonly source: number;
+      readonly counter: true;
     }
   /**
    * Translates the source or destination address. `flags` are NF_NAT_RANGE_* bits (4 random, 8 persistent, 16 fully random),

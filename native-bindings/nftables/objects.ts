@@ -69,6 +69,8 @@ export interface SetDefinition extends TableId {
   readonly id?: number;
   /** The most elements that the set may have. */
   readonly size?: number;
+  /** After how long elements expire, and how often the kernel removes them; with NFT_SET_TIMEOUT. It is not read back. */
+  readonly expiry?: { readonly timeoutMs: number; readonly intervalMs: number };
   /** Length of each field in bytes, for concatenations with intervals. */
   readonly fieldLengths?: readonly number[];
   readonly userdata?: Uint8Array;
@@ -84,6 +86,8 @@ export interface SetElement {
   readonly value?: Uint8Array;
   /** Verdict of an element in a verdict map. */
   readonly verdict?: Verdict;
+  /** What the kernel has counted for the element. It is not written. */
+  readonly counter?: { readonly packets: bigint; readonly bytes: bigint };
   /** Flags of the element, NFT_SET_ELEM_* bits. */
   readonly flags?: number;
   readonly userdata?: Uint8Array;

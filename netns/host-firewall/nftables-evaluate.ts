@@ -114,6 +114,7 @@ function evaluateExpression(
     case "reject":
       return { kind: "drop" };
     case "counter":
+    case "dynset":
     case "notrack":
       return true;
     case "unknown":

@@ -77,7 +77,7 @@ export class AgentRelayMachine {
     return {
       ...NOTHING,
       send: [
-        { message: { $case: "hello", value: { ...this.identity, takesCalls: true } } },
+        { message: { $case: "hello", value: { ...this.identity, takesCalls: true, countsTraffic: true } } },
         subscriptionMessage(this.#subscription),
         { message: { $case: "update", value: { complete: true, endpoints: [...this.#own.values()], removedIds: [] } } },
       ],

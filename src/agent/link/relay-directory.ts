@@ -2,11 +2,14 @@
 import type {
   AgentMessage,
   DockerNodes_Node,
+  Drift,
   ManagerMessage,
   ObserveRequest,
   ObserveResult,
   PathReport,
   RowUpdate,
+  TrafficQuery,
+  TrafficReport,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { ClusterView, Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { AgentRelayMachine, type AgentRelayOutput, type RelayIdentity } from "./agent-relay-machine.js";
@@ -15,6 +18,8 @@ import { AgentRelayMachine, type AgentRelayOutput, type RelayIdentity } from "./
 export interface RelayLink {
   send(message: AgentMessage): void;
 }
+
+type TrafficSource = (query: TrafficQuery) => Omit<TrafficReport, "broken">;
 
 interface Publication {
   readonly revision: number;
@@ -31,6 +36,9 @@ export class RelayDirectory implements EndpointDirectory {
   #link: RelayLink | undefined;
   #appliedRevision = 0;
   #pathReport: (() => PathReport) | undefined;
+  #trafficReport: TrafficSource | undefined;
+  /** The last repair that no leader could be told of. */
+  #unsentDrift: Drift | undefined;
 
   constructor(identity: RelayIdentity, observe: (request: ObserveRequest) => Promise<ObserveResult>) {
     this.#machine = new AgentRelayMachine(identity);
@@ -87,6 +95,8 @@ export class RelayDirectory implements EndpointDirectory {
   received(message: ManagerMessage): void {
     this.#perform(this.#machine.received(message));
     if (message.message?.$case === "dockerNodes") this.#notifyStanding();
+    if (message.message?.$case === "traffic") this.#reportTraffic(message.message.value);
+    if (this.#unsentDrift) this.reportDrift(this.#unsentDrift);
   }
 
   subscribe(networkIds: ReadonlySet<string>): void {
@@ -140,6 +150,17 @@ export class RelayDirectory implements EndpointDirectory {
     if (this.#pathReport) this.#link?.send({ message: { $case: "paths", value: this.#pathReport() } });
   }
 
+  /** Sets the source of the answers to the leader's questions about traffic. */
+  followTraffic(report: TrafficSource): void {
+    this.#trafficReport = report;
+  }
+
+  /** Tells the leader of a repair, now or once there is a leader. */
+  reportDrift(drift: Drift): void {
+    this.#unsentDrift = this.isComplete ? undefined : drift;
+    if (this.isComplete) this.#link?.send({ message: { $case: "drift", value: drift } });
+  }
+
   /** Ends every wait for acknowledgements. */
   close(): void {
     for (const waiting of [...this.#publications.values()]) this.#endWaits(waiting);
@@ -168,6 +189,12 @@ export class RelayDirectory implements EndpointDirectory {
 
   #notifyStanding(): void {
     for (const listener of this.#standingListeners) listener();
+  }
+
+  #reportTraffic(query: TrafficQuery): void {
+    if (!this.#trafficReport) return;
+    const broken = this.#pathReport?.().broken.slice(0, query.limit) ?? [];
+    this.#link?.send({ message: { $case: "traffic", value: { ...this.#trafficReport(query), broken } } });
   }
 
   #answer(request: ObserveRequest): void {

@@ -15,7 +15,7 @@ import { ContainerAttachments } from "../../agent/attachments/container-attachme
 import { ContainerRecords } from "../../agent/attachments/container-records.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
-import { NameServer } from "../../agent/dns/name-server.js";
+import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js";
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
 import { imageAccess, namedImagesCall } from "../../agent/images/image-calls.js";
 import { DEFAULT_IMAGE_THRESHOLDS } from "../../agent/images/thresholds.js";
@@ -39,6 +39,7 @@ import { NO_LOGS } from "../../agent/runtime/task-logs.js";
 import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import { Managers } from "../../agent/session/managers.js";
 import { describeNode } from "../../agent/session/node-description.js";
+import { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import { nodeIngress } from "../../agent/volumes/transfer/node-ingress.js";
 import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.js";
@@ -71,6 +72,8 @@ export class Agent {
   readonly tasks: LocalTasks;
   /** The containers that users have started with `docker run` on networks of the cluster; undefined for a node without an engine. */
   readonly attachments: ContainerAttachments | undefined;
+  /** What the node's load balancers have counted, and what it has repaired. */
+  readonly traffic: NodeTraffic;
   readonly #options: AgentOptions;
   readonly #dataPlane: DataPlaneClient;
   readonly #managers: Managers;
@@ -174,6 +177,11 @@ export class Agent {
       expand: (task) => expandTask(task, templateNode),
       now: Date.now,
       log,
+    });
+    this.traffic = new NodeTraffic({
+      ...{ dataPlane, relay: this.#relay, view: () => directory.view(), tasks: () => this.#network.tasks, log },
+      paths: () => this.#gossip.view().paths,
+      loadBalancer: () => this.#facts.loadBalancer,
     });
     this.#ipv6Clients = new Ipv6Clients({
       view: () => directory.view(),
@@ -340,6 +348,10 @@ export class Agent {
     return [...clashes.map(describeClash), ...this.#gossip.problems];
   }
 
+  get dnsStats(): NameServerStats {
+    return this.#names.stats();
+  }
+
   get facts(): DataPlaneFacts {
     return this.#facts;
   }
@@ -371,6 +383,7 @@ export class Agent {
     this.attachments?.stop();
     this.#session.stop();
     this.#link.stop();
+    this.traffic.stop();
     await this.#gossip.stop(this.#isLeaving);
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
@@ -390,6 +403,7 @@ export class Agent {
 
   async #begin(): Promise<void> {
     await this.#network.start();
+    this.traffic.start();
     this.#transfers.start();
     this.#processes.start();
     this.#containers?.start();

@@ -56,6 +56,7 @@ const READS: ReadonlyMap<string, Filter> = new Map([
   read(VolumePinsService.getMove),
   read(TaskAccessService.usage),
   read(InspectorService.observe),
+  read(InspectorService.traffic),
   read(NodeMembersService.view),
   read(LocalManagerService.status),
 ]);

@@ -1,4 +1,4 @@
-/** The inspector asks the agents of all nodes what their kernels hold. */
+/** The inspector asks the agents of all nodes what their kernels hold, and what they have counted. */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -7,6 +7,7 @@ import {
   type NodeObservation,
   type ObserveRequest,
   type ObserveResponse,
+  type TrafficRequest,
 } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
@@ -15,6 +16,7 @@ import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
 import type { LinkService } from "./link-service.js";
+import { TrafficSurvey } from "./traffic-survey.js";
 
 /** How long a node has to answer by default. The user waits for the slowest node, so a hung one must not delay the result for long. */
 const OBSERVE_TIMEOUT_MS = 5000;
@@ -34,7 +36,9 @@ export class Inspector {
   /** Creates the handlers of the gRPC service. */
   service() {
     const observe = unary((request: ObserveRequest) => this.observe(request), this.#log);
-    return partialService(InspectorService, { observe }, this.#log);
+    const survey = new TrafficSurvey(this.#store, this.#links);
+    const traffic = unary((request: TrafficRequest) => survey.ask(request), this.#log);
+    return partialService(InspectorService, { observe, traffic }, this.#log);
   }
 
   /** Asks every node; each answer is the node's state, or the reason why there is none. */

@@ -10,10 +10,13 @@ import {
   type NodeCall,
   type ObserveRequest,
   type ObserveResult,
+  type TrafficQuery,
+  type TrafficReport,
 } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { MAX_DRIFT_TEXT } from "../../model/traffic.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
@@ -34,6 +37,8 @@ export interface LinkServiceOptions {
   readonly identity: CallerIdentity;
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget">;
+  /** Called when a node has repaired what another program had changed, with one line that says what. */
+  readonly onDrift?: (nodeId: string, text: string) => void;
   readonly log: Log;
 }
 
@@ -41,6 +46,9 @@ export interface LinkServiceOptions {
 const FLUSH_DELAY_MS = 3;
 /** How long a new leader waits for known nodes to publish their rows before it sends complete updates without them. It equals the default heartbeat grace. */
 const TAKEOVER_TIMEOUT_MS = 15_000;
+
+/** Further repairs of a node within this time are ignored. An agent reports one for each resync at most, so only a faulty one loses any. */
+const DRIFT_INTERVAL_MS = 2000;
 
 /** A request that the agents of every release answer, and with next to nothing, because no network has this id and nobody waits for this number. */
 const PING: ManagerMessage = {
@@ -72,13 +80,18 @@ export class Coalescer {
   }
 }
 
+type Answer = Extract<AgentMessage["message"], { readonly $case: "observed" | "traffic" }>;
+
 interface LinkEntry {
   readonly stream: ResponseStream<ManagerMessage>;
-  readonly answers: Map<number, (result: ObserveResult | Error) => void>;
+  readonly answers: Map<number, (result: Answer | Error) => void>;
   /** Ends the watch of the node's tasks. */
   readonly endWatch: () => void;
   /** Whether the agent takes calls; undefined until it has said hello. */
   takesCalls?: boolean;
+  countsTraffic?: boolean | undefined;
+  /** When the agent has last reported a repair. */
+  driftAtMs?: number;
   /** The list of Docker's nodes that the agent has got last. */
   dockerNodes?: ManagerMessage;
 }
@@ -149,23 +162,51 @@ export class LinkService {
   }
 
   /** Asks a node's agent what its kernel holds. @throws Error when the agent is not linked, or does not answer in time */
-  observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
+  async observe(nodeId: string, request: ObserveRequest, timeoutMs: number): Promise<ObserveResult> {
     const link = this.#links.get(nodeId);
-    if (!link) return Promise.reject(new Error("the node's agent is not connected"));
+    if (!link) throw new Error("the node's agent is not connected");
+    const answer = await this.#ask(link, timeoutMs, (requestId) => ({
+      $case: "observe",
+      value: { ...request, requestId },
+    }));
+    if (answer.$case !== "observed") throw new Error("the node's agent has answered another question");
+    return answer.value;
+  }
+
+  /** Asks a node's agent what its load balancers have counted. @returns the report, or what is the matter with the node */
+  async traffic(
+    nodeId: string,
+    query: Omit<TrafficQuery, "requestId">,
+    timeoutMs: number,
+  ): Promise<TrafficReport | string> {
+    const link = this.#links.get(nodeId);
+    if (link?.takesCalls === undefined) return "is not connected";
+    if (!link.countsTraffic) return "runs a release that does not count traffic";
+    const question = (requestId: number) => ({ $case: "traffic", value: { ...query, requestId } }) as const;
+    // Questions must not pile up for an agent that reads nothing.
+    const answer = link.stream.blocked ? undefined : await this.#ask(link, timeoutMs, question).catch(() => undefined);
+    return answer?.$case === "traffic" ? answer.value : "does not answer";
+  }
+
+  #ask(
+    link: LinkEntry,
+    timeoutMs: number,
+    question: (requestId: number) => ManagerMessage["message"],
+  ): Promise<Answer> {
     this.#requestId++;
     const requestId = this.#requestId;
     return new Promise((resolve, reject) => {
       const cancel = this.#options.clock.after(timeoutMs, () =>
         finish(new Error(`no response within ${timeoutMs} ms`)),
       );
-      const finish = (result: ObserveResult | Error) => {
+      const finish = (result: Answer | Error) => {
         cancel();
         link.answers.delete(requestId);
         if (result instanceof Error) reject(result);
         else resolve(result);
       };
       link.answers.set(requestId, finish);
-      link.stream.send({ message: { $case: "observe", value: { ...request, requestId } } });
+      link.stream.send({ message: question(requestId) });
     });
   }
 
@@ -284,6 +325,7 @@ export class LinkService {
           throw invalidArgument(`the link of node ${nodeId} claims to be from node ${message.value.nodeId}`);
         }
         link.takesCalls = message.value.takesCalls;
+        link.countsTraffic = message.value.countsTraffic;
         for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
         return;
       case "subscription":
@@ -296,7 +338,11 @@ export class LinkService {
         this.#machine.applied(nodeId, message.value.revision);
         return;
       case "observed":
-        link.answers.get(message.value.requestId)?.(message.value);
+      case "traffic":
+        link.answers.get(message.value.requestId)?.(message);
+        return;
+      case "drift":
+        this.#repaired(nodeId, link, message.value.text);
         return;
       case "paths":
         this.#options.paths?.reported(nodeId, message.value);
@@ -304,6 +350,13 @@ export class LinkService {
       default:
       // Any other message comes from a newer agent, and is ignored.
     }
+  }
+
+  #repaired(nodeId: string, link: LinkEntry, text: string): void {
+    const nowMs = this.#options.clock.now();
+    if (link.driftAtMs !== undefined && nowMs - link.driftAtMs < DRIFT_INTERVAL_MS) return;
+    link.driftAtMs = nowMs;
+    this.#options.onDrift?.(nodeId, text.slice(0, MAX_DRIFT_TEXT).replace(/[\p{Cc}\p{Cs}]/gu, " "));
   }
 
   #send(): void {

@@ -3,6 +3,7 @@ import type { ExecutionContext } from "ava";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
 import { inNamespace, writeSysctl } from "../../../netns/index.js";
 import { ask, Conversation, codeOf, outcome, spread, UdpCaller } from "./clients.js";
+import { Meter, threeDatagrams } from "./counters.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import { repeatedSyns, untilSynIsTracked } from "./failover.js";
 import { FAMILY_FIXTURES } from "./family-fixture.js";
@@ -62,6 +63,18 @@ export function publishedTests(declare: Declare, driver: DriverUnderTest): void 
       await using mesh = await openMesh(driver);
       await run(t, mesh);
     });
+
+  check("connections and bytes are counted by service and backend", async (t, mesh) => {
+    const meter = new Meter(mesh.ingress, driver.create());
+    const dns = published([WEB[0]], { id: "dns/shop", mark: 301, published: [{ protocol: "udp", port: 5353 }] });
+    meter.apply(published(WEB, { published: [{ protocol: "tcp", port: 8080 }] }), dns);
+    await spread(mesh.client, INGRESS, 8080, 4);
+    await meter.expect(t, {
+      [`web/shop ${WEB[0]}`]: { connections: 2 },
+      [`web/shop ${WEB[1]}`]: { connections: 2 },
+      [`dns/shop ${WEB[0]}`]: await threeDatagrams(mesh.client, INGRESS, 5353),
+    });
+  });
 
   check("TCP and UDP reach all backends, which see the client's address", async (t, mesh) => {
     mesh.apply(published(WEB));

@@ -1,6 +1,7 @@
 /** The compliance suite of the load-balancer interface, for any driver. */
 import type { kernelTest as KernelTest } from "../../kernel/kernel-test.js";
 import { algorithmTests } from "./algorithms.js";
+import { counterTests } from "./counters.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import { failoverTests } from "./failover.js";
 import { familyTests } from "./families.js";
@@ -23,6 +24,7 @@ export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnd
     failoverTests(declare, driver, cast);
     algorithmTests(declare, driver, cast);
     if (cast.family === "ip") publishedTests(declare, driver);
+    counterTests(declare, driver, cast);
     stateTests(declare, driver, cast);
   }
   familyTests((title, run) => {

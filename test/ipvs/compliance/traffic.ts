@@ -19,7 +19,7 @@ export interface TrafficBed extends AsyncDisposable {
 
 /** A client with a driver, and three web servers on TCP and UDP port 80. */
 export async function openTrafficBed(
-  driver: DriverUnderTest,
+  driver: Pick<DriverUnderTest, "create">,
   { CLIENT, WEB, prefixLength }: FamilyFixture,
 ): Promise<TrafficBed> {
   const network = new TestNetwork();

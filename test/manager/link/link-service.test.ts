@@ -10,6 +10,7 @@ import {
   type ManagerMessage,
   ObserveResult,
   ServiceResolution,
+  TrafficReport,
 } from "../../../src/api/generated/tswarm/v1/link.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget } from "../../../src/security/transport.js";
@@ -27,8 +28,13 @@ class TestLink {
   ended: Error | undefined;
   /** Answers requests to observe the kernel's state. If undefined, they go unanswered. */
   answer: (() => Partial<ObserveResult>) | undefined;
+  /** The number of questions about traffic that it has got. */
+  trafficQueries = 0;
+  readonly #traffic: Partial<TrafficReport> | undefined;
 
-  constructor(t: ExecutionContext, cluster: TestCluster, number: number) {
+  /** @param traffic its answer about traffic; without one it is the agent of an earlier release */
+  constructor(t: ExecutionContext, cluster: TestCluster, number: number, traffic?: Partial<TrafficReport>) {
+    this.#traffic = traffic;
     this.nodeId = nodeId(number);
     const { store, remotePort } = cluster.manager;
     const credentials = agentIdentity(store, this.nodeId).channelCredentials();
@@ -40,7 +46,13 @@ class TestLink {
     this.#stream.on("error", (error: Error) => (this.ended = error));
     this.send({
       $case: "hello",
-      value: { nodeId: this.nodeId, hostname: `host${number}`, tunnelAddress: "192.0.2.1", takesCalls: true },
+      value: {
+        nodeId: this.nodeId,
+        hostname: `host${number}`,
+        tunnelAddress: "192.0.2.1",
+        takesCalls: true,
+        countsTraffic: traffic && true,
+      },
     });
   }
 
@@ -78,6 +90,12 @@ class TestLink {
       this.send({ $case: "applied", value: { revision } });
     } else if (message?.$case === "applied") {
       for (const { endpointId, revision } of message.value.rows) this.applied.add(`${endpointId}@${revision}`);
+    } else if (message?.$case === "traffic") {
+      this.trafficQueries++;
+      this.send({
+        $case: "traffic",
+        value: TrafficReport.fromPartial({ requestId: message.value.requestId, ...this.#traffic }),
+      });
     } else if (message?.$case === "observe" && this.answer) {
       const { requestId } = message.value;
       this.send({ $case: "observed", value: ObserveResult.fromPartial({ requestId, ...this.answer() }) });
@@ -194,6 +212,47 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   const passingAgain = setInterval(() => cluster.clock.advance(100), 20);
   const again = await limited.finally(() => clearInterval(passingAgain));
   t.is(again.nodes[2]?.error, "no response within 700 ms");
+});
+
+test("the inspector sums the traffic of nodes, names those that report none, and reuses its answer", async (t) => {
+  const cluster = await TestCluster.start(t, 5);
+  const web = (connections: readonly number[]) => {
+    const rate = { connections: connections.at(-1)!, requestBytes: 0, responseBytes: 0 };
+    const history = { connections, requestBytes: [], responseBytes: [] };
+    return { services: [{ serviceId: "web", networkId: "shop", total: rate, rate, history }] };
+  };
+  const links = [web([1, 2, 3]), web([10]), undefined].map(
+    (report, index) => new TestLink(t, cluster, index + 1, report),
+  );
+  const net = await cluster.createNetwork("net");
+  await everywhere(cluster, "all", net.id);
+  cluster.agents[4]!.more = { engine: { engineVersion: "28.5.2" } };
+  await cluster.agents[4]!.start();
+  await cluster.pass(1000);
+  for (const link of links) link.subscribe(net.id);
+  await cluster.until("the links stand", () => links.every(({ services }) => services.size > 0));
+  const request = { serviceIds: [], history: true, flows: false };
+  const { services, nodes } = await cluster.call(InspectorService.traffic, request);
+  t.like(services, [{ serviceId: "web", rate: { connections: 13 }, history: { connections: [1, 2, 13] } }]);
+  t.deepEqual(Object.fromEntries(nodes.map(({ hostname, missing }) => [hostname, missing])), {
+    host1: "",
+    host2: "",
+    host3: "runs a release that does not count traffic",
+    host4: "is not connected",
+    host5: "runs Docker's Swarm mode",
+  });
+  await cluster.call(InspectorService.traffic, request);
+  t.is(links[0]!.trafficQueries, 1);
+  await cluster.pass(1000);
+  await cluster.call(InspectorService.traffic, request);
+  t.deepEqual(
+    links.map(({ trafficQueries }) => trafficQueries),
+    [2, 2, 0],
+  );
+  const serviceIds = Array.from({ length: 1001 }, () => "web");
+  await t.throwsAsync(cluster.call(InspectorService.traffic, { ...request, serviceIds }), {
+    message: /at most 1000 services/,
+  });
 });
 
 test("the rows of a node that returns to Docker are removed, and no row waits for that node", async (t) => {

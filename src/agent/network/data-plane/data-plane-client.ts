@@ -7,6 +7,7 @@ import { bundlePath } from "../../../host/installation.js";
 import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
 import type {
+  CountedTraffic,
   DataPlaneChange,
   DataPlaneFacts,
   DataPlaneOptions,
@@ -14,6 +15,7 @@ import type {
   DriverTrial,
   FromDataPlane,
   LoadBalancerSetting,
+  ResyncOutcome,
   ToDataPlane,
 } from "./data-plane-protocol.js";
 
@@ -21,6 +23,8 @@ interface Waiter<T> {
   readonly resolve: (value: T) => void;
   readonly reject: (error: Error) => void;
 }
+
+const NOTHING_COUNTED: CountedTraffic = { backends: [], problem: "" };
 
 /** Tries a load balancer in a temporary namespace, as a data plane would. @returns why it does not work on this host; undefined when it does */
 export async function tryLoadBalancer(driver: DriverTrial["driver"]): Promise<string | undefined> {
@@ -37,12 +41,14 @@ export class DataPlaneClient {
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
   readonly #switches: ((facts: DataPlaneFacts | undefined) => void)[] = [];
+  readonly #counts: ((traffic: CountedTraffic) => void)[] = [];
   readonly #log: Log;
   #sequence = 0;
   #done = 0;
   #ready: Waiter<DataPlaneFacts> | undefined;
   #networkKey = 0;
   #onNetworkKey: (lamportTime: number) => void = () => {};
+  #onResync: (outcome: ResyncOutcome) => void = () => {};
   #closed: Error | undefined;
 
   private constructor(options: DataPlaneOptions, log: Log) {
@@ -102,6 +108,18 @@ export class DataPlaneClient {
     return new Promise((resolve) => this.#switches.push(resolve));
   }
 
+  /** Returns the traffic since the last call; none when the data plane has ended. */
+  count(): Promise<CountedTraffic> {
+    if (this.#closed) return Promise.resolve(NOTHING_COUNTED);
+    this.#worker.postMessage({ kind: "count" } satisfies ToDataPlane);
+    return new Promise((resolve) => this.#counts.push(resolve));
+  }
+
+  /** Calls `listener` when a resync has repaired something or was refused, and after the first that is not refused any more. */
+  followResyncs(listener: (outcome: ResyncOutcome) => void): void {
+    this.#onResync = listener;
+  }
+
   observe(request: ObserveRequest): Promise<ObserveResult> {
     const sequence = ++this.#sequence;
     return this.#ask(this.#observations, sequence, { kind: "observe", sequence, request });
@@ -151,6 +169,12 @@ export class DataPlaneClient {
         this.#networkKey = message.lamportTime;
         this.#onNetworkKey(message.lamportTime);
         return;
+      case "counted":
+        this.#counts.shift()?.(message.traffic);
+        return;
+      case "resynced":
+        this.#onResync(message.outcome);
+        return;
       case "observed":
         this.#observations.get(message.sequence)?.resolve(message.result);
         this.#observations.delete(message.sequence);
@@ -166,6 +190,7 @@ export class DataPlaneClient {
 
   #fail(error: Error): void {
     for (const resolve of this.#switches.splice(0)) resolve(undefined);
+    for (const resolve of this.#counts.splice(0)) resolve(NOTHING_COUNTED);
     if (this.#closed) return;
     this.#closed = error;
     for (const waiter of [...this.#changes.values(), ...this.#observations.values()]) waiter.reject(error);

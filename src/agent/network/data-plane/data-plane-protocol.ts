@@ -1,6 +1,6 @@
 /** The messages between the agent's main thread and its data-plane Worker. All of them can be cloned. */
 
-import type { Algorithm } from "../../../../ipvs/load-balancer.js";
+import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
@@ -74,6 +74,8 @@ export type DataPlaneChange =
 export type ToDataPlane =
   | { readonly kind: "change"; readonly sequence: number; readonly change: DataPlaneChange }
   | { readonly kind: "observe"; readonly sequence: number; readonly request: ObserveRequest }
+  /** Answered by `counted`. */
+  | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
   | { readonly kind: "teardown"; readonly sequence: number };
 
@@ -120,7 +122,34 @@ export type FromDataPlane =
   /** The kernel receives with this key of encrypted networks from now on, so other nodes may use it. */
   | { readonly kind: "network-key"; readonly lamportTime: number }
   | { readonly kind: "observed"; readonly sequence: number; readonly result: ObserveResult }
+  | { readonly kind: "counted"; readonly traffic: CountedTraffic }
+  | { readonly kind: "resynced"; readonly outcome: ResyncOutcome }
   | { readonly kind: "log" | "debug"; readonly line: string };
+
+/** What the load balancers of all sandboxes have passed on since they were last asked. */
+export interface CountedTraffic {
+  readonly backends: readonly BackendTraffic[];
+  /** Why the counters of a sandbox could not be read; empty when all could. */
+  readonly problem: string;
+}
+
+export type DriftKind = "links" | "rules" | "load-balancer" | "encryption";
+
+/** The repair of kernel objects that another program had changed. */
+export interface Repair {
+  readonly kind: DriftKind;
+  readonly objects: number;
+  /** One of the writes or differences; may be empty. */
+  readonly example: string;
+  /** Empty for what belongs to the node as a whole. */
+  readonly sandboxId: string;
+}
+
+export interface ResyncOutcome {
+  readonly repairs: readonly Repair[];
+  /** What the kernel has refused. */
+  readonly problems: readonly DataPlaneProblem[];
+}
 
 export interface DataPlaneProblem {
   /** Where the problem occurred: the id of a sandbox or network, or `host`. */

@@ -23,6 +23,7 @@ import type {
   FromDataPlane,
   ToDataPlane,
 } from "./data-plane-protocol.js";
+import { Repairs } from "./repairs.js";
 import { threadCpuMs } from "./thread-cpu.js";
 
 /** The retry interval for changes that the kernel rejected: soon enough for a transient error, without spinning on a permanent one. */
@@ -48,6 +49,9 @@ const QUIET_MS = 500;
 /** The longest time that a resync is deferred, so that a steady stream of changes cannot starve it. */
 const MAX_DELAY_MS = 2000;
 
+/** The longest time that a change waits while the counters of sandboxes are read. */
+const COUNT_SLICE_MS = 5;
+
 /**
  * The nice value of this thread alone: where cores are scarce, DNS answers and heartbeats take precedence over programming the kernel.
  */
@@ -67,7 +71,8 @@ function start(): void {
     post({ kind: "tried", refusal: chooseLoadBalancer({ only: trial.driver }).refused[0]?.reason });
     return;
   }
-  const own = openKernel(options, debug);
+  const repairs = new Repairs();
+  const own = openKernel(options, debug, repairs);
   // Not a copy, because the facts change with the load balancer.
   const kernel = Object.assign(own, { containers: containerPort(options, own) });
   const addresses = new GatewayAddresses(gatewayAddressesFile(options.stateDir), () =>
@@ -83,6 +88,8 @@ function start(): void {
   let pendingResync: string[] = [];
   let resyncStarted = 0;
   let resyncSpentMs = 0;
+  let resyncProblems: DataPlaneProblem[] = [];
+  let wasRefused = false;
   let retryScheduled = false;
   let announcedKey = 0;
   let encryptionProblems = "";
@@ -132,9 +139,11 @@ function start(): void {
     }, RETRY_MS);
   };
 
-  const timed = (work: () => readonly DataPlaneProblem[]) => {
+  const timed = (sandboxId: string, work: () => readonly DataPlaneProblem[]) => {
     const started = threadCpuMs();
-    report(work());
+    const problems = repairs.watch(!plane.isDirty, sandboxId, work);
+    report(problems);
+    resyncProblems = resyncProblems.concat(problems);
     resyncSpentMs += threadCpuMs() - started;
   };
 
@@ -147,7 +156,8 @@ function start(): void {
   const beginResync = () => {
     resyncStarted = performance.now();
     resyncSpentMs = 0;
-    timed(() => plane.resyncNode());
+    resyncProblems = [];
+    timed("", () => plane.resyncNode());
     announceKey();
     pendingResync = [...plane.sandboxIds()];
     setImmediate(continueResync);
@@ -156,10 +166,13 @@ function start(): void {
   const continueResync = () => {
     const sandboxId = pendingResync.pop();
     if (sandboxId !== undefined) {
-      timed(() => plane.resyncSandbox(sandboxId));
+      timed(sandboxId, () => plane.resyncSandbox(sandboxId));
       setImmediate(continueResync);
       return;
     }
+    const outcome = { repairs: repairs.take(), problems: resyncProblems };
+    if (wasRefused || outcome.repairs.length + resyncProblems.length > 0) post({ kind: "resynced", outcome });
+    wasRefused = resyncProblems.length > 0;
     const delayMs = Math.max(
       options.lookIntervalMs - (performance.now() - resyncStarted),
       resyncSpentMs / RESYNC_SHARE,
@@ -169,13 +182,20 @@ function start(): void {
 
   const checkEncryption = () => {
     const started = threadCpuMs();
-    const problems = plane.repairEncryption();
+    const problems = repairs.watch(!plane.isDirty, "", () => plane.repairEncryption());
     const text = JSON.stringify(problems);
     // A problem that persists is logged once.
     if (text !== encryptionProblems) report(problems);
     encryptionProblems = text;
     const pauseMs = Math.min((threadCpuMs() - started) / ENCRYPTION_SHARE, MAX_ENCRYPTION_CHECK_MS);
     setTimeout(checkEncryption, Math.max(pauseMs, shortestCheckMs));
+  };
+
+  const count = (sandboxIds: string[]) => {
+    const untilMs = performance.now() + COUNT_SLICE_MS;
+    while (sandboxIds.length > 0 && performance.now() < untilMs) plane.collectTraffic(sandboxIds.pop()!);
+    if (sandboxIds.length > 0) setImmediate(count, sandboxIds);
+    else post({ kind: "counted", traffic: plane.traffic.take() });
   };
 
   port.on("message", (message: ToDataPlane) => {
@@ -194,6 +214,9 @@ function start(): void {
           sequence: message.sequence,
           result: observeNode(plane, kernel, message.request, options),
         });
+        return;
+      case "count":
+        count([...plane.sandboxIds()]);
         return;
       case "load-balancer":
         // Sandboxes that are about to go are cleared by the driver that has written to them.

@@ -15,7 +15,8 @@ import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { KernelPort, OverlayScope } from "../kernel/kernel-port.js";
-import { SandboxServices } from "../kernel/sandbox-services.js";
+import { describeServices, SandboxServices } from "../kernel/sandbox-services.js";
+import { SandboxTraffic } from "../kernel/sandbox-traffic.js";
 import type { LocalTask } from "../local-task.js";
 import { changedUdpPorts, sameRules, stillWanted } from "../rules/host-rule-changes.js";
 import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
@@ -34,6 +35,7 @@ import { DirtyState } from "./dirty-state.js";
 
 export class DataPlane {
   readonly wanted: WantedState;
+  readonly traffic: SandboxTraffic;
   readonly #rows: RowFilter;
   readonly #kernel: KernelPort;
   readonly #marks = new ServiceMarks();
@@ -58,6 +60,7 @@ export class DataPlane {
   constructor(options: DataPlaneOptions, kernel: KernelPort, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#rows = new RowFilter(options);
     this.#kernel = kernel;
+    this.traffic = new SandboxTraffic(kernel);
     this.#encrypted = new EncryptedNetworks(kernel.ipsec);
     this.wanted = new WantedState(options, kernel, addresses, keys);
     this.#shared = new SharedDestinations(this.wanted.rows);
@@ -155,6 +158,11 @@ export class DataPlane {
     return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
   }
 
+  /** Adds what the load balancer of a sandbox has counted to {@link traffic}. */
+  collectTraffic(sandboxId: string): void {
+    this.traffic.collect(sandboxId, this.#sandboxes.get(sandboxId));
+  }
+
   /**
    * Takes another choice of the cluster, and moves the sandboxes to the new driver one after the other. The drivers share the routes of
    * virtual addresses, so the old one has to go first, and its connections with it.
@@ -165,11 +173,12 @@ export class DataPlane {
     kernel.followLoadBalancer?.(choice);
     return [...this.#sandboxes].flatMap(([sandboxId, { balancer: old }]) => {
       if (old?.name === kernel.facts.loadBalancer) return [];
+      this.collectTraffic(sandboxId);
       const sandbox = this.#makeSandbox(sandboxId, kernel.loadBalancer(sandboxId));
       sandbox.rebuild();
       this.#sandboxes.set(sandboxId, sandbox);
       const problems = [() => old?.clear(), () => sandbox.apply()].flatMap((step) =>
-        this.#attempt(sandboxId, () => kernel.inside({ sandboxId }, step)),
+        this.#attempt(sandboxId, () => kernel.inside<unknown>({ sandboxId }, step)),
       );
       if (problems.length > 0) this.#dirty.sandboxIds.add(sandboxId);
       return problems;
@@ -284,6 +293,7 @@ export class DataPlane {
   #removeTask(taskId: string): void {
     const task = this.wanted.tasks.get(taskId);
     if (!task) return;
+    this.collectTraffic(taskId);
     this.wanted.tasks.delete(taskId);
     this.#sandboxes.delete(taskId);
     this.#containerChanges.delete(taskId);
@@ -405,8 +415,11 @@ export class DataPlane {
 
   #repairSandbox(sandboxId: string, sandbox: SandboxServices): void {
     this.#kernel.inside({ sandboxId }, () => {
-      this.#kernel.packetFilter?.apply(this.wanted.sandboxRules(sandboxId));
-      sandbox.heal();
+      const { packetFilter, repairs } = this.#kernel;
+      const rules = packetFilter?.apply(this.wanted.sandboxRules(sandboxId));
+      const healed = sandbox.heal();
+      repairs?.note("rules", rules?.changed ?? 0);
+      repairs?.note("load-balancer", healed);
     });
   }
 
@@ -434,7 +447,8 @@ export class DataPlane {
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
     return this.#attempt("host", () => {
       this.#kernel.inside("host", () => {
-        packetFilter.apply(rules);
+        const { changed } = packetFilter.apply(rules);
+        if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
         if (udpPorts.size > 0) this.#kernel.forgetUdpFlows(udpPorts);
       });
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");
@@ -458,14 +472,6 @@ export class DataPlane {
       this.#marks.release(key6Of(key));
     }
   }
-}
-
-function describeServices(services: readonly VirtualService[]): string {
-  const each = services.map(({ virtual, published, destinations }) => {
-    const frontends = [virtual?.address ?? [], ...published.map(({ protocol, port }) => `${port}/${protocol}`)].flat();
-    return `${frontends.join(" ")} backends=${destinations.length}`;
-  });
-  return each.join(", ") || "no services";
 }
 
 type Ids = ReadonlyMap<string, unknown>;

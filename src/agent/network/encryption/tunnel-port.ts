@@ -9,6 +9,7 @@ import {
 } from "../../../../wireguard/index.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
+import type { Repairs } from "../data-plane/repairs.js";
 import { ITEM_STATES, observedItem } from "../inspect/observed-item.js";
 import type { TunnelPort } from "../kernel/kernel-port.js";
 import type { TunnelNeeds } from "./tunnel-wanted.js";
@@ -20,18 +21,23 @@ export const WIREGUARD_ITEM = "wireguard";
 /**
  * Reads the node's keys, or makes new ones. The thread must be in the host's namespace whenever the port is used. @throws Error of the file system
  */
-export function openTunnelPort({ nodeId, stateDir }: Pick<DataPlaneOptions, "nodeId" | "stateDir">): TunnelPort {
+export function openTunnelPort(
+  { nodeId, stateDir }: Pick<DataPlaneOptions, "nodeId" | "stateDir">,
+  repairs?: Repairs,
+): TunnelPort {
   const key = new WireguardKey(join(stateDir, "network", "wireguard.json"), nodeId);
   /** The state that was last applied successfully, by phase of the reconciliation. */
   const applied = new Map<TunnelPart, string>();
   const withKeys = (needs: TunnelNeeds | undefined) => needs && { ...needs, keys: key.keys };
   const pass = (part: TunnelPart, needs: TunnelNeeds | undefined, verify: boolean) => {
     const text = JSON.stringify(needs) ?? "";
-    if (!verify && applied.get(part) === text) return;
+    const isSame = applied.get(part) === text;
+    if (!verify && isSame) return;
     applied.delete(part);
     const wanted = withKeys(needs);
     if (wanted) key.use();
-    reconcileTunnel({ nodeId, part, ...(wanted && { wanted }) });
+    const written = reconcileTunnel({ nodeId, part, ...(wanted && { wanted }) });
+    if (isSame) repairs?.note("encryption", written, "WireGuard");
     applied.set(part, text);
   };
   return {

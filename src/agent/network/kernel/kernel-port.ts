@@ -12,6 +12,7 @@ import type {
   LoadBalancerSetting,
   NameFiles,
 } from "../data-plane/data-plane-protocol.js";
+import type { Repairs } from "../data-plane/repairs.js";
 import type { TunnelNeeds } from "../encryption/tunnel-wanted.js";
 
 /** The part of the node's links that a pass reconciles. */
@@ -114,6 +115,8 @@ export type TargetNamespace = "host" | { readonly sandboxId: string };
 export interface KernelPort {
   /** Logs a change to the kernel; absent unless the log level is debug. */
   readonly debug?: ((line: string) => void) | undefined;
+  /** Takes note of writes that repair drift. */
+  readonly repairs?: Repairs | undefined;
   readonly facts: Omit<DataPlaneFacts, "gatewaySubnet">;
   /**
    * Returns whether the bridge itself can isolate the ports of the gateway bridge. Where bridged frames pass the packet filter,

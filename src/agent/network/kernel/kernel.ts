@@ -2,7 +2,8 @@
 import { accessSync, constants } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
-import { guardDrift, IpsecTunnels, markFrames } from "../../../../ipsec/index.js";
+import { isDeepStrictEqual } from "node:util";
+import { guardDrift, IpsecTunnels, type IpsecWanted, markFrames } from "../../../../ipsec/index.js";
 import { ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
 import { DockerUserRules } from "../../../../netns/host-firewall/docker-user.js";
 import { ForwardingGuard, GUARD_NAMES } from "../../../../netns/host-firewall/forwarding-guard.js";
@@ -36,6 +37,7 @@ import type {
   DataPlaneOptions,
   DataPlaneProblem,
 } from "../data-plane/data-plane-protocol.js";
+import type { Repairs } from "../data-plane/repairs.js";
 import { encryptionSupport } from "../encryption/encryption-support.js";
 import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
@@ -46,7 +48,7 @@ import { NodeBalancer } from "./node-balancer.js";
 const IPPROTO_UDP = 17;
 
 /** Probes the kernel and opens it. The thread must be in the host's namespace. @throws Error when the kernel cannot carry a node */
-export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"]): KernelPort {
+export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"], repairs?: Repairs): KernelPort {
   const filter = pickPacketFilter(options);
   const balancer = new NodeBalancer(options);
   const facts: Omit<DataPlaneFacts, "gatewaySubnet" | keyof BalancerFacts> = {
@@ -56,7 +58,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     underlayMtu: options.underlayMtu,
     ...encryptionSupport(options.tunnelAddress),
   };
-  const tunnel = facts.encryption.includes("wireguard") ? openTunnelPort(options) : undefined;
+  const tunnel = facts.encryption.includes("wireguard") ? openTunnelPort(options, repairs) : undefined;
   const allFacts = () => ({ ...facts, ...balancer.facts, ...(tunnel && { wireguardKey: tunnel.publicKey }) });
   let current = allFacts();
   return {
@@ -65,11 +67,12 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
     debug,
-    overlay: overlayPort(options, debug),
+    repairs,
+    overlay: overlayPort(options, debug, repairs),
     ...(tunnel && { tunnel }),
     ...(filter.choice ? { packetFilter: filter.choice.filter } : {}),
     hostFirewall: hostFirewallPort(options, filter.choice?.filter.name),
-    ipsec: ipsecPort(options),
+    ipsec: ipsecPort(options, repairs),
     loadBalancer: () => balancer.create(),
     followLoadBalancer: (choice) => {
       balancer.follow(choice);
@@ -114,14 +117,22 @@ function hostFirewallPort(options: DataPlaneOptions, filterName: PacketFilterNam
   };
 }
 
-function ipsecPort({ nodeId }: DataPlaneOptions): IpsecPort {
+function ipsecPort({ nodeId }: DataPlaneOptions, repairs: Repairs | undefined): IpsecPort {
   const tunnels = new IpsecTunnels(nodeId);
+  /** The last wanted state for which nothing had to be written. Keys also change by the clock, without any change from outside. */
+  let settled: IpsecWanted | undefined;
   const inside = <T>(networkId: string, work: () => T): T => {
     using namespace = openNamespace(networkNamespace(nodeId, networkId));
     return inNamespace(namespace, work);
   };
   return {
-    extend: (wanted) => tunnels.extend(wanted),
+    extend: (wanted) => {
+      const refused = tunnels.extend(wanted);
+      const { written } = tunnels;
+      if (written > 0 && isDeepStrictEqual(wanted, settled)) repairs?.note("encryption", written, "IPsec");
+      settled = written === 0 ? wanted : undefined;
+      return refused;
+    },
     mark: (networkId) => inside(networkId, () => markFrames(VXLAN_SENDER, tunnels.marks)),
     trim: (wanted) => tunnels.trim(wanted),
     observe: (wanted, networkIds) => [
@@ -172,20 +183,33 @@ function trackedConnections(): Pick<NodeWanted, "trackedConnections"> {
   return { trackedConnections: Math.min(MAX_CONNECTIONS, Math.floor(totalmem() / BYTES_PER_CONNECTION)) };
 }
 
-function overlayPort({ nodeId }: DataPlaneOptions, debug: KernelPort["debug"]): OverlayPort {
+function overlayPort(
+  { nodeId }: DataPlaneOptions,
+  debug: KernelPort["debug"],
+  repairs: Repairs | undefined,
+): OverlayPort {
   const own = trackedConnections();
+  const applied = new Map<PlanPart, NodeWanted>();
   const pass = (wanted: NodeWanted, scope: OverlayScope, part: PlanPart): readonly DataPlaneProblem[] => {
     try {
       // What the kernel accepted is not read back, except for a new network, which has more parts than one observation may show.
       const verify = scope === "all" || scope.networkIds.size > 0;
+      const steps: string[] = [];
+      const record = (step: string) => {
+        steps.push(step);
+        debug?.(step);
+      };
       const { failures } = reconcile({
         nodeId,
         wanted: { ...wanted, ...own },
         scope: overlayScope(scope),
         part,
         verify,
-        trace: debug,
+        trace: repairs?.isWatching ? record : debug,
       });
+      if (steps.length > 0 && isDeepStrictEqual(wanted, applied.get(part)))
+        repairs?.note("links", steps.length, steps[0]);
+      applied.set(part, wanted);
       return failures.map(({ place, text }) => ({ place: ownerOf(place), text }));
     } catch (error) {
       return [{ place: "host", text: error instanceof Error ? error.message : String(error) }];

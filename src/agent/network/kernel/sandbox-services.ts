@@ -69,19 +69,24 @@ export class SandboxServices {
     return own.length > 0;
   }
 
-  /** Writes what changed. The thread must be inside the sandbox. */
-  apply(): void {
-    this.#options.balancer?.apply(this.list);
-    this.#applied = this.list;
+  /** Writes what changed. The thread must be inside the sandbox. @returns the number of objects written */
+  apply(): number {
+    const { balancer, list } = this;
+    const apply = () => balancer?.apply(list).changed ?? 0;
+    const changed = balancer?.counter ? balancer.counter.around(list, apply) : apply();
+    this.#applied = list;
+    return changed;
   }
 
-  /** Compares the kernel's state and repairs it. The thread must be inside the sandbox. */
-  heal(): void {
+  /** Compares the kernel's state and repairs it. The thread must be inside the sandbox. @returns the number of objects repaired */
+  heal(): number {
     const { balancer } = this.#options;
-    if (!balancer) return;
+    if (!balancer) return 0;
     const drifted = balancer.observe(this.#services.list).some((item) => item.state !== "present");
+    if (drifted) return this.apply();
     // A backend of weight 0 may be in no table, so its removal shows no drift; but its connections have to end.
-    if (drifted || (this.list.length > 0 && this.list !== this.#applied)) this.apply();
+    if (this.list.length > 0 && this.list !== this.#applied) this.apply();
+    return 0;
   }
 
   #networkIds(): readonly string[] {
@@ -107,4 +112,12 @@ export class SandboxServices {
     const id = key6Of(key);
     return clientService(id, marks.of(id), { address: row.virtualAddress6, sourceAddress }, shared.of6(key));
   }
+}
+
+export function describeServices(services: readonly VirtualService[]): string {
+  const each = services.map(({ virtual, published, destinations }) => {
+    const frontends = [virtual?.address ?? [], ...published.map(({ protocol, port }) => `${port}/${protocol}`)].flat();
+    return `${frontends.join(" ")} backends=${destinations.length}`;
+  });
+  return each.join(", ") || "no services";
 }
