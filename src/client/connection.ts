@@ -1,8 +1,8 @@
 import { resolve as resolvePath } from "node:path";
 import { humanDuration } from "../api/time.js";
 import { type AuthorName, encodeAuthor } from "../model/author.js";
-import { localUser } from "./author.js";
 import { ClientError } from "./failure.js";
+import { localUser } from "./local-user.js";
 import { Channel, type TlsSettings } from "./rpc/channel.js";
 import { CallFailure, ConnectError } from "./rpc/errors.js";
 import { Status, statusName } from "./rpc/status.js";

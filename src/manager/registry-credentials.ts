@@ -16,8 +16,8 @@ const redactedSpecs = new WeakMap<TaskSpec, TaskSpec>();
 export function redactService(service: Service): Service {
   const { spec, previousSpec } = service;
   const [redacted, previous] = [
-    spec && redactSpec(asWritten(spec)),
-    previousSpec && redactSpec(asWritten(previousSpec)),
+    spec && withoutCredentials(asWritten(spec)),
+    previousSpec && withoutCredentials(asWritten(previousSpec)),
   ];
   return redacted === spec && previous === previousSpec
     ? service
@@ -55,10 +55,10 @@ export function withCredentialsOf(spec: ServiceSpec, newer: ServiceSpec | undefi
 
 /** Returns whether two specifications are equal apart from their credentials. */
 export function differInCredentialsOnly(a: ServiceSpec, b: ServiceSpec): boolean {
-  return isDeepStrictEqual(redactSpec(a), redactSpec(b));
+  return isDeepStrictEqual(withoutCredentials(a), withoutCredentials(b));
 }
 
-function redactSpec(spec: ServiceSpec): ServiceSpec {
+export function withoutCredentials(spec: ServiceSpec): ServiceSpec {
   const task = spec.task && redactTaskSpec(spec.task);
   return task === spec.task ? spec : { ...spec, task };
 }

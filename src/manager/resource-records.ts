@@ -46,20 +46,25 @@ export class Records<Value> {
     return getOrAdd(this.#decoded, bytes, () => this.#codec.decode(bytes));
   }
 
-  /** Creates or replaces a record. Nothing is written when it is stored like this already. */
-  put(tx: RecordWriter, value: Value): void {
+  /**
+   * Creates or replaces a record. Nothing is written when it is stored like this already.
+   * @returns false when it is not stored, because it takes more than `maxBytes`
+   */
+  put(tx: RecordWriter, value: Value, maxBytes = Number.POSITIVE_INFINITY): boolean {
     const id = this.idOf(this.#keyOf(value));
     const payload = { typeUrl: this.#typeUrl, value: Buffer.from(this.#codec.encode(value).finish()) };
+    if (payload.value.length > maxBytes) return false;
     const before = tx.get("resource", id);
-    if (before && payload.value.equals(before.payload!.value)) return;
+    if (before && payload.value.equals(before.payload!.value)) return true;
     this.#decoded.set(payload.value, value);
     if (before) {
       tx.update("resource", { ...before, payload });
-      return;
+      return true;
     }
     // Names of objects are unique whatever their case, and names of volumes are not.
     const name = id.replace(/[A-Z]/g, "^$&");
     tx.create("resource", { id, meta: undefined, annotations: named(name), kind: this.kind, payload });
+    return true;
   }
 
   remove(tx: RecordWriter, key: string): void {

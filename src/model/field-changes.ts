@@ -1,9 +1,14 @@
 /** Collects the fields of a specification as text, and compares two such collections. The module is pure. */
+
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
+import { PRE_START_LABEL } from "./pre-start.js";
 import { formatDuration } from "./text/duration.js";
 
 type Options = Readonly<Record<string, string>>;
+
+/** Labels whose values hold passwords, such as the users of a proxy's basic authentication. */
+const SECRET_LABEL = /passw|secret|token|credential|auth\.users|basic[-_.]?auth|api[-_.]?key|^tswarm\.dashboard/i;
 
 export class Fields {
   readonly #values = new Map<string, string>();
@@ -26,6 +31,15 @@ export class Fields {
 
   hideEach(prefix: string, options: Options = {}): void {
     for (const [key, value] of Object.entries(options)) this.hide(`${prefix} ${key}`, value);
+  }
+
+  setLabels(prefix: string, labels: Options = {}): void {
+    for (const [key, value] of Object.entries(labels)) {
+      // Pre-start steps have environment variables.
+      if (key === PRE_START_LABEL) this.hide("pre-start", value);
+      else if (SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
+      else this.set(`${prefix} ${key}`, value || '""');
+    }
   }
 
   setList(field: string, items: readonly string[]): void {

@@ -27,7 +27,6 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
 import { Fields } from "./field-changes.js";
-import { PRE_START_LABEL } from "./pre-start.js";
 import { asWritten, recordsOf, recordText } from "./service-images.js";
 import { serviceNetworks } from "./service-spec.js";
 import { NANO } from "./text/amount.js";
@@ -36,9 +35,6 @@ import { containerOf, readWorkload, type WorkloadSettings } from "./workload.js"
 
 /** The field that changes with the credentials for the image's registry. */
 export const CREDENTIALS_FIELD = "registry-auth";
-
-/** Labels whose values hold passwords, such as the users of a proxy's basic authentication. */
-const SECRET_LABEL = /passw|secret|token|credential|auth\.users|basic[-_.]?auth|api[-_.]?key/i;
 
 /**
  * Compares two specifications, as stored or as clients see them. The order of variables, mounts and similar lists does not count.
@@ -77,7 +73,7 @@ function fieldsOf(stored: ServiceSpec, networkName: (id: string) => string): Fie
   }
   fields.set("publish", spec.endpoint?.ports.map(portText).join(" "));
   if (spec.endpoint?.mode) fields.set("endpoint-mode", formatEnum(ResolutionMode, spec.endpoint.mode));
-  addLabels(fields, "label", spec.annotations?.labels);
+  fields.setLabels("label", spec.annotations?.labels);
   if (spec.task) addTask(fields, spec.task);
   addUpdate(fields, "update", spec.update);
   addUpdate(fields, "rollback", spec.rollback);
@@ -90,15 +86,6 @@ function addMode(fields: Fields, { mode }: ServiceSpec): void {
   if (mode?.$case !== "replicatedJob") return;
   fields.set("replicas", String(mode.value.totalCompletions));
   fields.set("max-concurrent", mode.value.maxConcurrent);
-}
-
-function addLabels(fields: Fields, what: string, labels: Readonly<Record<string, string>> = {}): void {
-  for (const [key, value] of Object.entries(labels)) {
-    // Pre-start steps have environment variables.
-    if (key === PRE_START_LABEL) fields.hide("pre-start", value);
-    else if (SECRET_LABEL.test(key)) fields.hide(`${what} ${key}`, value);
-    else fields.set(`${what} ${key}`, value || '""');
-  }
 }
 
 function addWorkload(fields: Fields, task: TaskSpec | undefined): void {
@@ -118,7 +105,7 @@ function addContainer(fields: Fields, container: ContainerSpec): void {
   fields.setWords("entrypoint", container.command);
   fields.setWords("args", container.args);
   if (container.pullOptions) fields.hide(CREDENTIALS_FIELD, container.pullOptions.registryAuth);
-  addLabels(fields, "container-label", container.labels);
+  fields.setLabels("container-label", container.labels);
   fields.set("init", container.init?.toString());
   fields.set("tty", container.tty);
   fields.set("stdin-open", container.openStdin);
@@ -169,7 +156,7 @@ function addMount(fields: Fields, mount: Mount): void {
   const options = { source, readonly, consistency, ...bindOptions, propagation, ...volume, ...tmpfsOptions };
   const all = { type: formatEnum(MountType, type), ...options, "volume-driver": driverConfig?.name };
   fields.set(`mount ${target}`, optionsText(all).join());
-  addLabels(fields, `mount ${target} volume-label`, labels);
+  fields.setLabels(`mount ${target} volume-label`, labels);
   fields.hideEach(`mount ${target} volume-opt`, driverConfig?.options);
 }
 

@@ -27,16 +27,16 @@ export function admission(
 
 /**
  * Creates an interceptor like {@link admission} for people with client certificates. Their calls count as if they were made on this host.
+ * @param admit also returns the name of the certificate
  */
 export function clientAdmission(
-  admit: (context: CallContext) => void,
+  admit: (context: CallContext) => string,
   maxHeaderBytes: number,
   log: DefectLog,
 ): ServerInterceptor {
   return createInterceptor((method, call, metadata) => {
     const context = checkedContext(method, call, metadata, maxHeaderBytes);
-    admit(context);
-    return { path: context.path, metadata, peer: context.peer, isLocal: true };
+    return { path: context.path, metadata, peer: context.peer, isLocal: true, clientName: admit(context) };
   }, log);
 }
 

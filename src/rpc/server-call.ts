@@ -28,6 +28,8 @@ export interface CallContext {
   readonly certificate?: CertificateSubject;
   /** Set for a call that came over a unix socket from a user that may open it, or that counts as such. */
   readonly isLocal?: true;
+  /** The name of the client certificate, for a call that counts as local and came over the network. */
+  readonly clientName?: string;
 }
 
 /** The parts of a grpc-js call from which its context is made. */

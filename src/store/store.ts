@@ -2,7 +2,9 @@
  * The store of the cluster's objects. Reads see the committed state. A transaction is based on that and on all earlier transactions in
  * the log, and its list of changes becomes its log entry. Every store that applies the entries in order has the same objects.
  */
+
 import { RaftError } from "../raft/node/raft.js";
+import type { Cause, Recorder } from "./cause.js";
 import { BATCH_BYTES, type Change, type Commit, MAX_CHANGES_PER_COMMIT, MAX_TRANSACTION_BYTES } from "./change.js";
 import { type Clock, ClusterClock } from "./clock.js";
 import { CommittedState, type RestoredObjects } from "./committed-state.js";
@@ -33,6 +35,8 @@ const MAX_BATCH_ENTRIES_IN_FLIGHT = 8;
  * never yield to the event loop.
  */
 const MAX_ITEMS_PER_TRANSACTION = 1000;
+
+const NO_CAUSE: Cause = {};
 
 /** The outcome of one run of a transaction's body. */
 type Attempt<T> =
@@ -67,6 +71,7 @@ export class Store {
   readonly turns = new SliceScheduler();
   readonly #inFlight: InFlight;
   #lastTimeMs = 0;
+  #recorder: Recorder | undefined;
 
   constructor(proposer: Proposer, clock: Clock, options: StoreOptions = {}) {
     this.#proposer = proposer;
@@ -84,6 +89,11 @@ export class Store {
   /** The version after which all commits are known; see {@link commitsAfter}. */
   get oldestVersion(): number {
     return this.#state.history.floor;
+  }
+
+  /** Lets `recorder` add to every transaction from now on. */
+  record(recorder: Recorder): void {
+    this.#recorder = recorder;
   }
 
   /** Reads from the store. `query` must not keep the reader. */
@@ -138,9 +148,9 @@ export class Store {
    * @throws the error that `body` has thrown (nothing is changed then); StoreError too-large or
    * contention; the proposer's error, such as RaftError
    */
-  async update<T>(body: (tx: Transaction) => T): Promise<T> {
+  async update<T>(body: (tx: Transaction) => T, cause: Cause = NO_CAUSE): Promise<T> {
     for (let attempt = 1; ; attempt++) {
-      const outcome = this.#attempt(body);
+      const outcome = this.#attempt(body, cause);
       switch (outcome.kind) {
         case "proposed":
           await outcome.applied;
@@ -165,7 +175,11 @@ export class Store {
    * Earlier transactions remain committed when a later one fails.
    * @throws the first failure; no later transaction was started then, or it has failed too
    */
-  async batch<Item>(items: readonly Item[], body: (tx: Transaction, item: Item) => void): Promise<void> {
+  async batch<Item>(
+    items: readonly Item[],
+    body: (tx: Transaction, item: Item) => void,
+    cause: Cause = NO_CAUSE,
+  ): Promise<void> {
     const inFlight: Promise<void>[] = [];
     let failure: { readonly start: number; readonly error: unknown } | undefined;
     const fail = (start: number, error: unknown) => {
@@ -179,7 +193,7 @@ export class Store {
         next = start;
         const end = Math.min(items.length, start + MAX_ITEMS_PER_TRANSACTION);
         while (next < end && tx.size < MAX_CHANGES_PER_COMMIT && tx.measure() < BATCH_BYTES) body(tx, items[next++]!);
-      });
+      }, cause);
       let isDone = true;
       try {
         if (outcome.kind === "proposed") {
@@ -218,7 +232,7 @@ export class Store {
     await this.#state.replace(version, restored);
   }
 
-  #attempt<T>(body: (tx: Transaction) => T): Attempt<T> {
+  #attempt<T>(body: (tx: Transaction) => T, cause: Cause): Attempt<T> {
     const version = this.#proposer.nextVersion;
     if (version === undefined) return { kind: "threw", error: this.#proposer.refusal() };
     this.#inFlight.enterTerm(this.#proposer.term);
@@ -233,18 +247,25 @@ export class Store {
     } catch (error) {
       return this.#handleBodyError(body, error);
     }
+    const ownSize = tx.size;
+    if (ownSize > 0 || cause.events) this.#recorder?.(tx, version, cause);
     if (tx.size === 0) {
       if (this.#inFlight.size === 0) return { kind: "returned", value };
       return { kind: "expected", outcome: () => value, holds: this.#inFlight.holds() };
     }
-    const changes = tx.seal(version);
+    let changes = tx.seal(version);
     const first = changes[0]!;
     if (this.#proposer.nextVersion !== version) {
       // The body itself has committed another transaction, which this run has not seen.
       const reason = new StoreError("contention", first.kind, first.object.id);
       return { kind: "again", until: Promise.resolve(), reason };
     }
-    const data = this.#codec.encode(changes);
+    let data = this.#codec.encode(changes);
+    if (data.length > MAX_TRANSACTION_BYTES && changes.length > ownSize) {
+      // A change that fits only without its records is made all the same.
+      changes = changes.slice(0, ownSize);
+      data = this.#codec.encode(changes);
+    }
     if (data.length > MAX_TRANSACTION_BYTES) {
       return { kind: "threw", error: new StoreError("too-large", first.kind, String(data.length)) };
     }

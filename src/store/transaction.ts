@@ -3,7 +3,7 @@ import type { Meta } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Timestamp } from "../api/generated/google/protobuf/timestamp.js";
 import { timestampOf } from "../api/time.js";
 import { getOrAdd } from "../collections/get-or-add.js";
-import { type Change, type ChangeAction, versionOf } from "./change.js";
+import { type Change, type ChangeAction, type StoreEvent, versionOf } from "./change.js";
 import { StoreError } from "./errors.js";
 import { Overlay } from "./overlay.js";
 import { type IndexName, type Kind, nameKey, type ObjectTypes, type StoreReader, UNIQUE_NAMES } from "./tables.js";
@@ -19,7 +19,8 @@ interface Pending<K extends Kind> {
 export class Transaction implements StoreReader {
   readonly #base: StoreReader;
   readonly #own: Overlay;
-  readonly #now: Timestamp;
+  /** The time that the changed objects get. */
+  readonly now: Timestamp;
   readonly #sizeOf: <K extends Kind>(kind: K, object: ObjectTypes[K]) => number;
   readonly #pending = new Map<Kind, Map<string, Pending<Kind>>>();
   /** The changes in the order in which they were first made. */
@@ -31,7 +32,7 @@ export class Transaction implements StoreReader {
   constructor(base: StoreReader, nowMs: number, sizeOf: <K extends Kind>(kind: K, object: ObjectTypes[K]) => number) {
     this.#base = base;
     this.#own = new Overlay(base);
-    this.#now = timestampOf(nowMs);
+    this.now = timestampOf(nowMs);
     this.#sizeOf = sizeOf;
   }
 
@@ -65,7 +66,7 @@ export class Transaction implements StoreReader {
   create<K extends Kind>(kind: K, object: ObjectTypes[K]): void {
     if (this.get(kind, object.id)) throw new StoreError("exists", kind, object.id);
     this.#refuseTakenName(kind, object);
-    const meta = { version: NO_VERSION, createdAt: this.#now, updatedAt: this.#now };
+    const meta = { version: NO_VERSION, createdAt: this.now, updatedAt: this.now };
     const wasRemoved = this.#pending.get(kind)?.has(object.id) ?? false;
     // An object that is removed and created again in one transaction is an update in the log.
     this.#put(kind, wasRemoved ? "update" : "create", { ...object, meta });
@@ -80,7 +81,7 @@ export class Transaction implements StoreReader {
     const meta = {
       version: current.meta?.version,
       createdAt: current.meta?.createdAt,
-      updatedAt: this.#now,
+      updatedAt: this.now,
     };
     this.#put(kind, this.#pending.get(kind)?.get(object.id)?.action ?? "update", { ...object, meta });
   }
@@ -98,6 +99,16 @@ export class Transaction implements StoreReader {
       return;
     }
     this.#put(kind, "remove", this.#base.get(kind, id) ?? current);
+  }
+
+  /** Returns the changes so far, each with the object as it was before the transaction. */
+  changes(): readonly StoreEvent[] {
+    const events: StoreEvent[] = [];
+    for (const { kind, action, object } of this.#order) {
+      const previous = action === "create" ? undefined : this.#base.get(kind, object.id);
+      events.push({ kind, action, object, previous } as StoreEvent);
+    }
+    return events;
   }
 
   /** Ends the transaction. @param version the version that its objects get */

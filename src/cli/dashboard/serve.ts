@@ -1,8 +1,8 @@
 /** Implements `tsctl dashboard`. */
 import { X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
-import { localUser } from "../../client/author.js";
 import type { Connection } from "../../client/connection.js";
+import { localUser } from "../../client/local-user.js";
 import { currentCluster } from "../../client/objects.js";
 import type { Session } from "../../dashboard/protocol.js";
 import { serveOnLoopback } from "../../dashboard/server/loopback.js";

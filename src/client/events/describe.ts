@@ -1,15 +1,7 @@
 /** Tells which changes of the cluster are events, and what Docker says of each. These functions are pure. */
 
-import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type Annotations,
-  NodeRole,
-  NodeStatus_State as NodeState,
-  RaftMemberStatus_Reachability as Reachability,
-  TaskState,
-  UpdateStatus_UpdateState as UpdateState,
-} from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   WatchActionKind,
   type Object as WatchedObject,
@@ -17,9 +9,14 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
-import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
-import { formatEnum } from "../../model/text/format.js";
-import { containerOf } from "../../model/workload.js";
+import {
+  changedFacts,
+  type Facts,
+  nodeFacts,
+  serviceFacts,
+  taskAction,
+  taskAttributes,
+} from "../../model/event-attributes.js";
 import { nodeName, taskName } from "../objects.js";
 
 export const EVENT_TYPES = ["node", "service", "task", "network", "secret", "config"] as const;
@@ -36,20 +33,12 @@ export interface ClusterEvent {
 }
 
 type EventObject = NonNullable<WatchedObject["Object"]>;
-/** The facts about an object whose change is worth an event. */
-type Facts = Readonly<Record<string, string>>;
 
 const ACTIONS: Readonly<Record<number, string>> = {
   [WatchActionKind.WATCH_ACTION_CREATE]: "create",
   [WatchActionKind.WATCH_ACTION_UPDATE]: "update",
   [WatchActionKind.WATCH_ACTION_REMOVE]: "remove",
 };
-
-/** The task states that produce an event: running, and the terminal states. */
-const REPORTED_STATES: ReadonlySet<TaskState> = new Set([
-  ...[TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN],
-  ...[TaskState.FAILED, TaskState.REJECTED, TaskState.ORPHANED],
-]);
 
 /** Describes a change. @returns undefined for a change that only the cluster itself needs to know */
 export function describeEvent(
@@ -72,55 +61,20 @@ export function describeEvent(
   if (action !== WatchActionKind.WATCH_ACTION_UPDATE || !oldObject?.Object) {
     return { ...about, action: ACTIONS[action] ?? "update", attributes: { name } };
   }
-  const before = factsOf(oldObject.Object);
-  const changes = Object.entries(facts).flatMap(([key, value]) =>
-    (before[key] ?? "") === value ? [] : [[`${key}.new`, value] as const, [`${key}.old`, before[key] ?? ""] as const],
-  );
+  const changes = changedFacts(factsOf(oldObject.Object), facts);
   const isSpecSame = specOf(now) === specOf(oldObject.Object);
-  if (changes.length === 0 && isSpecSame) return undefined;
-  return { ...about, action: "update", attributes: { name, ...Object.fromEntries(changes) } };
+  if (Object.keys(changes).length === 0 && isSpecSame) return undefined;
+  return { ...about, action: "update", attributes: { name, ...changes } };
 }
 
 function taskEvent(task: Task, before: Task | undefined): Pick<ClusterEvent, "action" | "attributes"> | undefined {
-  const state = task.status?.state ?? TaskState.NEW;
-  if (state === before?.status?.state || !REPORTED_STATES.has(state)) return undefined;
-  const error = task.status?.err ?? "";
-  return {
-    action: formatEnum(TaskState, state),
-    attributes: {
-      name: taskName(task),
-      service: task.serviceAnnotations?.name ?? "",
-      node: task.nodeId,
-      ...(error === "" ? {} : { error }),
-    },
-  };
+  const action = taskAction(task, before);
+  return action ? { action, attributes: taskAttributes(task, taskName(task), task.status?.err ?? "") } : undefined;
 }
 
 function factsOf(object: EventObject): Facts {
   if (object.$case === "node") return nodeFacts(object.value);
   return object.$case === "service" ? serviceFacts(object.value) : {};
-}
-
-function nodeFacts(node: Node): Facts {
-  const { spec, status, managerStatus } = node;
-  return {
-    availability: formatEnum(Availability, spec?.availability),
-    role: formatEnum(NodeRole, spec?.desiredRole),
-    state: formatEnum(NodeState, status?.state),
-    reachability: managerStatus ? formatEnum(Reachability, managerStatus.reachability) : "",
-    leader: managerStatus ? String(managerStatus.leader) : "",
-    // The status of a node that is not ready says nothing of its paths, which does not mean that they are back.
-    ...(status?.state === NodeState.READY && { brokenpath: pathNotesOf(node).join(NOTE_SEPARATOR) }),
-  };
-}
-
-function serviceFacts({ spec, updateStatus }: Service): Facts {
-  const { mode, task } = spec ?? {};
-  return {
-    replicas: mode?.$case === "replicated" ? String(mode.value.replicas) : "",
-    image: containerOf(task)?.image ?? "",
-    updatestate: updateStatus ? formatEnum(UpdateState, updateStatus.state).replaceAll(" ", "_") : "",
-  };
 }
 
 function nameOf(object: EventObject): string {

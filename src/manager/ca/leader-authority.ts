@@ -11,6 +11,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { clientCertificateService } from "../clients/client-certificates.js";
 import { managerPeers } from "../dispatcher/manager-list.js";
+import type { CauseOf } from "../history/authors.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { CertificateLoop } from "./certificate-loop.js";
 import { ClusterSigner, type ExternalSigner } from "./cluster-signer.js";
@@ -27,6 +28,7 @@ export interface LeaderAuthorityOptions {
   readonly random: RandomBytes;
   readonly identity: CallerIdentity;
   readonly external: ExternalSigner;
+  readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
 }
 

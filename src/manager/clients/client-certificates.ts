@@ -13,11 +13,13 @@ import { unary } from "../../rpc/server-call.js";
 import { alreadyExists, failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { CsrError } from "../../security/pki/csr.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
+import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { ClusterSigner } from "../ca/cluster-signer.js";
+import type { CauseOf } from "../history/authors.js";
 import { writing } from "../write-error.js";
 
 export interface ClientCertificateOptions {
@@ -25,6 +27,7 @@ export interface ClientCertificateOptions {
   readonly clock: Clock;
   readonly random: RandomBytes;
   readonly signer: Pick<ClusterSigner, "signClient">;
+  readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
 }
 
@@ -36,14 +39,18 @@ const MIN_EXPIRY_MS = 60_000;
 const MAX_CLIENTS = 1000;
 
 export function clientCertificateService(options: ClientCertificateOptions) {
-  const { log } = options;
-  const issue = unary((request: IssueClientCertificateRequest) => writing(() => issued(options, request)), log);
+  const { causeOf, log } = options;
+  const issue = unary(
+    (request: IssueClientCertificateRequest, call) => writing(() => issued(options, request, causeOf?.(call))),
+    log,
+  );
   return partialService(ClientCertificatesService, { issue }, log);
 }
 
 async function issued(
   { store, clock, random, signer }: ClientCertificateOptions,
   { name, csr, readOnly, expiry }: IssueClientCertificateRequest,
+  cause: Cause | undefined,
 ): Promise<IssueClientCertificateResponse> {
   const expiryMs = durationMs(expiry, DEFAULT_EXPIRY_MS);
   if (!isClientName(name)) throw invalidArgument(`"${name.slice(0, 100)}" is invalid: use letters, digits and .-_`);
@@ -73,7 +80,7 @@ async function issued(
       roots: Buffer.from(trustedRoots(cluster.rootCa!)),
       expiresAt: timestampOf(expiresMs),
     };
-  });
+  }, cause);
 }
 
 function signed(

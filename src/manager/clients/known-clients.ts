@@ -1,5 +1,5 @@
 /** Known clients are those whose certificates are valid at this moment, according to this manager's store. */
-import { clientCertificates } from "../../model/labels/client-labels.js";
+import { type ClientCertificate, clientCertificates } from "../../model/labels/client-labels.js";
 import type { CertificateSubject } from "../../rpc/peer-certificate.js";
 import { permissionDenied, unavailable } from "../../rpc/status-error.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
@@ -20,9 +20,13 @@ export class KnownClients {
     this.#clock = clock;
   }
 
-  isKnown({ nodeId: id, organization, organizationalUnit }: CertificateSubject): boolean {
+  isKnown(certificate: CertificateSubject): boolean {
+    return this.#find(certificate) !== undefined;
+  }
+
+  #find({ nodeId: id, organization, organizationalUnit }: CertificateSubject): ClientCertificate | undefined {
     const [cluster] = this.#store()?.view((read) => read.all("cluster")) ?? [];
-    return clientCertificates(cluster?.spec?.annotations?.labels).some(
+    return clientCertificates(cluster?.spec?.annotations?.labels).find(
       (client) =>
         client.id === id &&
         cluster?.id === organization &&
@@ -33,11 +37,13 @@ export class KnownClients {
 
   /**
    * Checks that a client certificate is neither revoked nor expired.
+   * @returns its name
    * @throws StatusError for a client that may not call
    */
-  admit(certificate: CertificateSubject | undefined): void {
+  admit(certificate: CertificateSubject | undefined): string {
     if (!this.#store()) throw unavailable("this manager is starting: try again later");
-    if (certificate && this.isKnown(certificate)) return;
+    const client = certificate && this.#find(certificate);
+    if (client) return client.name;
     throw permissionDenied("this client certificate was revoked or has expired: create a new one on a manager");
   }
 }

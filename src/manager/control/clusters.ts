@@ -19,7 +19,7 @@ import { freshTokens } from "../ca/cluster-root.js";
 import { withoutExpired } from "../ca/removed-nodes.js";
 import { desiredRoot } from "../ca/rotation/desired-root.js";
 import { checkClusterSpec } from "./cluster-spec.js";
-import { atVersion, type ControlContext, control, type Methods } from "./context.js";
+import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
 import { checkDriverChoice } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
@@ -28,7 +28,7 @@ export function clusterMethods(context: ControlContext): Methods {
   return {
     getCluster: control(context, (request: GetClusterRequest) => getCluster(context, request)),
     listClusters: control(context, (request: ListClustersRequest) => listClusters(context, request)),
-    updateCluster: control(context, (request: UpdateClusterRequest) => updateCluster(context, request)),
+    updateCluster: controlWrite(context, updateCluster),
   };
 }
 
@@ -54,7 +54,7 @@ async function updateCluster(
   context: ControlContext,
   { clusterId, clusterVersion, spec, rotation }: UpdateClusterRequest,
 ): Promise<UpdateClusterResponse> {
-  const { store, clock, random } = context;
+  const { store, clock, random, cause } = context;
   checkId("cluster", clusterId);
   if (!spec) throw invalidArgument("invalid argument: cluster spec is missing");
   const before = store.view((read) => read.get("cluster", clusterId));
@@ -72,7 +72,7 @@ async function updateCluster(
     const updated = withoutExpired(atVersion(cluster, clusterVersion), clock.now());
     const rooted = { ...updated, rootCa: withTokens(rootCa, rotation), spec: withoutRoot(spec) };
     tx.update("cluster", withUnlockKey(rooted, cluster, rotation, random));
-  });
+  }, cause);
   const cluster = store.view((read) => read.get("cluster", clusterId));
   return { cluster: cluster && withoutKeys(cluster) };
 }

@@ -12,7 +12,7 @@ import type {
   UpdateConfigResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Config } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type ControlContext, control, type Methods } from "./context.js";
+import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { Payloads } from "./payloads.js";
 import { checkConfigSpec } from "./validation/payload.js";
 
@@ -31,19 +31,24 @@ export function configMethods(context: ControlContext): Methods {
       context,
       ({ filters }: ListConfigsRequest): ListConfigsResponse => ({ configs: configs.list(filters) }),
     ),
-    createConfig: control(
+    createConfig: controlWrite(
       context,
-      async ({ spec }: CreateConfigRequest): Promise<CreateConfigResponse> => ({ config: await configs.create(spec) }),
-    ),
-    updateConfig: control(
-      context,
-      async ({ configId, configVersion, spec }: UpdateConfigRequest): Promise<UpdateConfigResponse> => ({
-        config: await configs.updateLabels(configId, configVersion, spec),
+      async ({ cause }, { spec }: CreateConfigRequest): Promise<CreateConfigResponse> => ({
+        config: await configs.create(spec, cause),
       }),
     ),
-    removeConfig: control(context, async ({ configId }: RemoveConfigRequest): Promise<RemoveConfigResponse> => {
-      await configs.remove(configId);
-      return {};
-    }),
+    updateConfig: controlWrite(
+      context,
+      async ({ cause }, { configId, configVersion, spec }: UpdateConfigRequest): Promise<UpdateConfigResponse> => ({
+        config: await configs.updateLabels(configId, configVersion, spec, cause),
+      }),
+    ),
+    removeConfig: controlWrite(
+      context,
+      async ({ cause }, { configId }: RemoveConfigRequest): Promise<RemoveConfigResponse> => {
+        await configs.remove(configId, cause);
+        return {};
+      },
+    ),
   };
 }

@@ -1,12 +1,14 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Log } from "../../log/log.js";
-import { unary } from "../../rpc/server-call.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
+import type { CauseOf } from "../history/authors.js";
 import type { ImageResolver } from "../images/image-resolver.js";
 import { writing } from "../write-error.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";
@@ -36,6 +38,9 @@ export interface ControlContext {
   readonly images?: () => ImageResolver | undefined;
   /** The id of this manager's node. */
   readonly nodeId?: string;
+  readonly causeOf?: CauseOf;
+  /** Who makes the present call; only the handlers of {@link controlWrite} have it. */
+  readonly cause?: Cause | undefined;
   /** Ports that no service may publish. */
   readonly clusterPorts: readonly ClusterPort[];
   readonly log: Log;
@@ -57,20 +62,28 @@ const LEADERLESS_KEY = "tswarm-leaderless-ms";
 /** Creates the handler of an API call. When the store rejects a change, the call fails with the code that clients expect. */
 export function control<Request, Response>(
   context: ControlContext,
-  handler: (request: Request) => Response | Promise<Response>,
+  handler: (request: Request, call: CallContext) => Response | Promise<Response>,
 ): UntypedHandleCall {
   const { raft, log } = context;
   const answer = unary(
-    (request: Request, { metadata }) =>
+    (request: Request, call) =>
       writing(async () => {
-        if (metadata.get(READ_KEY)[0] === LINEARIZABLE) await raft.readBarrier();
-        return handler(request);
+        if (call.metadata.get(READ_KEY)[0] === LINEARIZABLE) await raft.readBarrier();
+        return handler(request, call);
       }),
     log,
   );
   const handle: handleUnaryCall<Request, Response> = (call, callback) =>
     answer(call, (error, response) => callback(error, response, error ? undefined : trailerOf(context)));
   return handle as UntypedHandleCall;
+}
+
+/** Creates the handler of a call that changes something. It gets a context with the cause, which it passes on to the store. */
+export function controlWrite<Request, Response>(
+  context: ControlContext,
+  handler: (context: ControlContext, request: Request) => Promise<Response>,
+): UntypedHandleCall {
+  return control(context, (request: Request, call) => handler({ ...context, cause: context.causeOf?.(call) }, request));
 }
 
 function trailerOf({ store, raft }: ControlContext): Metadata {

@@ -16,7 +16,7 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../docker-support.js";
 import { isOver, isWanted } from "../task-life.js";
-import { type ControlContext, control, type Methods } from "./context.js";
+import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
 import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
 import { checkWireguardPortIsFree } from "./validation/wireguard-port.js";
@@ -25,8 +25,8 @@ export function networkMethods(context: ControlContext): Methods {
   return {
     getNetwork: control(context, (request: GetNetworkRequest) => getNetwork(context, request)),
     listNetworks: control(context, (request: ListNetworksRequest) => listNetworks(context, request)),
-    createNetwork: control(context, (request: CreateNetworkRequest) => createNetwork(context, request)),
-    removeNetwork: control(context, (request: RemoveNetworkRequest) => removeNetwork(context, request)),
+    createNetwork: controlWrite(context, createNetwork),
+    removeNetwork: controlWrite(context, removeNetwork),
   };
 }
 
@@ -44,7 +44,7 @@ function listNetworks({ store }: ControlContext, { filters }: ListNetworksReques
 }
 
 async function createNetwork(
-  { store, random }: ControlContext,
+  { store, random, cause }: ControlContext,
   { spec }: CreateNetworkRequest,
 ): Promise<CreateNetworkResponse> {
   if (!spec) throw invalidArgument("invalid argument: network spec is missing");
@@ -55,11 +55,14 @@ async function createNetwork(
     checkNetworkConflicts(spec, tx.all("network"));
     checkWireguardPortIsFree(spec, tx);
     tx.create("network", Network.fromPartial({ id, spec }));
-  });
+  }, cause);
   return { network: store.view((read) => read.get("network", id)) };
 }
 
-async function removeNetwork({ store }: ControlContext, request: RemoveNetworkRequest): Promise<RemoveNetworkResponse> {
+async function removeNetwork(
+  { store, cause }: ControlContext,
+  request: RemoveNetworkRequest,
+): Promise<RemoveNetworkResponse> {
   await store.update((tx) => {
     const network = findNetwork(tx, request);
     const name = network.spec?.annotations?.name;
@@ -79,7 +82,7 @@ async function removeNetwork({ store }: ControlContext, request: RemoveNetworkRe
     const task = tx.find("task", "network", network.id).find((one) => !isOver(one) && (awaitsStops || isWanted(one)));
     if (task) throw failedPrecondition(`network ${name} is in use by task ${task.id}`);
     tx.remove("network", network.id);
-  });
+  }, cause);
   return {};
 }
 

@@ -19,7 +19,7 @@ import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
 import { checkPromotion } from "../manager-support.js";
 import { hasEnded, statusAt } from "../task-life.js";
-import { atVersion, type ControlContext, control, type Methods } from "./context.js";
+import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
 
@@ -27,8 +27,8 @@ export function nodeMethods(context: ControlContext): Methods {
   return {
     getNode: control(context, (request: GetNodeRequest) => getNode(context, request)),
     listNodes: control(context, (request: ListNodesRequest) => listNodes(context, request)),
-    updateNode: control(context, (request: UpdateNodeRequest) => updateNode(context, request)),
-    removeNode: control(context, (request: RemoveNodeRequest) => removeNode(context, request)),
+    updateNode: controlWrite(context, updateNode),
+    removeNode: controlWrite(context, removeNode),
   };
 }
 
@@ -60,7 +60,7 @@ async function updateNode(
   context: ControlContext,
   { nodeId, nodeVersion, spec }: UpdateNodeRequest,
 ): Promise<UpdateNodeResponse> {
-  const { store } = context;
+  const { store, cause } = context;
   checkId("node", nodeId);
   if (!spec) throw invalidArgument("invalid argument: node spec is missing");
   await store.update((tx) => {
@@ -72,7 +72,7 @@ async function updateNode(
     }
     if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER) checkPromotion(tx, node);
     tx.update("node", { ...atVersion(node, nodeVersion), spec });
-  });
+  }, cause);
   return { node: store.view((read) => read.get("node", nodeId)) };
 }
 
@@ -115,7 +115,7 @@ async function untilDemoted({ store, clock, raft }: ControlContext, nodeId: stri
 
 async function removeNode(context: ControlContext, { nodeId, force }: RemoveNodeRequest): Promise<RemoveNodeResponse> {
   checkId("node", nodeId);
-  const { store, clock, raft } = context;
+  const { store, clock, raft, cause } = context;
   await untilDemoted(context, nodeId);
   await store.update((tx) => {
     const node = tx.get("node", nodeId);
@@ -135,7 +135,7 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
     const [cluster] = tx.all("cluster");
     if (cluster) tx.update("cluster", withRemoved(cluster, node, clock.now()));
     tx.remove("node", nodeId);
-  });
+  }, cause);
   const tasks = store.view((read) => read.find("task", "node", nodeId).map(({ id }) => id));
   await store.batch(tasks, (tx, id) => {
     const task = tx.get("task", id);

@@ -5,6 +5,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CompareSecretRequest, CompareSecretResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
 import { specDependencies } from "../task-references.js";
@@ -52,13 +53,13 @@ export class Payloads<K extends "secret" | "config"> {
    * Validates and stores a new secret or config.
    * @throws StatusError
    */
-  async create(asked: Spec<K> | undefined): Promise<ObjectTypes[K]> {
+  async create(asked: Spec<K> | undefined, cause?: Cause): Promise<ObjectTypes[K]> {
     const { store, random } = this.#context;
     const { kind, check, make } = this.#kind;
     const spec = this.#given(asked);
     check(spec);
     const id = newObjectId(random);
-    await store.update((tx) => tx.create(kind, make(id, spec)));
+    await store.update((tx) => tx.create(kind, make(id, spec)), cause);
     return this.get(id);
   }
 
@@ -71,6 +72,7 @@ export class Payloads<K extends "secret" | "config"> {
     id: string,
     version: Parameters<typeof atVersion>[1],
     asked: Spec<K> | undefined,
+    cause?: Cause,
   ): Promise<ObjectTypes[K]> {
     const { kind } = this.#kind;
     const { annotations, data } = this.#given(asked);
@@ -83,7 +85,7 @@ export class Payloads<K extends "secret" | "config"> {
       }
       const labelled = { ...spec.annotations!, labels: annotations?.labels ?? {} };
       tx.update(kind, { ...atVersion(before, version), spec: { ...spec, annotations: labelled } });
-    });
+    }, cause);
     return this.get(id);
   }
 
@@ -91,13 +93,13 @@ export class Payloads<K extends "secret" | "config"> {
    * Removes a secret or config.
    * @throws StatusError while a service uses it
    */
-  async remove(id: string): Promise<void> {
+  async remove(id: string, cause?: Cause): Promise<void> {
     const { kind } = this.#kind;
     await this.#context.store.update((tx) => {
       const { spec } = this.#find(tx, id);
       refuseWhileUsed(kind, id, spec?.annotations?.name ?? "", tx);
       tx.remove(kind, id);
-    });
+    }, cause);
   }
 
   #given(spec: Spec<K> | undefined): Spec<K> {

@@ -53,7 +53,7 @@ export async function rollBackToSpec(
     const run = specVersion && pendingRun(tx, { ...service, spec, specVersion });
     if (run) saveRun(tx, revised, { version: revised.specVersion!.index, passed: run.passed });
     tx.update("service", revised);
-  });
+  }, context.cause);
 }
 
 /** Returns a revision's specification with what does not roll back: the newest credentials, a migration's hold, and forced updates. */

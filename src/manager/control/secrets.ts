@@ -12,7 +12,7 @@ import type {
   UpdateSecretResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type ControlContext, control, type Methods } from "./context.js";
+import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { Payloads } from "./payloads.js";
 import { checkSecretSpec } from "./validation/payload.js";
 
@@ -31,22 +31,25 @@ export function secretMethods(context: ControlContext): Methods {
       context,
       ({ filters }: ListSecretsRequest): ListSecretsResponse => ({ secrets: secrets.list(filters).map(withoutData) }),
     ),
-    createSecret: control(
+    createSecret: controlWrite(
       context,
-      async ({ spec }: CreateSecretRequest): Promise<CreateSecretResponse> => ({
-        secret: withoutData(await secrets.create(spec)),
+      async ({ cause }, { spec }: CreateSecretRequest): Promise<CreateSecretResponse> => ({
+        secret: withoutData(await secrets.create(spec, cause)),
       }),
     ),
-    updateSecret: control(
+    updateSecret: controlWrite(
       context,
-      async ({ secretId, secretVersion, spec }: UpdateSecretRequest): Promise<UpdateSecretResponse> => ({
-        secret: withoutData(await secrets.updateLabels(secretId, secretVersion, spec)),
+      async ({ cause }, { secretId, secretVersion, spec }: UpdateSecretRequest): Promise<UpdateSecretResponse> => ({
+        secret: withoutData(await secrets.updateLabels(secretId, secretVersion, spec, cause)),
       }),
     ),
-    removeSecret: control(context, async ({ secretId }: RemoveSecretRequest): Promise<RemoveSecretResponse> => {
-      await secrets.remove(secretId);
-      return {};
-    }),
+    removeSecret: controlWrite(
+      context,
+      async ({ cause }, { secretId }: RemoveSecretRequest): Promise<RemoveSecretResponse> => {
+        await secrets.remove(secretId, cause);
+        return {};
+      },
+    ),
   };
 }
 

@@ -10,14 +10,14 @@ import {
 import { asWritten } from "../../model/service-images.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { withStoredCredentials } from "../registry-credentials.js";
-import { type ControlContext, control } from "./context.js";
+import { type ControlContext, control, controlWrite } from "./context.js";
 import { createService, updateService } from "./services.js";
 
 export function serviceImageMethods(context: ControlContext): UntypedServiceImplementation {
   return {
-    create: control(context, (write: ServiceWrite) => createService(context, write, write)),
-    update: control(context, (write: ServiceWrite) =>
-      updateService(context, { ...write, rollback: Rollback.NONE }, write),
+    create: controlWrite(context, (ofCall, write: ServiceWrite) => createService(ofCall, write, write)),
+    update: controlWrite(context, (ofCall, write: ServiceWrite) =>
+      updateService(ofCall, { ...write, rollback: Rollback.NONE }, write),
     ),
     preview: control(context, (request: PreviewImagesRequest) => preview(context, request)),
   };

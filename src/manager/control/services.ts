@@ -42,7 +42,7 @@ import {
   withStoredCredentials,
 } from "../registry-credentials.js";
 import { withReferences } from "../task-references.js";
-import { atVersion, type ControlContext, control, type Methods } from "./context.js";
+import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { refreshed, rolledBack, updated } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
@@ -60,9 +60,9 @@ export function serviceMethods(context: ControlContext): Methods {
   return {
     getService: control(context, (request: GetServiceRequest) => getService(context, request)),
     listServices: control(context, (request: ListServicesRequest) => listServices(context, request)),
-    createService: control(context, (request: CreateServiceRequest) => createService(context, request)),
-    updateService: control(context, (request: UpdateServiceRequest) => updateService(context, request)),
-    removeService: control(context, (request: RemoveServiceRequest) => removeService(context, request)),
+    createService: controlWrite(context, createService),
+    updateService: controlWrite(context, updateService),
+    removeService: controlWrite(context, removeService),
     listServiceStatuses: control(context, (request: ListServiceStatusesRequest) => listStatuses(context, request)),
   };
 }
@@ -90,7 +90,7 @@ export async function createService(
   request: CreateServiceRequest,
   options: ResolveOptions = DEFAULT_RESOLVE,
 ): Promise<ServiceWriteResponse> {
-  const { store, random } = context;
+  const { store, random, cause } = context;
   if (!request.spec) throw invalidArgument("invalid argument: service spec is missing");
   const asked = asWritten(request.spec);
   checkServiceSpec(asked, context.clusterPorts);
@@ -105,7 +105,7 @@ export async function createService(
     const spec = checkReferences(id, withSocketMark(withRecords(asked, records), undefined), tx);
     const nowMs = store.clock.now();
     tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
-  });
+  }, cause);
   return { service: shownService(store, id), report };
 }
 
@@ -130,7 +130,7 @@ export async function updateService(
   request: UpdateServiceRequest,
   options: ResolveOptions = DEFAULT_RESOLVE,
 ): Promise<ServiceWriteResponse> {
-  const { store } = context;
+  const { store, cause } = context;
   const { serviceId, serviceVersion, rollback } = request;
   checkId("service", serviceId);
   const stored = store.view((read) => read.get("service", serviceId));
@@ -175,7 +175,7 @@ export async function updateService(
       isCurrent ? service.meta?.version : serviceVersion,
     );
     tx.update("service", isRollback ? revised : holdForSteps(tx, revised, service, nowMs));
-  });
+  }, cause);
   return { service: shownService(store, serviceId), report: images.report };
 }
 
@@ -199,7 +199,7 @@ function shownService(store: Store, id: string): Service | undefined {
 
 /** Removes a service at once; its tasks are removed afterwards. */
 async function removeService(
-  { store }: ControlContext,
+  { store, cause }: ControlContext,
   { serviceId }: RemoveServiceRequest,
 ): Promise<RemoveServiceResponse> {
   checkId("service", serviceId);
@@ -208,7 +208,7 @@ async function removeService(
     if (!service) throw notFound(`service ${serviceId} not found`);
     removeSteps(tx, service);
     tx.remove("service", serviceId);
-  });
+  }, cause);
   return {};
 }
 

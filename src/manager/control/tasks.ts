@@ -13,6 +13,7 @@ import { taskName } from "../../model/labels/task-label.js";
 import { runtimeName } from "../../model/workload.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
+import { taskRemoval } from "../history/task-events.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { redactTask } from "../registry-credentials.js";
@@ -20,7 +21,7 @@ import { evict } from "../scheduler/eviction.js";
 import { isOnNode } from "../task-life.js";
 import { isExclusive } from "../volumes/slot-rules.js";
 import { restartElsewhere } from "../volumes/users.js";
-import { type ControlContext, control, type Methods } from "./context.js";
+import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
 
@@ -30,7 +31,7 @@ export function taskMethods(context: ControlContext): Methods {
   return {
     getTask: control(context, (request: GetTaskRequest) => getTask(context, request)),
     listTasks: control(context, (request: ListTasksRequest) => listTasks(context, request)),
-    removeTask: control(context, (request: RemoveTaskRequest) => removeTask(context, request)),
+    removeTask: controlWrite(context, removeTask),
   };
 }
 
@@ -90,18 +91,25 @@ function upToDateCheck(read: StoreReader): (task: Task) => boolean {
  * in the history, because only its record tells when it has ended.
  */
 async function removeTask(
-  { store, random }: ControlContext,
+  { store, random, cause }: ControlContext,
   { taskId }: RemoveTaskRequest,
 ): Promise<RemoveTaskResponse> {
   checkId("task", taskId);
-  await store.update((tx) => {
-    const task = tx.get("task", taskId);
-    if (!task) throw notFound(`task ${taskId} not found`);
-    const service = isOnNode(task) ? tx.get("service", task.serviceId) : undefined;
-    const isAwaited = service !== undefined && isExclusive(tx, service, task.slot);
-    if (service?.spec?.mode?.$case === "replicated") restartElsewhere(tx, taskId, REMOVED, random, store.clock.now());
-    else if (isAwaited) evict(tx, task, REMOVED);
-    if (!isAwaited) tx.remove("task", taskId);
+  const events = store.view((read) => {
+    const task = read.get("task", taskId);
+    return task ? [taskRemoval(task, read)] : [];
   });
+  await store.update(
+    (tx) => {
+      const task = tx.get("task", taskId);
+      if (!task) throw notFound(`task ${taskId} not found`);
+      const service = isOnNode(task) ? tx.get("service", task.serviceId) : undefined;
+      const isAwaited = service !== undefined && isExclusive(tx, service, task.slot);
+      if (service?.spec?.mode?.$case === "replicated") restartElsewhere(tx, taskId, REMOVED, random, store.clock.now());
+      else if (isAwaited) evict(tx, task, REMOVED);
+      if (!isAwaited) tx.remove("task", taskId);
+    },
+    { ...cause, events },
+  );
   return {};
 }

@@ -1,4 +1,5 @@
 /** Rotates the network keys when somebody asks for it. The key manager counts the next 12 hours from then. */
+
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NetworkKeysService, type RotateNetworkKeysResponse } from "../../api/generated/tswarm/v1/keys.js";
 import { timestampOf } from "../../api/time.js";
@@ -6,9 +7,11 @@ import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
+import type { CauseOf } from "../history/authors.js";
 import { writing } from "../write-error.js";
 import { rotationRefusal } from "./docker-pace.js";
 import { hasAllKeys, withRotatedKeys } from "./key-ring.js";
@@ -17,12 +20,14 @@ export interface NetworkKeysOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: RandomBytes;
+  readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
 }
 
 /** The implementation of tswarm.v1.NetworkKeys. */
-export function networkKeysService({ store, clock, random, log }: NetworkKeysOptions): UntypedServiceImplementation {
-  const rotate = async (): Promise<RotateNetworkKeysResponse> => {
+export function networkKeysService(options: NetworkKeysOptions): UntypedServiceImplementation {
+  const { store, clock, random, causeOf, log } = options;
+  const rotate = async (cause: Cause | undefined): Promise<RotateNetworkKeysResponse> => {
     const nowMs = clock.now();
     await store.update((tx) => {
       const [cluster] = tx.all("cluster");
@@ -32,9 +37,10 @@ export function networkKeysService({ store, clock, random, log }: NetworkKeysOpt
       const refusal = rotationRefusal(cluster, tx.all("node"), nowMs);
       if (refusal) throw failedPrecondition(refusal);
       tx.update("cluster", withRotatedKeys(cluster, random, nowMs));
-    });
+    }, cause);
     log("network keys were rotated on request");
     return { rotatedAt: timestampOf(nowMs) };
   };
-  return partialService(NetworkKeysService, { rotate: unary(() => writing(rotate), log) }, log);
+  const handler = unary((_, call) => writing(() => rotate(causeOf?.(call))), log);
+  return partialService(NetworkKeysService, { rotate: handler }, log);
 }

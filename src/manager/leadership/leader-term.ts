@@ -25,6 +25,10 @@ import { Registrar } from "../dispatcher/registrar.js";
 import { RelayService } from "../dispatcher/relay-service.js";
 import { DockerForms } from "../docker-forms.js";
 import { markDockerServices } from "../docker-sockets.js";
+import type { CauseOf } from "../history/authors.js";
+import { Compactor } from "../history/compactor.js";
+import { leaderElection } from "../history/node-events.js";
+import { recordEvent } from "../history/recorder.js";
 import { imageNeedsService } from "../images/image-needs.js";
 import { ImageResolver } from "../images/image-resolver.js";
 import { KeyManager } from "../keymanager/key-manager.js";
@@ -65,6 +69,7 @@ export interface LeaderTermOptions {
   readonly external: ExternalSigner;
   /** Returns the ports that no service may publish. */
   readonly clusterPorts?: () => readonly ClusterPort[];
+  readonly causeOf?: CauseOf;
   readonly log: Log;
 }
 
@@ -122,7 +127,7 @@ export class LeaderTerm implements Term {
   #ended = false;
 
   constructor(options: LeaderTermOptions) {
-    const { store, raft, random, identity, nodeId, log } = options;
+    const { store, raft, random, identity, nodeId, causeOf, log } = options;
     const { clock } = store;
     this.#options = options;
     this.registrar = new Registrar({ store, clock, managerNodeId: nodeId, log });
@@ -136,12 +141,13 @@ export class LeaderTerm implements Term {
       random,
       identity,
       external: options.external,
+      causeOf,
       log,
     });
     this.#logs = new LogBroker({ store, clock, random, identity, log });
     const resources = new ResourceAllocator({ store, clock, random, identity, log });
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links: this.#links, log });
-    this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, log });
+    this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, causeOf, log });
     this.volumeChecks = this.#volumes.checks;
     this.images = new ImageResolver(store, nodeCalls, nodeId);
     this.services = {
@@ -153,7 +159,7 @@ export class LeaderTerm implements Term {
       volumeNeeds: this.#volumes.pins.needs(),
       imageNeeds: imageNeedsService(store, log),
       planner: {
-        ...new Planner({ store, clock, planning: () => this.#planning, log }).service(),
+        ...new Planner({ store, clock, planning: () => this.#planning, causeOf, log }).service(),
         compareSecret: unary(
           (request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)),
           log,
@@ -164,7 +170,7 @@ export class LeaderTerm implements Term {
           log,
         ),
       },
-      networkKeys: networkKeysService({ store, clock, random, log }),
+      networkKeys: networkKeysService({ store, clock, random, causeOf, log }),
       membership: new MembershipService({ store, raft, identity, log }).service(),
       nodeIdentity: this.#authority.nodeIdentity,
       nodeCa: this.#authority.nodeCa,
@@ -181,6 +187,7 @@ export class LeaderTerm implements Term {
     const { store, raft, random, nodeId, log } = this.#options;
     const { clock } = store;
     await bootstrapCluster(store, random, nodeId, () => this.#newCluster());
+    await recordEvent(store, (read) => leaderElection(nodeId, raft.leadership.term, read), log);
     await addNodeLocalNetworks(store, random, log);
     await adoptCluster(store);
     await markDockerServices(store);
@@ -210,7 +217,8 @@ export class LeaderTerm implements Term {
     // Certificates have loops of their own, because they wait for authorities outside of the cluster, and for nodes.
     const certificates = this.#authority.reconcilers.map((one) => loop(one));
     const keys = loop(new KeyManager(store, clock, random));
-    this.#loops = [work, roles, statuses, keys, this.#volumes.loop, ...certificates];
+    const history = loop(new Compactor(store));
+    this.#loops = [work, roles, statuses, keys, history, this.#volumes.loop, ...certificates];
     for (const one of this.#loops) one.start();
     this.#volumes.mover.start();
   }

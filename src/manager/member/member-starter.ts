@@ -1,4 +1,5 @@
 /** The member starter starts a member of the cluster's log from a state folder. */
+
 import { randomBytes } from "node:crypto";
 import { Metadata } from "@grpc/grpc-js";
 import {
@@ -27,6 +28,7 @@ import type { NewCluster } from "../ca/new-cluster.js";
 import type { ManagerOptions } from "../manager-options.js";
 import { askToJoin } from "../membership/joining.js";
 import type { ServiceHost } from "../serving/services.js";
+import { nodeNameOf } from "../volumes/records.js";
 import { logFolder, openLogKeys, sealedKeys } from "./log-keys.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
 import { RunningMember } from "./running-member.js";
@@ -101,7 +103,16 @@ export class MemberStarter {
     const { stateDir, disk = new FolderDisk(logFolder(stateDir)) } = this.#options;
     const storage = openLogStorage({ disk, keyRing: keys });
     const replicated = new ReplicatedStore({ clock, random, log });
-    const connections = { credentials: () => tls.channelCredentials(), metadata: () => new Metadata(), log };
+    const hostnameOf = (id: string) => replicated.store.view((read) => nodeNameOf(read, id));
+    const connections = {
+      credentials: () => tls.channelCredentials(),
+      metadata: () => new Metadata(),
+      hostnameOf: (id: string) => {
+        const member = this.#raft?.members().find(({ raftId }) => raftId === id);
+        return member && hostnameOf(member.nodeId);
+      },
+      log,
+    };
     const raft = await RaftNode.start<Proposal>({
       nodeId,
       address: this.#options.address(),
@@ -118,6 +129,7 @@ export class MemberStarter {
       settings: this.#options.raft ?? {},
       start: this.#mode(),
       probe: (address) => probe(address, tls),
+      hostnameOf,
       log,
     });
     this.#raft = raft;

@@ -26,6 +26,10 @@ import { serviceImageMethods } from "../control/service-image-methods.js";
 import { type ClusterPort, clusterPorts } from "../control/validation/endpoint-spec.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
 import { LeaderConnector } from "../dispatcher/leader-connector.js";
+import { type CauseOf, causes } from "../history/authors.js";
+import { EventLog } from "../history/event-log.js";
+import { HistoryHandlers } from "../history/history-service.js";
+import { historyRecorder } from "../history/recorder.js";
 import { LeaderRoute } from "../leadership/leader-route.js";
 import { LeaderTerm } from "../leadership/leader-term.js";
 import { Terms } from "../leadership/terms.js";
@@ -82,6 +86,9 @@ export class RunningMember {
   readonly #keys: UnlockKeyWatcher;
   readonly #settings: RaftSettingsWatcher;
   readonly #watch: StoreWatch;
+  readonly #causeOf: CauseOf;
+  readonly #history: HistoryHandlers;
+  readonly #eventLog: EventLog;
   readonly #external: ExternalAuthority;
   readonly #endLeadership: () => void;
   readonly #endMembers: () => void;
@@ -93,10 +100,14 @@ export class RunningMember {
     this.#options = options;
     this.store = store;
     this.raft = raft;
+    store.record(historyRecorder(log));
+    this.#eventLog = new EventLog(store, raft.status().machine.lastIndex, log);
+    const causeOf = causes(store, nodeId);
+    this.#causeOf = causeOf;
     const external = new ExternalAuthority({ clock: options.clock, own: options.ownCertificate ?? (() => undefined) });
     this.#external = external;
     this.#terms = new Terms(
-      () => new LeaderTerm({ ...options, raft, external, clusterPorts: () => this.#clusterPorts() }),
+      () => new LeaderTerm({ ...options, raft, external, causeOf, clusterPorts: () => this.#clusterPorts() }),
       options.clock,
       (error) => log(`this manager is the leader, but its components failed to start: ${stackOf(error)}`, "warning"),
       () => this.#changed(),
@@ -117,6 +128,7 @@ export class RunningMember {
     const dispatcher = this.#dispatcher;
     const context = this.#controlContext();
     const leader = () => route.target();
+    this.#history = new HistoryHandlers(context);
     this.served = new ServedMember({
       store,
       raft,
@@ -127,6 +139,7 @@ export class RunningMember {
       control: withComputedStatuses(controlService(context), { store, raft, leader }),
       serviceImages: serviceImageMethods(context),
       standIns: new StandIns({ context, identity, nodeId, leader }),
+      history: this.#history,
     });
     this.#watch = new StoreWatch(store, log);
     this.watch = this.#watch.service().implementation;
@@ -170,11 +183,13 @@ export class RunningMember {
     this.#dispatcher.stop();
     this.#settings.stop();
     this.#watch.stop();
+    this.#history.stop();
     await this.#keys.stop();
     await this.raft.stop();
     this.#endLeadership();
     await this.#terms.stop(unavailable("the manager is stopping"));
     this.served.stop();
+    this.#eventLog.stop();
     this.#external.stop();
   }
 
@@ -196,6 +211,7 @@ export class RunningMember {
         leaderlessMs: () => raft.leaderlessMs,
       },
       nodeId: this.#options.nodeId,
+      causeOf: this.#causeOf,
       authorities: this.#external,
       images: () => this.term?.images,
       checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),

@@ -18,6 +18,7 @@ import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
 import { checkDockerManager } from "../docker-support.js";
+import { nodeNameOf } from "../volumes/records.js";
 import { writing } from "../write-error.js";
 import { dockerMembers } from "./docker-members.js";
 import { writeStatuses } from "./manager-status-reconciler.js";
@@ -73,7 +74,7 @@ export class MembershipService {
     const isMixed = dockerMembers(store, raft).length > 0;
     const options = hasEmptyLog ? { hasEmptyLog, ...(isMixed && { asLearner: false }) } : { isSwarmKit: true };
     const { id, members, removed } = await raft.join(nodeId, address, options);
-    log(`manager ${nodeId} at ${address} joined the Raft cluster (Raft ID ${id})`);
+    log(`manager ${store.view((read) => nodeNameOf(read, nodeId))} at ${address} joined the Raft cluster`);
     // SwarmKit votes from now on, but starts its Raft only after this answer: a write might wait for it for ever.
     if (hasEmptyLog && !isMixed) await writeStatuses(store, raft);
     return { raftId: id, members, removedMembers: removed };
@@ -107,7 +108,7 @@ export class MembershipService {
     if (!member) throw notFound("the leaving manager is not a Raft member");
     if (members.length === 1) throw failedPrecondition("attempting to remove the last manager of the swarm");
     if (!isForced) await checkRemovable(raft, member.raftId);
-    log(`manager ${member.nodeId} is leaving${isForced ? " (forced)" : ""}`);
+    log(`manager ${store.view((read) => nodeNameOf(read, member.nodeId))} is leaving${isForced ? " (forced)" : ""}`);
     await store.update((tx) => {
       const known = tx.get("node", member.nodeId);
       if (!known?.spec || known.spec.desiredRole === NodeRole.WORKER) return;

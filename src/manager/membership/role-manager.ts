@@ -8,6 +8,7 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import { nodeNameOf } from "../volumes/records.js";
 import { isTermOver } from "../write-error.js";
 import { planRoles, type RolePlan, type RoleStep } from "./role-plan.js";
 
@@ -78,20 +79,25 @@ export class RoleManager implements Reconciler {
       members: raft.members(),
       selfNodeId,
       canRemove: (raftId) => raft.canRemove(raftId),
+      nameOf: (nodeId) => this.#nameOf(nodeId),
     });
+  }
+
+  #nameOf(nodeId: string): string {
+    return this.#options.store.view((read) => nodeNameOf(read, nodeId));
   }
 
   async #perform(step: RoleStep): Promise<void> {
     const { raft, log } = this.#options;
     switch (step.kind) {
       case "promote":
-        log(`node ${step.nodeId} is being promoted to manager`);
+        log(`node ${this.#nameOf(step.nodeId)} is being promoted to manager`);
         return this.#setRole(step.nodeId, NodeRole.MANAGER);
       case "demote":
-        log(`node ${step.nodeId} was demoted to worker`);
+        log(`node ${this.#nameOf(step.nodeId)} was demoted to worker`);
         return this.#setRole(step.nodeId, NodeRole.WORKER);
       case "remove-member":
-        log(`manager ${step.nodeId} (Raft ID ${step.raftId}) was removed`);
+        log(`manager ${this.#nameOf(step.nodeId)} was removed`);
         return raft.removeMember(step.raftId);
       case "hand-over":
         log("this manager is being demoted: transferring leadership");

@@ -34,13 +34,15 @@ export interface RoleFacts {
   readonly selfNodeId: string;
   /** Returns whether the reachable members would still be a quorum without this one. */
   readonly canRemove: (raftId: MemberId) => boolean;
+  /** Returns the name by which people know a node. */
+  readonly nameOf?: (nodeId: string) => string;
 }
 
 /**
  * Plans the next steps. A demotion has two steps in this order: the member is removed, then the node becomes a worker. Wherever it is interrupted,
  * the next plan continues from there. A plan removes at most one member, because whether another may be removed must be checked again after that.
  */
-export function planRoles({ nodes, members, selfNodeId, canRemove }: RoleFacts): RolePlan {
+export function planRoles({ nodes, members, selfNodeId, canRemove, nameOf = (id) => id }: RoleFacts): RolePlan {
   const steps: RoleStep[] = [];
   const blocked: string[] = [];
   const memberOf = new Map(members.map((member) => [member.nodeId, member]));
@@ -58,12 +60,14 @@ export function planRoles({ nodes, members, selfNodeId, canRemove }: RoleFacts):
   const next = leaving.find((member) => member.nodeId === selfNodeId || canRemove(member.raftId));
   for (const { nodeId, raftId } of leaving) {
     if (nodeId !== next?.nodeId && !canRemove(raftId)) {
-      blocked.push(`manager ${nodeId} cannot be removed now: the remaining reachable managers would not form a quorum`);
+      blocked.push(
+        `manager ${nameOf(nodeId)} cannot be removed now: the remaining reachable managers would not form a quorum`,
+      );
     }
   }
   if (next?.nodeId === selfNodeId) {
     if (members.length > 1) steps.push({ kind: "hand-over" });
-    else blocked.push(`manager ${selfNodeId} is the last one: it cannot be removed`);
+    else blocked.push(`manager ${nameOf(selfNodeId)} is the last one: it cannot be removed`);
   } else if (next) steps.push({ kind: "remove-member", raftId: next.raftId, nodeId: next.nodeId });
   return { steps, blocked };
 }

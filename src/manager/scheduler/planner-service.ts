@@ -18,10 +18,14 @@ import { namesVolumes } from "../../model/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, unavailable, unimplemented } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { Overlay } from "../../store/overlay.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { CauseOf } from "../history/authors.js";
+import { recordEvent } from "../history/recorder.js";
+import { serviceRebalance } from "../history/service-events.js";
 import { withKnownImages } from "../images/resolution-plan.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
@@ -51,6 +55,7 @@ export interface PlannerOptions {
   readonly clock: Clock;
   /** Returns the scheduler and the rebalancer; undefined until they have started. */
   readonly planning: () => Planning | undefined;
+  readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
 }
 
@@ -65,7 +70,10 @@ export class Planner {
   service() {
     const { log } = this.#options;
     const planUpdate = unary((request: PlanUpdateRequest) => this.planUpdate(request), log);
-    const rebalance = unary((request: RebalanceRequest) => this.rebalance(request), log);
+    const rebalance = unary(
+      (request: RebalanceRequest, call) => this.rebalance(request, this.#options.causeOf?.(call)),
+      log,
+    );
     return partialService(Definition, { planUpdate, rebalance }, log);
   }
 
@@ -124,12 +132,18 @@ export class Planner {
    * wait for them.
    * @throws StatusError
    */
-  async rebalance({ serviceId, dryRun }: RebalanceRequest): Promise<RebalanceResponse> {
-    this.#service(serviceId);
+  async rebalance({ serviceId, dryRun }: RebalanceRequest, cause?: Cause): Promise<RebalanceResponse> {
+    const { store, log } = this.#options;
+    const service = this.#service(serviceId);
     const rebalancer = this.#options.planning()?.rebalancer;
     if (!rebalancer) throw unavailable("this manager has just become the leader: try again");
     const { moves, reason = "" } = await rebalancer.plan(serviceId);
-    if (!dryRun && moves.length > 0) await rebalancer.start(serviceId);
+    if (!dryRun && moves.length > 0) {
+      await Promise.all([
+        recordEvent(store, () => serviceRebalance(service, moves.length), log, cause),
+        rebalancer.start(serviceId),
+      ]);
+    }
     return {
       moves: moves.map(({ taskId, slot, from, to }) => ({ taskId, slot, fromNodeId: from, toNodeId: to })),
       reason,

@@ -1,4 +1,5 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
+
 import type { Metadata, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Log } from "../../log/log.js";
 import type { Member, Raft } from "../../raft/node/raft.js";
@@ -8,6 +9,7 @@ import { VERSION_KEY } from "../control/context.js";
 import type { Dispatcher } from "../dispatcher/dispatcher.js";
 import { nodeSessionService } from "../dispatcher/node-session-service.js";
 import { swarmKitDispatcher } from "../dispatcher/swarmkit-dispatcher.js";
+import type { HistoryHandlers } from "../history/history-service.js";
 import type { LeaderRoute } from "../leadership/leader-route.js";
 import type { LeaderServices, LeaderTerm } from "../leadership/leader-term.js";
 import { LeaderWait } from "../leadership/leader-wait.js";
@@ -40,6 +42,7 @@ export interface ServedMemberOptions {
   /** The handlers of tswarm.v1.ServiceImages. */
   readonly serviceImages?: UntypedServiceImplementation;
   readonly standIns?: StandIns;
+  readonly history?: HistoryHandlers;
 }
 
 /** A call waits for a leader for this many election timeouts: one to notice the loss, and the others for split votes. */
@@ -57,6 +60,7 @@ export class ServedMember implements LeaderRetryHooks {
   readonly dispatcher: Dispatcher;
   /** The methods that every manager answers from its own store. */
   readonly reads: UntypedServiceImplementation;
+  readonly history: HistoryHandlers | undefined;
   readonly #dispatcherServices: DispatcherServices;
   readonly #serviceImages: UntypedServiceImplementation | undefined;
   readonly #standIns: StandIns | undefined;
@@ -73,6 +77,7 @@ export class ServedMember implements LeaderRetryHooks {
     this.#dispatcherServices = dispatcherServices;
     this.reads = Object.fromEntries(Object.entries(control).filter(([name]) => /^(?:get|list)[A-Z]/.test(name)));
     this.#serviceImages = options.serviceImages;
+    this.history = options.history;
     this.#standIns = options.standIns;
     this.#terms = terms;
     this.#route = route;

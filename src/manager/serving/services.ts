@@ -16,6 +16,7 @@ import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachme
 import { CallBatchesService } from "../../api/generated/tswarm/v1/calls.js";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { NodeSessionService, SessionRelayService } from "../../api/generated/tswarm/v1/dispatcher.js";
+import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { ImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
 import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
@@ -39,6 +40,7 @@ import { ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
 import { NODE_SERVICES } from "../access/node-calls.js";
 import { caService } from "../ca/ca-service.js";
 import { healthService } from "../health.js";
+import { authorToForward } from "../history/authors.js";
 import { LINK_SERVICE } from "../link/link-service.js";
 import { callBatches } from "./call-batches.js";
 import { type LeaderRetryHooks, withLeaderRetry } from "./leader-retry.js";
@@ -85,7 +87,7 @@ export class Services {
     this.#manager = manager;
     const target = () => manager.member?.target;
     const noTarget = () => manager.member?.noLeaderText ?? "the manager is stopping";
-    this.#own = new CallProxy({ target, noTarget, caller: () => "self", log });
+    this.#own = new CallProxy({ target, noTarget, caller: () => "self", author: authorToForward, log });
     const caller = (context: CallContext) => forwardedCaller(identity, context);
     this.#nodes = new CallProxy({ target, noTarget, caller, log });
     const firstCaller = (context: CallContext) => {
@@ -107,6 +109,7 @@ export class Services {
     const images = waiting(this.#service(ServiceImagesService, ({ serviceImages }) => serviceImages, this.#own));
     add(server, images);
     server.addService(CallBatchesService, callBatches([control, images], manager.log));
+    add(server, waiting(this.#service(HistoryService, historyHere, this.#own)));
     add(server, waiting(this.#service(InspectorService, (member) => member.leading?.inspector, this.#own)));
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
     add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
@@ -141,6 +144,9 @@ export class Services {
     waiting(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
     waiting(ServiceImagesService, ({ serviceImages }) =>
       isReader ? refusedToReaders(ServiceImagesService) : serviceImages,
+    );
+    waiting(HistoryService, (member) =>
+      isReader ? { ...refusedToReaders(HistoryService), ...member.history?.reads } : historyHere(member),
     );
     waiting(InspectorService, ({ leading }) => leading?.inspector);
     waiting(PlannerService, ({ leading }) =>
@@ -184,6 +190,7 @@ export class Services {
       server,
       atLeader(ServiceImagesService, ({ serviceImages }) => serviceImages),
     );
+    add(server, atLeader(HistoryService, historyHere));
     add(
       server,
       atLeader(InspectorService, ({ leading }) => leading?.inspector),
@@ -321,6 +328,10 @@ export class Services {
 /** Returns the methods that are answered here: the leader answers changes and reads, every other manager only reads. */
 function controlHere({ leading, control, reads }: ServedMember): UntypedServiceImplementation {
   return leading ? control : reads;
+}
+
+function historyHere({ leading, history }: ServedMember): UntypedServiceImplementation | undefined {
+  return leading ? history?.all : history?.reads;
 }
 
 function add(server: ServiceHost, { definition, implementation }: RawService): void {

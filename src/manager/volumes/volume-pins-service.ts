@@ -1,4 +1,5 @@
 /** Serves tswarm.v1.VolumePins and tswarm.v1.VolumeNeeds while this manager leads. */
+
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import {
   type ForgetCopiesRequest,
@@ -26,10 +27,12 @@ import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
+import type { Cause } from "../../store/cause.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import type { CauseOf } from "../history/authors.js";
 import { checkManagers, outdatedManagers } from "../manager-support.js";
 import { writing } from "../write-error.js";
 import { startMove, volumeGroup } from "./move-start.js";
@@ -57,6 +60,7 @@ export interface VolumePinsOptions {
   readonly surveyor: Pick<Surveyor, "survey">;
   readonly checks: ServiceChecks;
   readonly mover: Pick<VolumeMover, "sentBytes">;
+  readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
 }
 
@@ -69,18 +73,25 @@ export class VolumePins {
 
   /** Creates the handlers of tswarm.v1.VolumePins. */
   service(): UntypedServiceImplementation {
+    const by = (call: CallContext) => this.#options.causeOf?.(call);
     const handlers = {
       listPins: this.#unary(() => this.listPins()),
       checkService: this.#unary(async ({ serviceId, spec }: CheckServiceRequest) => {
         if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
         return { warnings: await this.#options.checks.warnings(serviceId, spec) };
       }),
-      pin: this.#unary(async ({ name, nodeId }: PinRequest) => ({ warnings: await this.pin(name, nodeId) })),
-      release: this.#unary(async ({ name }: ReleaseRequest) => ({ warnings: await this.release(name) })),
-      forgetCopy: this.#unary(({ name, nodeId }: ForgetCopyRequest) => this.forgetCopies([name], nodeId)),
-      startMove: this.#unary((request: StartMoveRequest) => this.startMove(request)),
+      pin: this.#unary(async ({ name, nodeId }: PinRequest, call) => ({
+        warnings: await this.pin(name, nodeId, by(call)),
+      })),
+      release: this.#unary(async ({ name }: ReleaseRequest, call) => ({
+        warnings: await this.release(name, by(call)),
+      })),
+      forgetCopy: this.#unary(({ name, nodeId }: ForgetCopyRequest, call) =>
+        this.forgetCopies([name], nodeId, by(call)),
+      ),
+      startMove: this.#unary((request: StartMoveRequest, call) => this.startMove(request, by(call))),
       getMove: this.#unary((request: GetMoveRequest) => this.getMove(request)),
-      cancelMove: this.#unary((request: CancelMoveRequest) => this.cancelMove(request)),
+      cancelMove: this.#unary((request: CancelMoveRequest, call) => this.cancelMove(request, by(call))),
     };
     return partialService(VolumePinsService, handlers, this.#options.log);
   }
@@ -119,15 +130,15 @@ export class VolumePins {
     }));
   }
 
-  pin(name: string, nodeId: string): Promise<readonly string[]> {
-    return this.#change(name, (tx, change) => pinTo(tx, nodeId, change));
+  pin(name: string, nodeId: string, cause?: Cause): Promise<readonly string[]> {
+    return this.#change(name, (tx, change) => pinTo(tx, nodeId, change), cause);
   }
 
-  release(name: string): Promise<readonly string[]> {
-    return this.#change(name, release);
+  release(name: string, cause?: Cause): Promise<readonly string[]> {
+    return this.#change(name, release, cause);
   }
 
-  async forgetCopies(names: readonly string[], nodeId: string): Promise<object> {
+  async forgetCopies(names: readonly string[], nodeId: string, cause?: Cause): Promise<object> {
     const { store, surveyor } = this.#options;
     const known = store.view((read) =>
       names.filter((name) => {
@@ -137,11 +148,11 @@ export class VolumePins {
     );
     const survey = await surveyor.survey(known);
     const gone = known.filter((name) => !survey(name).found.has(nodeId) && !survey(name).silent.has(nodeId));
-    await store.batch(gone, (tx, name) => forgetCopy(tx, name, nodeId));
+    await store.batch(gone, (tx, name) => forgetCopy(tx, name, nodeId), cause);
     return {};
   }
 
-  async startMove({ name, toNodeId }: StartMoveRequest): Promise<StartMoveResponse> {
+  async startMove({ name, toNodeId }: StartMoveRequest, cause?: Cause): Promise<StartMoveResponse> {
     const { store, random, surveyor, nodeId } = this.#options;
     checkName(name);
     store.view((read) => checkManagers(read, nodeId, "volume-pins", "moving a volume"));
@@ -152,7 +163,7 @@ export class VolumePins {
       // A volume that no service has used yet, or that has one copy left, gets its holder now.
       if (!pin?.nodeId) PINS.put(tx, planPin({ name, pin, askers: [], survey: survey(name), isPatient: false }, tx));
       return startMove(tx, { id, name, toNodeId, survey, nowMs: store.clock.now() });
-    });
+    }, cause);
     return { move };
   }
 
@@ -163,7 +174,7 @@ export class VolumePins {
     return { move, sentBytes: mover.sentBytes(move) };
   }
 
-  async cancelMove({ name }: CancelMoveRequest): Promise<CancelMoveResponse> {
+  async cancelMove({ name }: CancelMoveRequest, cause?: Cause): Promise<CancelMoveResponse> {
     const { store, random } = this.#options;
     return store.update((tx) => {
       const move = MOVES.get(tx, PINS.get(tx, name)?.moveId ?? "");
@@ -171,18 +182,20 @@ export class VolumePins {
       const cancelled = failed(move, "the move was canceled", store.clock.now());
       writeMove(tx, move, cancelled, random, store.clock.now());
       return { move: cancelled };
-    });
+    }, cause);
   }
 
-  async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[]) {
+  async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[], cause?: Cause) {
     const { store, surveyor, random } = this.#options;
     checkName(name);
     for (let attempt = 0; attempt < MAX_SURVEYS; attempt++) {
       const before = store.view((read) => whereabouts(read, name));
       const survey = (await surveyor.survey([name]))(name);
       // A survey waits for its slowest node, and a move may take a copy away meanwhile.
-      const warnings = await store.update((tx) =>
-        whereabouts(tx, name) === before ? body(tx, { name, survey, random, nowMs: store.clock.now() }) : undefined,
+      const warnings = await store.update(
+        (tx) =>
+          whereabouts(tx, name) === before ? body(tx, { name, survey, random, nowMs: store.clock.now() }) : undefined,
+        cause,
       );
       if (warnings) return warnings;
     }

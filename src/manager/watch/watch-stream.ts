@@ -2,6 +2,7 @@
  * A watch stream is one Watch call. Changes that the client does not read at once are not queued for it: the stream remembers its position, and
  * continues from there in the store's history when the client is ready. A client that falls behind the history is disconnected.
  */
+
 import { status } from "@grpc/grpc-js";
 import type { Secret, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
@@ -16,6 +17,7 @@ import { HistoryError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
 import type { StoredObject } from "../../store/tables.js";
 import { withoutData } from "../control/secrets.js";
+import { HISTORY_KINDS } from "../history/lanes.js";
 import { redactService, redactTask } from "../registry-credentials.js";
 import { ACTION_BITS, compileWatchEntry, type WatchMatcher } from "./filters.js";
 
@@ -79,7 +81,7 @@ export class WatchStream {
   }
 
   #send(events: readonly StoreEvent[], version: number): void {
-    const wanted = events.filter((event) => this.#matchers.some(({ wants }) => wants(event)));
+    const wanted = events.filter((event) => !isHistory(event) && this.#matchers.some(({ wants }) => wants(event)));
     this.#version = version;
     if (wanted.length === 0) return;
     this.#stream.send({ events: wanted.map((event) => this.#message(event)), version: { index: version } });
@@ -104,6 +106,11 @@ export class WatchStream {
     const text = `the watcher is too slow: changes after version ${this.#version} are compacted; list the objects again`;
     this.#stream.end(new StatusError(status.RESOURCE_EXHAUSTED, text));
   }
+}
+
+/** The history's records come with almost every change, and hold specifications as they are stored. Clients read them through their own service. */
+function isHistory(event: StoreEvent): boolean {
+  return event.kind === "resource" && event.object.kind.startsWith(HISTORY_KINDS);
 }
 
 function wrapped(kind: StoreEvent["kind"], object: StoredObject): WatchedObject {

@@ -14,7 +14,6 @@ export interface LifecycleOutput {
 }
 
 export class Lifecycle {
-  readonly #self: MemberId;
   readonly #log: Log;
   readonly #output: LifecycleOutput;
   readonly #removalListeners: Listeners<readonly []>;
@@ -22,8 +21,8 @@ export class Lifecycle {
   #reason: (() => RaftError) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(self: MemberId, log: Log, output: LifecycleOutput) {
-    this.#self = self;
+  /** @param _self unused: the log is this member's own, so its lines need not name it */
+  constructor(_self: MemberId, log: Log, output: LifecycleOutput) {
     this.#log = log;
     this.#output = output;
     this.#removalListeners = new Listeners("removal", log);
@@ -50,7 +49,7 @@ export class Lifecycle {
   /** Ends this member because the cluster has removed it. @param source how that is known, as the log shows it */
   removed(source: string): void {
     if (this.#reason) return;
-    this.#log(`raft: member ${this.#self} was removed: ${source}`, "warning");
+    this.#log(`raft: this manager was removed: ${source}`, "warning");
     this.#end(wasRemoved);
     void this.#close();
     this.#removalListeners.tell();
@@ -59,7 +58,7 @@ export class Lifecycle {
   failed(error: unknown): void {
     if (this.#reason) return;
     const cause = error instanceof Error ? error : new Error(String(error));
-    this.#log(`raft: member ${this.#self} is stopping after a fatal error: ${stackOf(cause)}`, "warning");
+    this.#log(`raft: this manager is stopping after a fatal error: ${stackOf(cause)}`, "warning");
     this.#end(stopped);
     void this.#close();
     this.#failureListeners.tell(cause);

@@ -19,6 +19,7 @@ export interface ChangeDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly probe: (address: string) => Promise<void>;
+  readonly hostnameOf?: ((nodeId: string) => string | undefined) | undefined;
   readonly log: Log;
   /** Checks that this member is the leader. @throws RaftError */
   assertLeading(): void;
@@ -122,7 +123,7 @@ export class MembershipChanges {
       );
     const member = ready && roster.get(ready.id);
     if (!member) return undefined;
-    const what = `member ${member.raftId} (node ${member.nodeId}) has caught up and is now a voter`;
+    const what = `manager ${this.#nameOf(member.nodeId)} has caught up and is now a voter`;
     return { member, type: ConfChangeType.ConfChangeAddNode, what };
   }
 
@@ -131,10 +132,14 @@ export class MembershipChanges {
     for (const member of roster.raftMembers()) {
       const address = learnedAddress(member.raftId);
       if (address === undefined || address === member.addr) continue;
-      const what = `member ${member.raftId} (node ${member.nodeId}) changed its address to ${address}, from ${member.addr}`;
+      const what = `manager ${this.#nameOf(member.nodeId)} changed its address to ${address}, from ${member.addr}`;
       return { member: { ...member, addr: address }, type: ConfChangeType.ConfChangeUpdateNode, what };
     }
     return undefined;
+  }
+
+  #nameOf(nodeId: string): string {
+    return this.#deps.hostnameOf?.(nodeId) || nodeId;
   }
 
   async #remove(id: MemberId, force: boolean): Promise<void> {
@@ -149,7 +154,8 @@ export class MembershipChanges {
     }
     if (id === self) {
       const next = await this.#deps.transferLeadership();
-      throw new RaftError("not-leader", `leadership was transferred to member ${next}, which can remove this manager`);
+      const name = this.#nameOf(roster.get(next)?.nodeId ?? next);
+      throw new RaftError("not-leader", `leadership was transferred to ${name}, which can remove this manager`);
     }
     if (!force && !this.canRemove(id)) {
       throw new RaftError(

@@ -33,6 +33,8 @@ export interface RaftNodeOptions<Local> {
   readonly start: StartMode;
   /** Resolves when a node that can be a member responds at this address. */
   readonly probe?: (address: string) => Promise<void>;
+  /** Returns the name by which people know a node, for the log. */
+  readonly hostnameOf?: (nodeId: string) => string | undefined;
   readonly log: Log;
 }
 

@@ -147,6 +147,7 @@ export class RaftNode<Local> implements Raft<Local> {
       ...common,
       random,
       probe: options.probe ?? (async () => undefined),
+      hostnameOf: options.hostnameOf,
       log,
       assertLeading: () => this.#leadership.assertLeading(),
       propose: (change) => this.#proposeChange(change),

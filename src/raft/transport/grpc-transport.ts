@@ -21,6 +21,8 @@ const INSTANCE_BYTES = 6;
 export interface GrpcTransportOptions {
   /** Returns the credentials for each new connection. They identify the calling node. */
   readonly credentials: () => ChannelCredentials;
+  /** Returns the name by which people know a member, for the log. */
+  readonly hostnameOf?: (id: MemberId) => string | undefined;
   readonly log: Log;
   readonly limits?: Partial<TransportLimits>;
   readonly clock?: TransportClock;
@@ -61,6 +63,7 @@ export class GrpcTransport implements Transport {
       limits: { ...DEFAULT_LIMITS, ...limits },
       clock,
       random,
+      hostnameOf: options.hostnameOf,
       log,
     };
     const events = {

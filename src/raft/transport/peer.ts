@@ -21,7 +21,14 @@ export interface PeerSettings {
   readonly limits: TransportLimits;
   readonly clock: TransportClock;
   readonly random: () => number;
+  readonly hostnameOf?: ((id: MemberId) => string | undefined) | undefined;
   readonly log: Log;
+}
+
+/** Names a member for the log: by its host where that is known. */
+export function memberText({ hostnameOf }: PeerSettings, id: MemberId): string {
+  const hostname = hostnameOf?.(id);
+  return hostname ? `manager ${hostname}` : `member ${id}`;
 }
 
 export interface PeerEvents {
@@ -238,6 +245,6 @@ export class Peer {
   }
 
   get #name(): string {
-    return `member ${this.id} at ${this.#address}`;
+    return `${memberText(this.#settings, this.id)} at ${this.#address}`;
   }
 }

@@ -2,7 +2,7 @@
 import { type ServiceError, status } from "@grpc/grpc-js";
 import type { Message } from "../../api/generated/raftpb/raft.js";
 import type { MemberId } from "../core/member-id.js";
-import type { PeerSettings } from "./peer.js";
+import { memberText, type PeerSettings } from "./peer.js";
 import { isMemberRemovedError, PeerChannel } from "./peer-channel.js";
 import { type UploadOptions, uploadSnapshot, uploadToSwarmKit } from "./snapshot-upload.js";
 import type { TransportHandler } from "./transport.js";
@@ -100,7 +100,7 @@ export class SnapshotSender {
     if (this.#isStopped) return;
     if (error !== undefined) {
       this.#settings.log(
-        `raft: the snapshot for member ${id} was not delivered: ${(error as Error).message}`,
+        `raft: the snapshot for ${memberText(this.#settings, id)} was not delivered: ${(error as Error).message}`,
         "warning",
       );
       if (isServiceError(error) && isMemberRemovedError(error)) this.#handler.removedByPeers(id);

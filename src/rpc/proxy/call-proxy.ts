@@ -32,6 +32,8 @@ export interface ProxyOptions {
    * @throws StatusError when the caller is not permitted
    */
   readonly caller: (context: CallContext) => ForwardedCaller | "self" | undefined;
+  /** Returns the person for whom this node makes a call that counts as its own. */
+  readonly author?: (context: CallContext) => string;
   readonly log: DefectLog;
 }
 
@@ -63,7 +65,7 @@ export class CallProxy {
   }
 
   #forward(method: Method, call: ServerDuplexStream<Buffer, Buffer>, answer?: (...result: unknown[]) => void): void {
-    const { target, noTarget, caller, log } = this.#options;
+    const { target, noTarget, caller, author, log } = this.#options;
     const refuse = (code: status, details: string) => {
       if (answer) answer({ code, details });
       else call.emit("error", { code, details });
@@ -78,7 +80,7 @@ export class CallProxy {
         refuse(status.UNAVAILABLE, noTarget());
         return;
       }
-      metadata = forwardedMetadata(context, originalCaller);
+      metadata = forwardedMetadata(context, originalCaller, author?.(context));
     } catch (error) {
       if (error instanceof StatusError) {
         refuse(error.code, error.message);

@@ -56,11 +56,24 @@ export function wasForwarded({ metadata }: CallContext): boolean {
 }
 
 /**
+ * Returns the author that a manager has passed on with a call of its own. It travels under one of SwarmKit's keys, without the mark that would make
+ * it a node's id. Managers of earlier releases remove that key from what they forward, whereas they would pass on a new key that a client has set.
+ */
+export function forwardedAuthor({ metadata }: CallContext): unknown {
+  return metadata.get(FORWARDED.mark).length > 0 ? undefined : metadata.get(FORWARDED.nodeId)[0];
+}
+
+/**
  * Builds the metadata of the upstream call.
  * @param caller whose call it is; undefined when it showed no certificate; "self" when it is to count as a call of this node
+ * @param author the person for whom this node makes such a call
  * @throws StatusError (RESOURCE_EXHAUSTED) when the call was forwarded before
  */
-export function forwardedMetadata(context: CallContext, caller: ForwardedCaller | "self" | undefined): Metadata {
+export function forwardedMetadata(
+  context: CallContext,
+  caller: ForwardedCaller | "self" | undefined,
+  author?: string,
+): Metadata {
   const redirects = context.metadata.get(REDIRECT_KEY);
   if (redirects.length > 0) {
     throw new StatusError(
@@ -77,6 +90,6 @@ export function forwardedMetadata(context: CallContext, caller: ForwardedCaller 
     metadata.set(FORWARDED.organization, caller?.clusterId ?? "");
     if (caller) metadata.set(FORWARDED.organizationalUnit, caller.organizationalUnit);
     metadata.set(FORWARDED.peer, context.peer);
-  }
+  } else if (author !== undefined) metadata.set(FORWARDED.nodeId, author);
   return metadata;
 }

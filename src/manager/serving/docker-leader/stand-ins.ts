@@ -2,11 +2,13 @@
  * Stands in for the leader's services while one of Docker's managers leads. What only reads the store is answered here, and what needs our own leader
  * is refused with the reason. Methods without a stand-in are forwarded: Docker has them, or its UNIMPLEMENTED makes the caller use SwarmKit's.
  */
+
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { TASK_ACCESS } from "../../../api/access-services.js";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { ContainerNetworksService } from "../../../api/generated/tswarm/v1/attachment.js";
 import { ClientCertificatesService } from "../../../api/generated/tswarm/v1/client.js";
+import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { ImageNeedsService } from "../../../api/generated/tswarm/v1/images.js";
 import { NetworkKeysService } from "../../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
@@ -80,6 +82,7 @@ export class StandIns {
       "pinning or moving a volume",
     );
     this.#add(PlannerService, this.#planner(), "a dry run of an update");
+    this.#add(HistoryService, {}, "rolling back to a revision");
     this.#add(InspectorService, {}, "inspecting the data plane");
     this.#add(NetworkKeysService, {}, "rotating the network keys");
     this.#add(ClientCertificatesService, {}, "issuing a client certificate");

@@ -1,0 +1,80 @@
+/** Derives the events of nodes. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { changedFacts, type Facts, nodeFacts } from "../../model/event-attributes.js";
+import { Fields } from "../../model/field-changes.js";
+import { formatEnum } from "../../model/text/format.js";
+import type { NewEvent } from "../../store/cause.js";
+import type { StoreReader } from "../../store/tables.js";
+import { changesText, clippedChanges, nodeName } from "./wording.js";
+
+export function nodeCreation(node: Node): NewEvent {
+  return event(node, "create", ` joins as a ${nodeFacts(node).role}`);
+}
+
+export function nodeRemoval(node: Node): NewEvent {
+  return event(node, "remove", " removed");
+}
+
+/** @returns undefined for a change that only the cluster itself needs to know */
+export function nodeUpdate(before: Node, node: Node): NewEvent | undefined {
+  const [old, now] = [nodeFacts(before), nodeFacts(node)];
+  // The leader records its own election, at once and also when no status is stored.
+  const facts = changedFacts(now.leader === "true" ? { ...old, leader: "true" } : old, now);
+  const changes = node.spec === before.spec ? [] : clippedChanges(fieldsOf(node).since(fieldsOf(before)));
+  const phrases = [
+    changes.length > 0 && `updated${changesText(changes)}`,
+    "state.new" in facts && stateText(before, node, now),
+    facts["brokenpath.new"] ? `has a broken path: ${facts["brokenpath.new"]}` : undefined,
+    facts["brokenpath.new"] === "" && "has no broken path any more",
+    managerText(facts),
+  ].filter((phrase) => phrase);
+  if (phrases.length === 0) return undefined;
+  const warning =
+    facts["state.new"] === "down" || facts["reachability.new"] === "unreachable" || Boolean(facts["brokenpath.new"]);
+  return { ...event(node, "update", ` ${phrases.join(", and ")}`, facts), changes, warning };
+}
+
+export function leaderElection(nodeId: string, term: number, read: StoreReader): NewEvent {
+  const node = read.get("node", nodeId);
+  const facts = { "leader.new": "true", "leader.old": node ? nodeFacts(node).leader! : "", term: String(term) };
+  return event(node ?? nodeId, "update", ` was elected leader for term ${term}`, facts);
+}
+
+/** @param what the parts of the kernel's state that had changed, such as "3 packet-filter rules" */
+export function driftRepair(nodeId: string, what: string, read: StoreReader): NewEvent {
+  const node = read.get("node", nodeId) ?? nodeId;
+  return { ...event(node, "repair", ` repaired drift: ${what}`, { reason: what }), warning: true };
+}
+
+function stateText(before: Node, { status }: Node, { state }: Facts): string {
+  if (state === "ready") return before.description ? "is ready again" : `is ready at ${status?.addr}`;
+  return `is ${state === "unknown" ? "in an unknown state" : state}${status?.message ? `: ${status.message}` : ""}`;
+}
+
+function managerText(facts: Facts): string | undefined {
+  if (facts["reachability.new"] === "") return "is no longer a manager";
+  if (facts["reachability.old"] === "") return "is a manager now";
+  const phrases = [
+    facts["leader.old"] === "true" && "no longer leads",
+    facts["reachability.new"] && `is ${facts["reachability.new"]} as a manager`,
+  ];
+  return phrases.filter((phrase) => phrase).join(", and ");
+}
+
+function fieldsOf(node: Node): Fields {
+  const { availability, role } = nodeFacts(node);
+  const fields = new Fields();
+  fields.set("availability", availability);
+  fields.set("role", role);
+  fields.set("membership", formatEnum(Membership, node.spec?.membership));
+  fields.set("name", node.spec?.annotations?.name);
+  fields.setLabels("label", node.spec?.annotations?.labels);
+  return fields;
+}
+
+/** @param node its id when the store does not have it */
+function event(node: Node | string, action: string, text: string, facts: Facts = {}): NewEvent {
+  const [id, name] = typeof node === "string" ? [node, ""] : [node.id, nodeName(node)];
+  return { type: "node", id, action, attributes: { name, ...facts }, message: `node ${name || id}${text}`, nodeId: id };
+}

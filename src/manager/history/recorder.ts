@@ -1,0 +1,143 @@
+/** Adds the events and revisions that follow from a transaction to that transaction, so that no change is committed without them. */
+import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
+import type { Author, HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import type { Log } from "../../log/log.js";
+import { stackOf } from "../../log/stack-trace.js";
+import type { Cause, NewEvent, Recorder } from "../../store/cause.js";
+import type { StoreEvent } from "../../store/change.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { addExtension } from "../resource-records.js";
+import { MOVES, PINS } from "../volumes/records.js";
+import { isTermOver } from "../write-error.js";
+import { clusterCreation, clusterUpdate } from "./cluster-events.js";
+import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
+import { nodeCreation, nodeRemoval, nodeUpdate } from "./node-events.js";
+import { objectEvent } from "./object-events.js";
+import { recordRevision, removeRevisions } from "./revision-records.js";
+import { rollbackNote, serviceChanges, serviceCreation, serviceRemoval, serviceUpdate } from "./service-events.js";
+import { type TaskChange, taskEvents } from "./task-events.js";
+import { moveEvents, pinEvent } from "./volume-events.js";
+import { clipped } from "./wording.js";
+
+const MAX_MESSAGE_LENGTH = 1000;
+
+export function historyRecorder(log: Log): Recorder {
+  return (tx, version, cause) => {
+    try {
+      record(tx, version, cause);
+    } catch (error) {
+      // A defect here must not make the cluster unable to change.
+      log(`history: a change could not be recorded: ${stackOf(error)}`, "warning");
+    }
+  };
+}
+
+/** Records something that has changed no object. It never rejects: the event is lost when this manager stops leading meanwhile. */
+export async function recordEvent(
+  store: Store,
+  describe: (read: StoreReader) => NewEvent,
+  log: Log,
+  cause: Cause = {},
+): Promise<void> {
+  try {
+    await store.update(() => undefined, { ...cause, events: [store.view(describe)] });
+  } catch (error) {
+    if (!isTermOver(error)) log(`history: an event could not be recorded: ${(error as Error).message}`, "warning");
+  }
+}
+
+function record(tx: Transaction, version: number, { author, events: given = [] }: Cause): void {
+  const changes = tx.changes();
+  const tasks: TaskChange[] = [];
+  const own = [...given];
+  for (const change of changes) {
+    if (change.kind !== "task") own.push(...eventsOf(change, changes, tx, author));
+    else if (change.action !== "remove") tasks.push(change);
+  }
+  // What happens to tasks is the cluster's doing, whoever has caused it.
+  const events = [...own.map((event) => ({ ...event, author })), ...taskEvents(tasks, tx)];
+  const lanes = new Map<Lane, HistoryEvent[]>();
+  for (const [position, event] of events.slice(0, EVENTS_PER_VERSION).entries()) {
+    getOrAdd(lanes, laneOf(event), () => []).push(completed(event, version * EVENTS_PER_VERSION + position, tx.now));
+  }
+  for (const [{ pages }, page] of lanes) {
+    addExtension(tx, pages.kind);
+    pages.put(tx, { start: page[0]!.sequence, events: page, droppedUntil: undefined });
+  }
+}
+
+function eventsOf(
+  change: StoreEvent,
+  all: readonly StoreEvent[],
+  tx: Transaction,
+  author: Author | undefined,
+): readonly NewEvent[] {
+  switch (change.kind) {
+    case "service":
+      return listed(recordService(change, tx, author));
+    case "node": {
+      const { action, object, previous } = change;
+      if (action === "remove") return [nodeRemoval(object)];
+      return listed(previous ? nodeUpdate(previous, object) : nodeCreation(object));
+    }
+    case "cluster":
+      return listed(change.previous ? clusterUpdate(change.previous, change.object) : clusterCreation(change.object));
+    case "network":
+    case "secret":
+    case "config":
+      return listed(objectEvent(change));
+    case "resource": {
+      const { action, object, previous } = change;
+      if (object.kind === MOVES.kind && action !== "remove") {
+        return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
+      }
+      // The events of a move tell what it does to pins.
+      if (object.kind !== PINS.kind || all.some(isMove)) return [];
+      const pin = action === "remove" ? undefined : PINS.of(object);
+      return listed(pinEvent(previous && PINS.of(previous), pin, author !== undefined));
+    }
+    default:
+      return [];
+  }
+}
+
+/** Writes a service's revision, and returns its event. */
+function recordService(
+  { action, object: service, previous }: StoreEvent & { readonly kind: "service" },
+  tx: Transaction,
+  author: Author | undefined,
+): NewEvent | undefined {
+  const time = tx.now;
+  if (action === "remove") {
+    removeRevisions(tx, service.id);
+    return serviceRemoval(service);
+  }
+  if (!previous) {
+    recordRevision(tx, undefined, service, { time, author, changes: [] });
+    return serviceCreation(service);
+  }
+  const changes = serviceChanges(previous, service, tx);
+  if (service.spec !== previous.spec) {
+    recordRevision(tx, previous, service, { time, author, changes, note: rollbackNote(previous, service) });
+  }
+  return serviceUpdate(previous, service, { changes, isRequested: author !== undefined }, tx);
+}
+
+function completed(event: NewEvent, sequence: number, time: Timestamp): HistoryEvent {
+  const { type, id, action, author, changes = [], serviceId = "", nodeId = "", warning = false, count = 0 } = event;
+  const attributes: Record<string, string> = {};
+  for (const key in event.attributes) attributes[key] = clipped(event.attributes[key]!);
+  const message = clipped(event.message, MAX_MESSAGE_LENGTH);
+  return { sequence, time, type, id, action, attributes, message, author, changes, serviceId, nodeId, warning, count };
+}
+
+function isMove(change: StoreEvent): boolean {
+  return change.kind === "resource" && change.object.kind === MOVES.kind;
+}
+
+function listed(event: NewEvent | undefined): readonly NewEvent[] {
+  return event ? [event] : [];
+}

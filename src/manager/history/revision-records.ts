@@ -1,0 +1,85 @@
+/** Stores the revisions of services. Each has a record of its own, so that an update writes one specification and not all of them. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { StoredRevision } from "../../api/generated/tswarm/v1/history.js";
+import { CREDENTIALS_FIELD } from "../../model/spec-changes.js";
+import type { StoreReader } from "../../store/tables.js";
+import { withoutCredentials } from "../registry-credentials.js";
+import { addExtension, Records, type RecordWriter } from "../resource-records.js";
+import { HISTORY_KINDS } from "./lanes.js";
+import {
+  type KeptRevision,
+  leastNeeded,
+  MAX_REVISIONS,
+  nextRevision,
+  type RevisionFacts,
+  versionOf,
+  withUnrecorded,
+} from "./revisions.js";
+
+/** Larger revisions are not stored. Specifications are a few kilobytes, and one with a seccomp profile about 20. */
+const MAX_REVISION_BYTES = 64 * 1024;
+
+export const REVISIONS = new Records(`${HISTORY_KINDS}revisions`, "tswarm.v1.StoredRevision", StoredRevision, keyOf);
+
+function keyOf({ serviceId, slot }: Pick<StoredRevision, "serviceId" | "slot">): string {
+  return `${serviceId}/${slot}`;
+}
+
+/** Returns the revisions of a service, oldest first. The last one is its present specification. */
+export function revisionsOf(read: StoreReader, service: Service): readonly KeptRevision[] {
+  return withUnrecorded(storedRevisions(read, service.id), service, read);
+}
+
+/** A service's records have the slots from 0 on, without a gap. */
+function storedRevisions(read: StoreReader, serviceId: string): KeptRevision[] {
+  const revisions: KeptRevision[] = [];
+  for (let slot = 0; ; slot++) {
+    const stored = REVISIONS.get(read, keyOf({ serviceId, slot }));
+    if (!stored) return revisions.sort((a, b) => a.revision.number - b.revision.number);
+    revisions.push({ ...stored, revision: stored.revision! });
+  }
+}
+
+/** Records a service's specification, if it is new. @param before undefined for a new service */
+export function recordRevision(
+  tx: RecordWriter,
+  before: Service | undefined,
+  service: Service,
+  facts: RevisionFacts,
+): void {
+  const known = before ? revisionsOf(tx, before) : [];
+  const last = known.at(-1);
+  // Credentials are not part of what rolls back.
+  const changes = facts.changes.filter(({ field }) => field !== CREDENTIALS_FIELD);
+  if (!last || changes.length > 0) {
+    save(tx, service.id, [...known, nextRevision(last, service, { ...facts, changes })]);
+  } else if (last.slot !== undefined && versionOf(last) !== versionOf(service)) {
+    // The same specification was sent again. Its new version is the one by which its pre-start steps are known.
+    const revision = { ...last.revision, spec: withoutCredentials(service.spec!) };
+    const stored = { serviceId: service.id, slot: last.slot, revision, specVersion: service.specVersion };
+    REVISIONS.put(tx, stored, MAX_REVISION_BYTES);
+  }
+}
+
+/** Gives a record to the revisions that have none. */
+function save(tx: RecordWriter, serviceId: string, revisions: readonly KeptRevision[]): void {
+  addExtension(tx, REVISIONS.kind);
+  let stored = revisions.filter(({ slot }) => slot !== undefined);
+  for (const { revision, specVersion } of revisions.slice(stored.length)) {
+    const replaced = stored.length >= MAX_REVISIONS ? leastNeeded(stored) : undefined;
+    const record = { serviceId, slot: replaced?.slot ?? stored.length, revision, specVersion };
+    if (REVISIONS.put(tx, record, MAX_REVISION_BYTES)) stored = [...stored.filter((one) => one !== replaced), record];
+  }
+}
+
+export function removeRevisions(tx: RecordWriter, serviceId: string): void {
+  for (let slot = 0; tx.get("resource", REVISIONS.idOf(keyOf({ serviceId, slot }))); slot++) {
+    REVISIONS.remove(tx, keyOf({ serviceId, slot }));
+  }
+}
+
+/** Returns the ids of the records whose services were removed by a leader that keeps no history. */
+export function orphanedRevisions(read: StoreReader): readonly string[] {
+  const ids = read.find("resource", "kind", REVISIONS.kind).map(({ id }) => id);
+  return ids.filter((id) => !read.get("service", id.split("/")[1]!));
+}

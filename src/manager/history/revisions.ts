@@ -1,0 +1,79 @@
+/** Decides which revisions a service has, and which one makes room for the next. The module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
+import type { Author, FieldChange, Revision, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
+import type { StoreReader } from "../../store/tables.js";
+import { withoutCredentials } from "../registry-credentials.js";
+import { serviceChanges } from "./service-events.js";
+
+export const MAX_REVISIONS = 20;
+/** This many of the newest revisions are kept whatever they have changed. */
+const ALWAYS_KEPT = 5;
+
+/** A revision with its record's slot, which it lacks until it is stored. */
+export interface KeptRevision extends Pick<StoredRevision, "specVersion"> {
+  readonly revision: Revision;
+  readonly slot?: number;
+}
+
+export interface RevisionFacts {
+  readonly time: Timestamp | undefined;
+  readonly author?: Author | undefined;
+  readonly changes: readonly FieldChange[];
+  readonly note?: string;
+}
+
+export function nextRevision(
+  last: KeptRevision | undefined,
+  { spec, specVersion }: Pick<Service, "spec" | "specVersion">,
+  { time, author, changes, note = "" }: RevisionFacts,
+): KeptRevision {
+  const number = (last?.revision.number ?? 0) + 1;
+  return { revision: { number, time, author, spec: spec && withoutCredentials(spec), changes, note }, specVersion };
+}
+
+/**
+ * Appends the specifications of a service that were never recorded, because they are older than the history or were written by a leader that
+ * keeps none. Of those, the service itself still has the present and the previous one.
+ * @param stored the recorded revisions, oldest first
+ */
+export function withUnrecorded(
+  stored: readonly KeptRevision[],
+  service: Service,
+  read: StoreReader,
+): readonly KeptRevision[] {
+  const { meta, previousSpec, previousSpecVersion, updateStatus } = service;
+  const revisions = [...stored];
+  const changesTo = ({ spec, specVersion }: Pick<Service, "spec" | "specVersion">) => {
+    const last = revisions.at(-1);
+    if (!last) return [];
+    if (versionOf(last) === versionOf({ specVersion })) return undefined;
+    const changes = serviceChanges(last.revision, { spec: spec && withoutCredentials(spec) }, read);
+    return changes.length > 0 ? changes : undefined;
+  };
+  const append = (version: Pick<Service, "spec" | "specVersion">, time: Timestamp | undefined) => {
+    const changes = changesTo(version);
+    const isFirst = revisions.length === 0 && versionOf(version) === 0;
+    if (changes)
+      revisions.push(nextRevision(revisions.at(-1), version, { time: isFirst ? meta?.createdAt : time, changes }));
+  };
+  if (!changesTo(service)) return stored;
+  if (previousSpec) append({ spec: previousSpec, specVersion: previousSpecVersion }, undefined);
+  append(service, updateStatus?.startedAt ?? meta?.updatedAt);
+  return revisions;
+}
+
+/**
+ * Chooses the revision that a full list gives up. Those that only scaled the service go first, so that an autoscaler does not push out the images
+ * to which somebody may want to return.
+ * @param revisions oldest first
+ */
+export function leastNeeded(revisions: readonly KeptRevision[]): KeptRevision {
+  const isScaling = ({ revision: { changes } }: KeptRevision) =>
+    changes.length === 1 && changes[0]!.field === "replicas";
+  return revisions.slice(0, -ALWAYS_KEPT).find(isScaling) ?? revisions[0]!;
+}
+
+export function versionOf({ specVersion }: Pick<Service, "specVersion">): number {
+  return specVersion?.index ?? 0;
+}

@@ -1,0 +1,93 @@
+/** Derives the event of a service from its change. The module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
+import { changedFacts, serviceFacts } from "../../model/event-attributes.js";
+import { asWritten } from "../../model/service-images.js";
+import { specChanges } from "../../model/spec-changes.js";
+import { containerOf } from "../../model/workload.js";
+import type { NewEvent } from "../../store/cause.js";
+import type { StoreReader } from "../../store/tables.js";
+import { taskText } from "./task-events.js";
+import { changesText, clippedChanges, scrubbed } from "./wording.js";
+
+const FAILED_STATES: readonly (UpdateState | undefined)[] = [
+  UpdateState.PAUSED,
+  UpdateState.ROLLBACK_STARTED,
+  UpdateState.ROLLBACK_PAUSED,
+];
+const REQUESTED_ROLLBACK = /^manually requested (rollback.*)/;
+
+/** Lists the changed fields of a service, with the names of its networks. */
+export function serviceChanges(
+  { spec: before }: Pick<Service, "spec">,
+  { spec: after }: Pick<Service, "spec">,
+  read: StoreReader,
+): readonly FieldChange[] {
+  const networkName = (id: string) => read.get("network", id)?.spec?.annotations?.name ?? id;
+  return after && after !== before ? clippedChanges(specChanges(before, after, networkName)) : [];
+}
+
+/** Returns "rollback to revision 3" or the like when the change is a rollback, and else nothing. */
+export function rollbackNote(before: Service, { updateStatus }: Service): string {
+  if (updateStatus === before.updateStatus || updateStatus?.state !== UpdateState.ROLLBACK_STARTED) return "";
+  const requested = REQUESTED_ROLLBACK.exec(updateStatus.message)?.[1];
+  return requested ?? (updateStatus.message.startsWith("update rolled back") ? "automatic rollback" : "");
+}
+
+/** The fields of a new service are in its first revision, so its event has only the image. */
+export function serviceCreation(service: Service): NewEvent {
+  const image = service.spec && containerOf(asWritten(service.spec).task)?.image;
+  return event(service, "create", image ? ` created with image ${image}` : " created");
+}
+
+export function serviceRemoval(service: Service): NewEvent {
+  return event(service, "remove", " removed");
+}
+
+export function serviceRebalance(service: Service, moves: number): NewEvent {
+  return event(service, "rebalance", ` is being rebalanced: ${moves} of its tasks will move`);
+}
+
+/** @returns undefined for a change that only the cluster itself needs to know */
+export function serviceUpdate(
+  before: Service,
+  service: Service,
+  { changes, isRequested }: { readonly changes: readonly FieldChange[]; readonly isRequested: boolean },
+  read: StoreReader,
+): NewEvent | undefined {
+  const isNewState = service.updateStatus?.state !== before.updateStatus?.state;
+  const isNewRun = service.jobStatus?.jobIteration?.index !== before.jobStatus?.jobIteration?.index;
+  if (changes.length === 0 && !isNewState && !isNewRun) return undefined;
+  const note = rollbackNote(before, service);
+  const isProgress = !isRequested && isNewState && service.updateStatus !== undefined;
+  let text = ` updated${changesText(changes) || " without changes"}`;
+  if (isProgress) text = `: ${statusText(before, service, read)}`;
+  else if (note !== "") text = ` ${note.replace("rollback", "rolled back")}${changesText(changes)}`;
+  else if (isNewRun && changes.length === 0) text = " runs again";
+  const { attributes, ...plain } = event(service, "update", text);
+  const facts = changedFacts(serviceFacts(shown(before)), serviceFacts(shown(service)));
+  const warning = isProgress && FAILED_STATES.includes(service.updateStatus?.state);
+  return { ...plain, attributes: { ...attributes, ...facts }, changes, warning };
+}
+
+function shown(service: Service): Service {
+  return { ...service, spec: service.spec && asWritten(service.spec) };
+}
+
+/** Returns the status of an update, with a task's name and error in place of its id. @param before has the specification that was tried */
+function statusText(before: Service, { updateStatus }: Service, read: StoreReader): string {
+  const { state, message } = updateStatus!;
+  if (state === UpdateState.UPDATING) return "update started";
+  const named = message.replace(/(?<=\btask )[0-9a-z]{25}\b/, (id) => {
+    const task = read.get("task", id);
+    const error = task?.status?.err;
+    return task ? `${taskText(task, read)}${error && !message.includes(error) ? ` (${error})` : ""}` : id;
+  });
+  return scrubbed(named, before.spec?.task, read);
+}
+
+function event({ id, spec }: Service, action: string, text: string): NewEvent {
+  const name = spec?.annotations?.name ?? "";
+  return { type: "service", id, action, attributes: { name }, message: `service ${name}${text}`, serviceId: id };
+}

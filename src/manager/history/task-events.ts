@@ -1,0 +1,134 @@
+/** Derives the events of tasks from a transaction's changes: their states, and why the cluster has stopped or replaced one. The module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  NodeStatus_State as NodeState,
+  RestartPolicy_RestartCondition as RestartCondition,
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { taskAction, taskAttributes } from "../../model/event-attributes.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import type { NewEvent } from "../../store/cause.js";
+import { type StoreReader, taskSlotKey } from "../../store/tables.js";
+import { nodeMatches, parseConstraints } from "../scheduler/constraint.js";
+import { evictionReason } from "../scheduler/eviction.js";
+import { hasEnded, isDrained, isWanted, stateOf } from "../task-life.js";
+import { hostOf, scrubbed } from "./wording.js";
+
+export interface TaskChange {
+  readonly object: Task;
+  readonly previous: Task | undefined;
+}
+
+/** When a transaction has more like events for one service, the first stands for all. */
+const MAX_UNFOLDED = 5;
+/** The orchestrator's status message for a slot that its restart policy gives up. */
+const NOT_RESTARTED = "not restarted: ";
+
+const PHRASES: Readonly<Record<string, string>> = {
+  running: "is running",
+  complete: "completed",
+  shutdown: "was shut down",
+  failed: "failed",
+  rejected: "was rejected",
+  orphaned: "was orphaned",
+  replace: "is replaced",
+  stop: "is stopped",
+  abandon: "is not restarted",
+};
+const WARNINGS: ReadonlySet<string> = new Set(["failed", "rejected", "orphaned", "abandon"]);
+
+interface Happening {
+  readonly action: string;
+  /** The cluster's reason, where it is the cluster that acts. */
+  readonly reason?: string;
+}
+
+/** @param changes the created and updated tasks */
+export function taskEvents(changes: readonly TaskChange[], read: StoreReader): readonly NewEvent[] {
+  const groups = new Map<string, Happening & { readonly tasks: Task[] }>();
+  const add = (task: Task, happening: Happening) => {
+    const key = `${task.serviceId} ${happening.action} ${happening.reason ?? task.status?.err}`;
+    getOrAdd(groups, key, () => ({ ...happening, tasks: [] })).tasks.push(task);
+  };
+  let refilled: ReadonlySet<string> | undefined;
+  for (const { object: task, previous } of changes) {
+    if (!previous || task.serviceId === "") continue;
+    const action = taskAction(task, previous);
+    if (action) add(task, { action });
+    if (!isWanted(previous) || task.desiredState !== TaskState.SHUTDOWN) continue;
+    refilled ??= new Set(changes.flatMap((one) => (one.previous ? [] : taskSlotKey(one.object))));
+    const decision = decisionOn(task, refilled.has(taskSlotKey(task)), read);
+    if (decision) add(task, decision);
+  }
+  return [...groups.values()].flatMap(({ tasks, ...happening }) =>
+    tasks.length > MAX_UNFOLDED
+      ? { ...taskEvent(tasks[0]!, happening, read), count: tasks.length }
+      : tasks.map((task) => taskEvent(task, happening, read)),
+  );
+}
+
+/**
+ * Tells why a task is no longer wanted, from the state on which the orchestrator has decided that.
+ * @param isRefilled whether the transaction creates a task in its slot
+ */
+function decisionOn(task: Task, isRefilled: boolean, read: StoreReader): Happening | undefined {
+  const message = task.status?.message ?? "";
+  if (message.startsWith(NOT_RESTARTED)) return { action: "abandon", reason: message.slice(NOT_RESTARTED.length) };
+  if (hasEnded(task)) return isRefilled ? { action: "replace", reason: endText(task, read) } : undefined;
+  const leaving = evictionReason(task) ?? nodeProblem(task, read);
+  if (leaving !== undefined) {
+    // The task of a global service has no other node to go to.
+    const isReplaced = isRefilled || (task.slot > 0 && task.spec?.restart?.condition !== RestartCondition.NONE);
+    return { action: isReplaced ? "replace" : "stop", reason: leaving };
+  }
+  const service = read.get("service", task.serviceId);
+  if (service && (service.specVersion?.index ?? 0) !== (task.specVersion?.index ?? 0)) {
+    const state = service.updateStatus?.state;
+    if (state === UpdateState.UPDATING) return { action: "replace", reason: "the service is being updated" };
+    if (state === UpdateState.ROLLBACK_STARTED)
+      return { action: "replace", reason: "the service is being rolled back" };
+  }
+  return { action: "stop", reason: "it is no longer needed" };
+}
+
+function endText(task: Task, read: StoreReader): string {
+  const error = scrubbed(task.status?.err ?? "", task.spec, read);
+  return `it ${PHRASES[TaskState[stateOf(task)]!.toLowerCase()] ?? "ended"}${error && ` (${error})`}`;
+}
+
+function nodeProblem({ nodeId, spec }: Task, read: StoreReader): string | undefined {
+  if (nodeId === "") return undefined;
+  const node = read.get("node", nodeId);
+  if (!node) return "its node was removed";
+  if (isDrained(node)) return "its node is drained";
+  if (node.status?.state === NodeState.DOWN) return "its node is down";
+  const constraints = parseConstraints(spec?.placement?.constraints ?? []);
+  return nodeMatches(constraints, node) ? undefined : "its node no longer meets the constraints";
+}
+
+function taskEvent(task: Task, { action, reason }: Happening, read: StoreReader): NewEvent {
+  const { id, serviceId, nodeId } = task;
+  const error = reason === undefined ? scrubbed(task.status?.err ?? "", task.spec, read) : "";
+  const why = reason ?? (error || (action === "orphaned" ? task.status?.message : ""));
+  return {
+    ...{ type: "task", id, action, serviceId, nodeId, warning: WARNINGS.has(action) },
+    attributes: { ...taskAttributes(task, taskLabel(task), error), ...(reason && { reason }) },
+    message: `task ${taskText(task, read)} ${PHRASES[action]}${why ? `: ${why}` : ""}`,
+  };
+}
+
+/** Returns "web.1 on h2", or "agent on h2" for a global service. */
+export function taskText(task: Task, read: StoreReader): string {
+  const name = task.slot > 0 ? taskLabel(task) : task.serviceAnnotations?.name || task.id;
+  return task.nodeId === "" ? name : `${name} on ${hostOf(read, task.nodeId)}`;
+}
+
+/** Describes the removal of a task on request, which its change does not tell from a clean-up. */
+export function taskRemoval(task: Task, read: StoreReader): NewEvent {
+  const { id, serviceId, nodeId } = task;
+  const attributes = taskAttributes(task, taskLabel(task), "");
+  const message = `task ${taskText(task, read)} removed`;
+  return { type: "task", id, action: "remove", serviceId, nodeId, attributes, message };
+}
