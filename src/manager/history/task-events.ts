@@ -7,11 +7,11 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { taskAction, taskAttributes } from "../../model/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import type { NewEvent } from "../../store/cause.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
-import { nodeMatches, parseConstraints } from "../scheduler/constraint.js";
 import { evictionReason } from "../scheduler/eviction.js";
 import { hasEnded, isDrained, isWanted, stateOf } from "../task-life.js";
 import { hostOf, scrubbed } from "./wording.js";
