@@ -1,5 +1,6 @@
 /** The screens by the names of their views: see views/views.ts. */
 import type { ComponentType } from "preact";
+import { NetworkScreen } from "./network/network-screen.js";
 import { HistoryScreen } from "./screens/history.js";
 import { NetworksScreen } from "./screens/networks.js";
 import { NodeScreen } from "./screens/node.js";
@@ -9,6 +10,7 @@ import { ServiceScreen } from "./screens/service.js";
 import { ServicesScreen } from "./screens/services.js";
 import { TaskScreen } from "./screens/task.js";
 import { VolumesScreen } from "./screens/volumes.js";
+import { TrafficScreen } from "./traffic/traffic-screen.js";
 
 export const SCREENS: Readonly<Record<string, ComponentType>> = {
   overview: OverviewScreen,
@@ -20,5 +22,6 @@ export const SCREENS: Readonly<Record<string, ComponentType>> = {
   networks: NetworksScreen,
   volumes: VolumesScreen,
   history: HistoryScreen,
-  // The screens of the data plane.
+  network: NetworkScreen,
+  traffic: TrafficScreen,
 };

@@ -1,5 +1,6 @@
 /** The views by the names that a route's `view` has. The page has a screen for each: see page/screens.ts. */
 import { historyView } from "./history.js";
+import { networkView } from "./network/network-view.js";
 import { networksView } from "./networks.js";
 import { nodesView, nodeView } from "./nodes.js";
 import { overviewView } from "./overview.js";
@@ -7,6 +8,7 @@ import { SHELL_PART } from "./problems.js";
 import { serviceView } from "./service.js";
 import { servicesView } from "./services.js";
 import { taskView } from "./task.js";
+import { trafficView } from "./traffic/traffic-view.js";
 import type { View } from "./view.js";
 import { volumesView } from "./volumes.js";
 
@@ -20,7 +22,8 @@ const ALL: Readonly<Record<string, View>> = {
   networks: networksView,
   volumes: volumesView,
   history: historyView,
-  // The views of the data plane.
+  network: networkView,
+  traffic: trafficView,
 };
 
 export const VIEWS: Readonly<Record<string, View>> = Object.fromEntries(

@@ -1,0 +1,91 @@
+/** Says in words what is wrong on a network. The module is pure. */
+import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { pathNotesOf } from "../../../model/path-notes.js";
+import { portNoteOf } from "../../../model/port-notes.js";
+import { byUrgency } from "../tone.js";
+import { byName, someOf } from "../traffic/traffic-source.js";
+import type { Finding } from "./drawing.js";
+import { driftTone, type NetworkState, placedTasks, TUNNEL_NAMES } from "./network-state.js";
+import { isUnserved } from "./task-boxes.js";
+import { waysIn } from "./ways-in.js";
+
+export function findingsOf(state: NetworkState): readonly Finding[] {
+  const ways = state.services.flatMap((service) => waysIn(state, service));
+  const isPublished = ways.some(({ key }) => key === "published");
+  const nodeIds = [...(isPublished ? state.upNodeIds : state.callerNodeIds)];
+  const kinds = new Set([state.kind, ...ways.flatMap(({ balanced }) => balanced?.kind ?? [])]);
+  const sorted = (findings: readonly Finding[]) => [...findings].sort((a, b) => byName(a.text, b.text));
+  return [
+    ...sorted(nodeIds.flatMap((id) => brokenPaths(state, id, kinds, new Set(isPublished ? [] : nodeIds)))),
+    ...sorted(state.services.flatMap((service) => ofService(state, service))),
+    ...sorted(nodeIds.flatMap((id) => driftOf(state, id, isPublished))),
+  ].sort((a, b) => byUrgency(a.tone, b.tone));
+}
+
+/** @param among the only nodes that count as the other end; empty for all */
+function brokenPaths(
+  state: NetworkState,
+  nodeId: string,
+  kinds: ReadonlySet<PathKind>,
+  among: ReadonlySet<string>,
+): Finding[] {
+  const finding = (text: string): Finding => ({
+    tone: "error",
+    title: "Broken tunnel",
+    text,
+    command: "tsctl net check",
+  });
+  // The leader's notes name the port, but come seconds later, and stay while no leader answers.
+  const notes = pathNotesOf(state.snapshot.nodes.get(nodeId)!);
+  if (!state.answer) return notes.map(finding);
+  return [...kinds].flatMap((kind) => {
+    const peers = state.blamedOn(nodeId, kind).filter((id) => among.size === 0 || among.has(id));
+    if (peers.length === 0) return [];
+    const packets = kind === PathKind.PATH_IPSEC ? "ESP" : notes.length === 1 && /UDP \d+$/.exec(notes[0]!)?.[0];
+    const from = someOf(peers.map((id) => state.nameOf(id)));
+    return finding(
+      `${state.nameOf(nodeId)} cannot be reached from ${from} by ${TUNNEL_NAMES[kind]}${packets ? ` (${packets})` : ""}`,
+    );
+  });
+}
+
+function ofService(state: NetworkState, service: Service): Finding[] {
+  const name = service.spec?.annotations?.name ?? service.id;
+  const tasks = placedTasks(state.snapshot, service);
+  const about = { tone: "error", command: `tsctl why ${name}` } as const;
+  if (isUnserved(service, tasks)) {
+    return [{ ...about, title: "No task", text: `${name} has no running task, so connections to it are refused` }];
+  }
+  const notes = tasks.flatMap((task) => portNoteOf(task) ?? []);
+  if (notes.length === 0) return [];
+  const { silent, listening } = notes[0]!;
+  const instead = listening.length > 0 ? `; the program listens on ${someOf(listening)}` : "";
+  const text = `nothing listens on ${someOf(silent)} in ${notes.length} of ${tasks.length} tasks of ${name}${instead}`;
+  return [{ ...about, title: "Closed port", text }];
+}
+
+function driftOf(state: NetworkState, nodeId: string, isPublished: boolean): Finding[] {
+  const concerns = (sandboxId: string) =>
+    sandboxId === "" ||
+    (isPublished && sandboxId === "ingress") ||
+    state.snapshot.tasks.get(sandboxId)?.networks.some(({ network }) => network?.id === state.network.id);
+  const name = state.nameOf(nodeId);
+  return state
+    .driftOf(nodeId)
+    .filter(({ sandboxId }) => concerns(sandboxId))
+    .map((drift) => ({
+      tone: driftTone(drift),
+      ...(drift.isRepaired
+        ? {
+            title: "Drift repaired",
+            text: `another program had changed ${drift.text} on ${name}`,
+            atMs: state.answer!.atMs - drift.ageMs,
+          }
+        : {
+            title: "Drift",
+            text: `${name} cannot apply its network state: ${drift.text}`,
+            command: "tsctl net inspect",
+          }),
+    }));
+}

@@ -1,0 +1,107 @@
+/** The drawing of a network: `?view=network&id=NETWORK`, and with `&service=SERVICE` that of one service with less folded. */
+import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
+import { ClientError, NotFoundError } from "../../../client/failure.js";
+import { encryptionOf } from "../../../model/network-encryption.js";
+import { networkDriver, nodeLocalDriver } from "../../../model/node-local-networks.js";
+import { portNoteOf } from "../../../model/port-notes.js";
+import { serviceNetworks } from "../../../model/service-spec.js";
+import type { Route } from "../../protocol.js";
+import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
+import { byName, gapsOf, type TrafficAnswer, trafficSource } from "../traffic/traffic-source.js";
+import type { View } from "../view.js";
+import type { NetworkDrawing } from "./drawing.js";
+import { findingsOf } from "./findings.js";
+import { buildLane, type Limits } from "./lane.js";
+import { NetworkState, placedTasks, TUNNEL_NAMES } from "./network-state.js";
+import { isUnserved } from "./task-boxes.js";
+
+const LANES = 8;
+const LIMITS: Readonly<Record<"all" | "one", Limits>> = { all: { nodes: 5, tasks: 3 }, one: { nodes: 16, tasks: 12 } };
+const MAX_FINDINGS = 5;
+
+/** The services of a network, and those that a route draws. */
+export interface Selection {
+  readonly network: Network;
+  readonly services: readonly Service[];
+  readonly drawn: Page<Service>;
+  readonly limits: Limits;
+}
+
+export const networkView: View = () => {
+  const read = trafficSource();
+  return {
+    drawing: {
+      intervalMs: 1000,
+      async compute(context) {
+        const snapshot = context.snapshot();
+        const selection = selectServices(snapshot, context.route);
+        const serviceIds = selection.drawn.rows.map(({ id }) => id).sort();
+        // Without any id, the request would be for all services.
+        const request = serviceIds.length > 0 ? { serviceIds, flows: true } : { serviceIds: ["none"] };
+        const answer = await read(context, request).catch((error: unknown) => {
+          if (error instanceof ClientError) return error;
+          throw error;
+        });
+        return drawNetwork(snapshot, selection, answer);
+      },
+    },
+  };
+};
+
+/** Puts services in trouble first, and then those with published ports. @throws NotFoundError */
+export function selectServices(snapshot: ClusterSnapshot, route: Route): Selection {
+  const { id = "" } = route;
+  const network =
+    snapshot.networks.get(id) ?? [...snapshot.networks.values()].find(({ spec }) => spec?.annotations?.name === id);
+  if (!network) throw new NotFoundError(`no such network: ${id}`);
+  const services = [...snapshot.services.values()].filter(
+    ({ spec, endpoint }) =>
+      serviceNetworks(spec).some(({ target }) => target === network.id) ||
+      endpoint?.virtualIps.some(({ networkId }) => networkId === network.id),
+  );
+  const matches = searchOf(route);
+  const ranked = services
+    .map((service) => {
+      const tasks = placedTasks(snapshot, service);
+      const rank = isUnserved(service, tasks) || tasks.some(portNoteOf) ? 0 : service.endpoint?.ports.length ? 1 : 2;
+      return { service, rank, name: service.spec?.annotations?.name ?? "" };
+    })
+    .filter(({ service, name }) => (route.service ? service.id === route.service : matches(() => [name])))
+    .sort((a, b) => a.rank - b.rank || byName(a.name, b.name));
+  const drawn = mapPage(pageOf(ranked, route, LANES), ({ service }) => service);
+  return { network, services, drawn, limits: route.service ? LIMITS.one : LIMITS.all };
+}
+
+/** The function is pure. @param answer an error when the leader has none: the drawing then has no counters */
+export function drawNetwork(
+  snapshot: ClusterSnapshot,
+  { network, services, drawn, limits }: Selection,
+  answer: TrafficAnswer | ClientError,
+): NetworkDrawing {
+  const state = new NetworkState(snapshot, network, services, answer instanceof ClientError ? undefined : answer);
+  const isOverlay = nodeLocalDriver(network) === undefined;
+  const tunnel = isOverlay ? TUNNEL_NAMES[state.kind]! : "";
+  const findings = isOverlay && services.length > 0 ? findingsOf(state) : [];
+  const { annotations, ingress, internal, attachable, driverConfig } = network.spec ?? {};
+  return {
+    name: annotations?.name ?? network.id,
+    facts: [
+      `${networkDriver(network)} network`,
+      ...(network.ipam?.configs.map(({ subnet }) => subnet) ?? []),
+      isOverlay && (encryptionOf(driverConfig?.options) ? `encrypted with ${tunnel}` : "not encrypted"),
+      ingress && "carries the published ports",
+      internal && "internal",
+      attachable && "attachable",
+    ].filter((fact): fact is string => Boolean(fact)),
+    tunnel,
+    findings: findings.slice(0, MAX_FINDINGS),
+    moreFindings: Math.max(0, findings.length - MAX_FINDINGS),
+    gaps:
+      answer instanceof ClientError ? [`Counters, drift and paths are not shown: ${answer.message}.`] : gapsOf(answer),
+    lanes: mapPage(isOverlay ? drawn : { ...drawn, rows: [], total: 0 }, (service) =>
+      buildLane(state, service, limits),
+    ),
+    services: services.length,
+  };
+}

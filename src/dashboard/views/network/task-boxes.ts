@@ -1,0 +1,29 @@
+/** Describes the tasks of a service for the drawing. The module is pure. */
+import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { bareAddress } from "../../../model/address.js";
+import { portNoteOf } from "../../../model/port-notes.js";
+import { isJob } from "../../../model/service-spec.js";
+import type { Status } from "../tone.js";
+import { driftTone, type NetworkState } from "./network-state.js";
+
+/** Returns what is the matter with a task or, when it serves, its address. */
+export function taskStatus(state: NetworkState, task: Task): Status {
+  const silent = portNoteOf(task)?.silent;
+  const drift = state.driftOf(task.nodeId).find(({ sandboxId }) => sandboxId === task.id);
+  if (!state.upNodeIds.has(task.nodeId)) return { tone: "idle", text: "node is down" };
+  if (task.status?.state !== TaskState.RUNNING) return { tone: "busy", text: "starting" };
+  if (task.desiredState > TaskState.RUNNING && !task.jobIteration) return { tone: "idle", text: "draining" };
+  if (silent) return { tone: "error", text: `nothing listens on ${silent.join(", ")}` };
+  if (drift) return { tone: driftTone(drift), text: drift.isRepaired ? "drift repaired" : "drift" };
+  const [address = ""] = task.networks.find(({ network }) => network?.id === state.network.id)?.addresses ?? [];
+  return { tone: "ok", text: bareAddress(address) };
+}
+
+/** Whether a service should have a task that serves, and has none. */
+export function isUnserved({ spec }: Service, tasks: readonly Task[]): boolean {
+  if (isJob(spec) || (spec?.mode?.$case === "replicated" && !spec.mode.value.replicas)) return false;
+  return !tasks.some(
+    ({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING,
+  );
+}

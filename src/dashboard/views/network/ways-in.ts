@@ -1,0 +1,42 @@
+/** Lists the ways by which connections reach a service. The module is pure. */
+import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { serviceRow } from "../../../model/service-row.js";
+import { someOf } from "../traffic/traffic-source.js";
+import { type NetworkState, pathKindOf } from "./network-state.js";
+
+export interface WayIn {
+  readonly key: string;
+  readonly title: string;
+  readonly detail: string;
+  /** Absent for a way without a load balancer. */
+  readonly balanced?: { readonly networkId: string; readonly kind: PathKind; readonly nodeIds: ReadonlySet<string> };
+}
+
+export function waysIn(state: NetworkState, service: Service): readonly WayIn[] {
+  const { network, ingress } = state;
+  const ways: WayIn[] = [];
+  const ports = (ingress && serviceRow(service, ingress.id, true)?.ports) ?? [];
+  if (ingress && ports.length > 0) {
+    const targets = new Set(ports.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`));
+    ways.push({
+      key: "published",
+      title: someOf([...new Set(ports.map(({ publishedPort }) => `:${publishedPort}`))]),
+      detail: `Published → ${someOf([...targets])}`,
+      balanced: { networkId: ingress.id, kind: pathKindOf(ingress), nodeIds: state.upNodeIds },
+    });
+  }
+  if (network === ingress) return ways;
+  const row = serviceRow(service, network.id, false);
+  if (row?.virtualAddress) {
+    const balanced = { networkId: network.id, kind: pathKindOf(network), nodeIds: state.callerNodeIds };
+    ways.push({ key: "virtual", title: row.virtualAddress, detail: "Virtual IP", balanced });
+  } else if (row) ways.push({ key: "dns", title: row.name, detail: "DNS round robin" });
+  const hostPorts = (service.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
+  if (hostPorts.length > 0) {
+    const title = someOf(hostPorts.map(({ publishedPort }) => `:${publishedPort || "any"}`));
+    ways.push({ key: "host", title, detail: "Host port" });
+  }
+  return ways;
+}
