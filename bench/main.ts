@@ -17,6 +17,7 @@ const GROUPS = [
   "store",
   "cluster",
   "raft",
+  "history",
   "identity",
   "allocator",
   "scheduler",

@@ -3,6 +3,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { Timeout } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { ClientError } from "../failure.js";
@@ -14,7 +15,6 @@ import { type Description, describe } from "./describe.js";
 import { type DriftSurvey, surveyDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
 import { isDown, stateOf } from "./facts.js";
-import { withoutValues } from "./hidden-values.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 
 /** How long each source has to answer. */

@@ -3,10 +3,10 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
-import { withoutValues } from "./hidden-values.js";
 import { readable } from "./wording.js";
 
 /** A service at one moment. */

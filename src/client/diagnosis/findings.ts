@@ -9,6 +9,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { bareAddress } from "../../model/address.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { shortReference } from "../../model/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
@@ -33,7 +34,6 @@ import {
   type ServiceCase,
   stateOf,
 } from "./facts.js";
-import { withoutValues } from "./hidden-values.js";
 import { quorumOf } from "./node-problems.js";
 import { isFailure, type Slot } from "./slots.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";

@@ -3,13 +3,13 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
 import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCause } from "./failure-causes.js";
-import { withoutValues } from "./hidden-values.js";
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import type { Problem } from "./problem.js";

@@ -9,7 +9,7 @@ import type { Store } from "../../store/store.js";
 import { keptEvents, keptSince } from "./kept-events.js";
 import { lastSequenceAt, PAGE_SELECTORS } from "./lanes.js";
 
-/** So many events are about 100 kB. A whole history is within gRPC's default limit for a message, however large its events are. */
+/** So many events are usually about 100 kB, and never more than the history, which is within gRPC's default limit for a message. */
 const EVENTS_PER_MESSAGE = 400;
 /** Timers cannot wait for longer than 24 days. */
 const MAX_TIMER_MS = 86_400_000;

@@ -8,7 +8,7 @@ import { specChanges } from "../../model/spec-changes.js";
 import { containerOf } from "../../model/workload.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
-import { taskText } from "./task-events.js";
+import { taskError, taskText } from "./task-events.js";
 import { changesText, clippedChanges, scrubbed } from "./wording.js";
 
 const FAILED_STATES: readonly (UpdateState | undefined)[] = [
@@ -79,12 +79,14 @@ function shown(service: Service): Service {
 function statusText(before: Service, { updateStatus }: Service, read: StoreReader): string {
   const { state, message } = updateStatus!;
   if (state === UpdateState.UPDATING) return "update started";
-  const named = message.replace(/(?<=\btask )[0-9a-z]{25}\b/, (id) => {
+  // The message of an update that made no progress quotes a task's error itself.
+  const text = scrubbed(message, before.spec?.task, before.spec?.annotations?.name ?? "", read);
+  return text.replace(/(?<=\btask )[0-9a-z]{25}\b/, (id) => {
     const task = read.get("task", id);
-    const error = task?.status?.err;
-    return task ? `${taskText(task, read)}${error && !message.includes(error) ? ` (${error})` : ""}` : id;
+    if (!task) return id;
+    const error = message.includes(task.status?.err ?? "") ? "" : taskError(task, read);
+    return `${taskText(task, read)}${error && ` (${error})`}`;
   });
-  return scrubbed(named, before.spec?.task, read);
 }
 
 function event({ id, spec }: Service, action: string, text: string): NewEvent {

@@ -94,7 +94,7 @@ function decisionOn(task: Task, isRefilled: boolean, read: StoreReader): Happeni
 }
 
 function endText(task: Task, read: StoreReader): string {
-  const error = scrubbed(task.status?.err ?? "", task.spec, read);
+  const error = taskError(task, read);
   return `it ${PHRASES[TaskState[stateOf(task)]!.toLowerCase()] ?? "ended"}${error && ` (${error})`}`;
 }
 
@@ -110,13 +110,17 @@ function nodeProblem({ nodeId, spec }: Task, read: StoreReader): string | undefi
 
 function taskEvent(task: Task, { action, reason }: Happening, read: StoreReader): NewEvent {
   const { id, serviceId, nodeId } = task;
-  const error = reason === undefined ? scrubbed(task.status?.err ?? "", task.spec, read) : "";
+  const error = reason === undefined ? taskError(task, read) : "";
   const why = reason ?? (error || (action === "orphaned" ? task.status?.message : ""));
   return {
     ...{ type: "task", id, action, serviceId, nodeId, warning: WARNINGS.has(action) },
     attributes: { ...taskAttributes(task, taskLabel(task), error), ...(reason && { reason }) },
     message: `task ${taskText(task, read)} ${PHRASES[action]}${why ? `: ${why}` : ""}`,
   };
+}
+
+export function taskError({ status, spec, serviceAnnotations }: Task, read: StoreReader): string {
+  return scrubbed(status?.err ?? "", spec, serviceAnnotations?.name ?? "", read);
 }
 
 /** Returns "web.1 on h2", or "agent on h2" for a global service. */

@@ -1,7 +1,9 @@
 /** Bounds and words that all events share. The module is pure. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 
@@ -12,8 +14,6 @@ const MAX_CHANGES_LENGTH = 8000;
 const MAX_NAMED_FIELDS = 6;
 /** Messages go to logs, so only these fields show their values there. Others, such as arguments, may hold what a user should have kept in a secret. */
 const PLAIN_FIELDS: ReadonlySet<string> = new Set(["image", "replicas", "availability", "role", "publish"]);
-/** Shorter values are mostly numbers and words such as "true", whose removal would garble an error. */
-const MIN_HIDDEN_LENGTH = 6;
 /** Longer secrets are files, which an error does not quote whole. */
 const MAX_HIDDEN_BYTES = 4096;
 
@@ -47,19 +47,12 @@ export function changesText(changes: readonly FieldChange[]): string {
 }
 
 /** Removes a task's environment values, options and secrets from an error, which may quote the task's output or its mounts. */
-export function scrubbed(error: string, task: TaskSpec | undefined, read: StoreReader): string {
+export function scrubbed(error: string, task: TaskSpec | undefined, serviceName: string, read: StoreReader): string {
   if (error === "") return "";
-  const { env, mounts, secrets } = readWorkload(task).settings;
-  const options = [task?.logDriver, ...mounts.map(({ volumeOptions }) => volumeOptions?.driverConfig)];
+  const { secrets } = readWorkload(task).settings;
   const data = secrets.flatMap(({ secretId }) => read.get("secret", secretId)?.spec?.data ?? []);
-  const values = [
-    ...env.map((entry) => entry.slice(entry.indexOf("=") + 1)),
-    ...options.flatMap((driver) => Object.values(driver?.options ?? {})),
-    ...data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim()),
-  ];
-  // A value may be part of a longer one, which must go first.
-  const hidden = values.filter(({ length }) => length >= MIN_HIDDEN_LENGTH).sort((a, b) => b.length - a.length);
-  return clipped(hidden.reduce((text, value) => text.replaceAll(value, "(hidden)"), error));
+  const texts = data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim());
+  return clipped(withoutValues(error, task, serviceName, [...texts, ...Object.values(task?.logDriver?.options ?? {})]));
 }
 
 /** Returns the name that events have as an attribute; it is empty until the node has connected. */

@@ -27,7 +27,7 @@ import { DockerForms } from "../docker-forms.js";
 import { markDockerServices } from "../docker-sockets.js";
 import type { CauseOf } from "../history/authors.js";
 import { Compactor } from "../history/compactor.js";
-import { leaderElection } from "../history/node-events.js";
+import { driftRepair, leaderElection } from "../history/node-events.js";
 import { recordEvent } from "../history/recorder.js";
 import { imageNeedsService } from "../images/image-needs.js";
 import { ImageResolver } from "../images/image-resolver.js";
@@ -134,7 +134,8 @@ export class LeaderTerm implements Term {
     this.#relay = new RelayService({ registrar: this.registrar, store, clock, identity, log });
     const ping = (id: string) => this.#links.ping(id);
     this.#paths = new PathWatch({ store, clock, registrar: this.registrar, ping, log });
-    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, log });
+    const onDrift = (id: string, what: string) => void recordEvent(store, (read) => driftRepair(id, what, read), log);
+    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, onDrift, log });
     this.#authority = new LeaderAuthority({
       store,
       clock: options.clock,

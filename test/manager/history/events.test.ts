@@ -12,6 +12,8 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase, VolumeMove } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { rolledBack, updated } from "../../../src/manager/control/service-revision.js";
+import { driftRepair } from "../../../src/manager/history/node-events.js";
+import { recordEvent } from "../../../src/manager/history/recorder.js";
 import { evict } from "../../../src/manager/scheduler/eviction.js";
 import { heldBy, MOVES, newPin, PINS } from "../../../src/manager/volumes/records.js";
 import { MAX_TRANSACTION_BYTES } from "../../../src/store/change.js";
@@ -225,4 +227,14 @@ test("a change that fits into an entry only without its event is made all the sa
   const spec = { annotations: { name: "large" }, data: Buffer.alloc(MAX_TRANSACTION_BYTES - 100) };
   t.deepEqual(await world.write((tx) => tx.create("secret", Secret.fromPartial({ id: "a", spec }))), []);
   t.truthy(world.store.view((read) => read.get("secret", "a")));
+});
+
+test("an event is recorded that changes no object", async (t) => {
+  const world = await RecordedStore.start(t);
+  await recordEvent(
+    world.store,
+    (read) => driftRepair("n1", "2 links", read),
+    (line) => t.fail(line),
+  );
+  t.like(world.events, [{ action: "repair", nodeId: "n1", message: "node h1 repaired drift: 2 links", warning: true }]);
 });

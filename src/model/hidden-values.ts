@@ -1,6 +1,6 @@
 /** Keeps environment values and volume options out of errors: an engine quotes the options of a mount, and a health check may print anything. Pure. */
-import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { containerOf, readWorkload } from "../../model/workload.js";
+import type { TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { containerOf, readWorkload } from "./workload.js";
 
 const HIDDEN = "(hidden)";
 /** Shorter values, such as "1" and "yes", are ordinary words of any message. */
@@ -12,12 +12,18 @@ const MOUNT_DETAILS = /(?<=failed to mount local volume: ).*(?=: [^:]*$)/s;
  * Replaces the values of a specification in a text. A connection that hides them gives a specification without them, so the options of a mount are
  * also recognized by their place.
  * @param name of the service; a value that is part of it or of the image's name is no secret
+ * @param more other values to replace
  */
-export function withoutValues(text: string, spec: TaskSpec | undefined, name = ""): string {
+export function withoutValues(
+  text: string,
+  spec: TaskSpec | undefined,
+  name = "",
+  more: readonly string[] = [],
+): string {
   const { env, mounts } = readWorkload(spec).settings;
   const options = mounts.flatMap(({ volumeOptions }) => Object.values(volumeOptions?.driverConfig?.options ?? {}));
   const settings = [...env, ...options.flatMap((option) => option.split(","))];
-  const values = [...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
+  const values = [...more, ...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
   const known = `${name} ${containerOf(spec)?.image ?? ""} ${HIDDEN}`;
   return values
     .filter((value) => value.length >= MIN_VALUE_LENGTH && !known.includes(value))
