@@ -30,6 +30,13 @@ export function addressAndPort(text: string): { readonly host: string; readonly 
   return { host, port };
 }
 
+/** Parses a list of DNS names. @returns them in lower case */
+export function hostNames(text: string): readonly string[] {
+  const names = text.split(",").map((name) => name.trim().toLowerCase());
+  if (names.every((name) => /^[a-z0-9][a-z0-9._-]{0,252}$/.test(name))) return names;
+  throw new InvalidArgumentError("Must be a comma-separated list of host names, without ports.");
+}
+
 /** Returns a parser for whole numbers within limits. */
 export function integerInRange(min: number, max: number): (text: string) => number {
   return (text) => {

@@ -100,6 +100,10 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
       const { removeUnserved } = await import("./engine-api/listening-socket.js");
       await removeUnserved(sockets.docker);
     }
+    if (flags.dashboard) {
+      const { serveDashboard } = await import("./dashboard/serve.js");
+      servers.push(await serveDashboard(context, flags.dashboard));
+    }
     await node.start();
   } catch (error) {
     // A signal arrived during the start and stopped it, which is not an error.

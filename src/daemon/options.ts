@@ -19,6 +19,7 @@ import {
 import {
   addressAndPort,
   heartbeatSeconds,
+  hostNames,
   hostPort,
   integerInRange,
   managerAddresses,
@@ -63,6 +64,8 @@ export interface RunFlags {
   /** The address on which metrics are served; undefined when none are. */
   readonly metrics: { readonly host: string; readonly port: number } | undefined;
   readonly engineApi: EngineApiFlags;
+  /** Undefined when the dashboard is not served. */
+  readonly dashboard?: DashboardFlags | undefined;
   readonly heartbeatPeriodMs: number;
   readonly election: ElectionFlags;
 }
@@ -72,6 +75,14 @@ export interface EngineApiFlags {
   readonly isOn: boolean;
   /** The TCP address beside the unix socket; undefined for none. */
   readonly address: { readonly host: string; readonly port: number } | undefined;
+}
+
+export interface DashboardFlags {
+  readonly address: { readonly host: string; readonly port: number };
+  /** The operator's own certificate; undefined for a self-signed one. */
+  readonly files: { readonly certificateFile: string; readonly keyFile: string } | undefined;
+  /** The host names that are accepted beside those of the certificate. */
+  readonly names: readonly string[];
 }
 
 /** Settings of the managers' elections. Absent ones have the manager's own defaults. */
@@ -210,6 +221,18 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       "Also serve the Docker Engine API over TLS to clients with a certificate of the cluster, e.g. on 0.0.0.0:2376",
       addressAndPort,
     )
+    .option(
+      "--dashboard-addr <address:port>",
+      'Serve the web dashboard over TLS to holders of a "tsctl dashboard token", e.g. on 0.0.0.0:9443; works while the node is a manager',
+      addressAndPort,
+    )
+    .option("--dashboard-cert <file>", "TLS certificate of the dashboard, with its chain (default: self-signed)")
+    .option("--dashboard-key <file>", "Private key for --dashboard-cert")
+    .option(
+      "--dashboard-name <name,...>",
+      "Host names under which the dashboard is reached, beside those of its certificate",
+      hostNames,
+    )
     .option("--heartbeat-period <seconds>", "Interval between the heartbeats of nodes", heartbeatSeconds, 5)
     .option(
       "--raft-tick-ms <ms>",
@@ -229,6 +252,8 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
       if (flags.hostAccess === false && opening) {
         program.error(`error: --no-host-access conflicts with ${opening}, which gives access to the host: remove one`);
       }
+      const problem = dashboardProblem(flags);
+      if (problem) program.error(`error: ${problem}`);
       accept({ kind: "run", flags: readRunFlags(flags) });
     });
   program
@@ -355,12 +380,36 @@ function readRunFlags(flags: Flags): RunFlags {
       isOn: flags.dockerApi !== false,
       address: flags.dockerApiAddr as EngineApiFlags["address"],
     },
+    dashboard: dashboardFlags(flags),
     heartbeatPeriodMs: Number(flags.heartbeatPeriod) * 1000,
     election: withoutAbsent<ElectionFlags>({
       tickMs: flags.raftTickMs,
       electionTicks: flags.electionTick,
       heartbeatTicks: flags.heartbeatTick,
     }),
+  };
+}
+
+function dashboardProblem({ dashboardAddr, dashboardCert, dashboardKey, dashboardName }: Flags): string | undefined {
+  if ((dashboardCert === undefined) !== (dashboardKey === undefined)) {
+    return "--dashboard-cert and --dashboard-key must be given together";
+  }
+  if (dashboardAddr || (dashboardCert === undefined && !dashboardName)) return undefined;
+  return `${dashboardName ? "--dashboard-name" : "--dashboard-cert"} requires --dashboard-addr`;
+}
+
+function dashboardFlags({
+  dashboardAddr,
+  dashboardCert,
+  dashboardKey,
+  dashboardName,
+}: Flags): DashboardFlags | undefined {
+  if (!dashboardAddr) return undefined;
+  const files = { certificateFile: resolve(String(dashboardCert)), keyFile: resolve(String(dashboardKey)) };
+  return {
+    address: dashboardAddr as DashboardFlags["address"],
+    files: dashboardCert === undefined ? undefined : files,
+    names: (dashboardName as readonly string[] | undefined) ?? [],
   };
 }
 

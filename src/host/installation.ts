@@ -18,6 +18,7 @@ export const BUNDLES = {
   "host-checks": "src/host/main.ts",
   remount: "src/daemon/engine-api/remount.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",
+  dashboard: "src/daemon/dashboard/dashboard-thread.ts",
   "data-plane": "src/agent/network/data-plane/data-plane-worker.ts",
   "ipv6-proxy": "src/agent/ipv6-clients/proxy-worker.ts",
 } as const;

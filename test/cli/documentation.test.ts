@@ -2,13 +2,11 @@
 import test from "ava";
 import { fillBlocks } from "../../scripts/manual/markdown.js";
 import { REFERENCE_PAGES } from "../../scripts/manual/reference.js";
-import { commandsFrom, pathOf, TSCTL } from "../../scripts/manual/tsctl-commands.js";
+import { commandsFrom, isRunnable, pathOf, TSCTL } from "../../scripts/manual/tsctl-commands.js";
 import { sourceText } from "../sources.js";
 import { documentedKeys } from "./documentation.js";
 
-const paths = commandsFrom(TSCTL)
-  .filter(({ commands }) => commands.length === 0)
-  .map(pathOf);
+const paths = commandsFrom(TSCTL).filter(isRunnable).map(pathOf);
 
 for (const [page, blocks] of Object.entries(REFERENCE_PAGES)) {
   test(`the flag tables of ${page} are up to date`, (t) => {

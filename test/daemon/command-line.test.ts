@@ -29,6 +29,11 @@ const wrong: readonly (readonly [readonly string[], RegExp])[] = [
   [["--data-path-port", "80"], /--data-path-port .*integer between 1024 and 49151/],
   [["--no-host-access", "--allow", "gpus"], /--no-host-access conflicts with --allow,/],
   [["--no-host-access", "--docker-api-addr", "127.0.0.1:2376"], /--no-host-access conflicts with --docker-api-addr/],
+  [
+    ["--dashboard-addr", "127.0.0.1:9443", "--dashboard-key", "key.pem"],
+    /--dashboard-cert and --dashboard-key must be given together/,
+  ],
+  [["--dashboard-name", "swarm.test"], /--dashboard-name requires --dashboard-addr/],
 ];
 
 for (const [args, message] of wrong) {

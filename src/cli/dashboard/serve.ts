@@ -3,6 +3,8 @@ import { X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
 import type { Connection } from "../../client/connection.js";
 import { localUser } from "../../client/local-user.js";
+import { credentialsFor } from "../../client/image/credentials.js";
+import { engineSocket } from "../../client/image/look-up.js";
 import { currentCluster } from "../../client/objects.js";
 import type { Session } from "../../dashboard/protocol.js";
 import { serveOnLoopback } from "../../dashboard/server/loopback.js";
@@ -30,6 +32,10 @@ const serveDashboard: Action = async (invocation) => {
     session,
     port,
     assets: dirname(bundlePath("tsctl")),
+    images: {
+      engineSocket: engineSocket(terminal.env.DOCKER_HOST),
+      credentials: (domain) => credentialsFor(domain, terminal.env).catch(() => undefined),
+    },
     onLink: linkPrinter(invocation, session),
     log: (line) => terminal.writeError(`tsctl: ${line}\n`),
   }).catch((error: NodeJS.ErrnoException) => {

@@ -4,6 +4,7 @@ import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { changeNode } from "../../client/nodes/change-node.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { type Pins, requirePins } from "../../client/volumes/pins.js";
@@ -11,7 +12,6 @@ import { heldBy } from "../../client/volumes/volume-states.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { waitForMove } from "../volume/wait-for-move.js";
-import { changeNode } from "./change.js";
 
 /**
  * Moves a node's volumes away, and then applies a change that drains it. Until then the node takes tasks, so that a move that fails can restart its

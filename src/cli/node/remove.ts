@@ -1,10 +1,10 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { strandedByRemoval } from "../../client/nodes/stranded.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { removeAction } from "../remove.js";
 import { printWarnings } from "../render/warnings.js";
-import { strandedByRemoval } from "./stranded.js";
 
 /** Implements `tsctl node rm NODE…`. */
 export const removeNodes = removeAction(async (connection, argument, flags, terminal) => {

@@ -1,13 +1,13 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
+import { changeNode } from "../../client/nodes/change-node.js";
 import { findNode, nodeName, readManagerStatus } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { changeNode } from "./change.js";
 
 /** Implements `tsctl node promote NODE…`. */
 export const promoteNodes: Action = (invocation) =>

@@ -1,5 +1,7 @@
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { changeNode } from "../../client/nodes/change-node.js";
+import { strandedByUpdate } from "../../client/nodes/stranded.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode, UsageError } from "../failure.js";
@@ -10,9 +12,8 @@ import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { parseLabels } from "../values/pair.js";
-import { changeNode, parseAvailability } from "./change.js";
+import { parseAvailability } from "./change.js";
 import { drainWithVolumes } from "./move-volumes.js";
-import { strandedByUpdate } from "./stranded.js";
 
 const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 

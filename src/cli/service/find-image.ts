@@ -1,10 +1,11 @@
 import { credentialsFor, type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
 import type { ImageFacts } from "../../client/image/image-facts.js";
 import { engineSocket, lookUpImage } from "../../client/image/look-up.js";
+import type { ResolvedImage } from "../../client/service-edits.js";
 import { familiarText, type ImageReference, parseImage, withDigest } from "../../model/image-reference.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import type { ImageEdit, ResolvedImage } from "./spec/image.js";
+import type { ImageEdit } from "./spec/image.js";
 import { platformText, runsOn } from "./spec/platforms.js";
 
 interface Finding {

@@ -2,6 +2,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { findNetwork, findPayload, networkName } from "../../client/objects.js";
+import type { ResolvedImage } from "../../client/service-edits.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import { UsageError } from "../failure.js";
@@ -9,7 +10,7 @@ import type { Invocation } from "../invocation.js";
 import type { NetworkFlag } from "../values/text.js";
 import type { ServiceDraft } from "./spec/create.js";
 import { type FileFlag, type Files, fileTarget } from "./spec/files.js";
-import type { ImageEdit, ResolvedImage } from "./spec/image.js";
+import type { ImageEdit } from "./spec/image.js";
 import type { ResolvedReferences } from "./spec/references.js";
 import type { ServiceUpdate } from "./spec/update.js";
 

@@ -1,8 +1,9 @@
 /** Tells the leader how a command wants tags to be resolved, and prints what came of it. */
 import { type ImageReport, ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import type { ResolvedImage } from "../../client/service-edits.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
-import type { ImageEdit, ResolvedImage } from "./spec/image.js";
+import type { ImageEdit } from "./spec/image.js";
 
 /** With `--image` a tag is resolved even if the service has it already, because it may have been rebuilt. */
 export function resolveFor(edit: ImageEdit | undefined): ResolveImages {

@@ -3,30 +3,20 @@
  * heap has a limit of its own.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type Server, Socket } from "node:net";
-import { parentPort, workerData } from "node:worker_threads";
+import type { Server, Socket } from "node:net";
+import { workerData } from "node:worker_threads";
 import { peerUser } from "../../../native-bindings/socket-descriptors.js";
 import { ApiError } from "../../engine-api/route.js";
 import { openEngineApi } from "../../engine-api/server/engine-api.js";
 import { READ_ONLY_SOCKET_LABEL } from "../../model/docker-socket.js";
 import { CLIENT_UNIT } from "../../security/pki/distinguished-name.js";
+import { post, serveUntilIdle } from "../serving-thread.js";
 import { peerAuthor } from "./peer-author.js";
-import {
-  type ApiThreadData,
-  BACKLOG,
-  descriptorOf,
-  type FromApiThread,
-  type Listener,
-  type ToApiThread,
-} from "./protocol.js";
+import { type ApiThreadData, BACKLOG, descriptorOf, type Listener } from "./protocol.js";
 
-/** How often connections are counted per idle timeout, so that the timeout is accurate to 5 % with few wake-ups. */
-const IDLE_CHECKS = 20;
 const READING_TASK = `this socket is read-only: the container has the label ${READ_ONLY_SOCKET_LABEL}`;
 
 const { listeners, managerUid, tls, idleMs, isDebug, ...sockets } = workerData as ApiThreadData;
-const port = parentPort!;
-const post = (message: FromApiThread) => port.postMessage(message);
 const api = openEngineApi({ ...sockets, log: (line) => post({ kind: "log", line }) });
 
 /** Whoever controls the engine is root on this host, so the unprivileged user of the manager is refused. */
@@ -64,20 +54,4 @@ for (const { kind, fd } of listeners) {
   servers.set(kind, server);
 }
 
-port.on("message", (message: ToApiThread) => {
-  if (message.kind === "stop") {
-    void api.close().then(() => process.exit());
-    return;
-  }
-  const { listener, fd } = message;
-  const socket = new Socket({ fd, readable: true, writable: true, allowHalfOpen: true });
-  servers.get(listener)!.emit("connection", socket);
-});
-
-let idleChecks = 0;
-setInterval(() => {
-  idleChecks = api.server.connections === 0 ? idleChecks + 1 : 0;
-  if (idleChecks < IDLE_CHECKS) return;
-  post({ kind: "idle" });
-  void api.close().then(() => process.exit());
-}, idleMs / IDLE_CHECKS).unref();
+serveUntilIdle({ servers, idleMs, connections: () => api.server.connections, close: () => api.close() });

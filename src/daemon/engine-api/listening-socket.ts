@@ -16,6 +16,7 @@ import {
 import { createServer, type ListenOptions } from "node:net";
 import { dirname } from "node:path";
 import { duplicateDescriptor } from "../../../native-bindings/socket-descriptors.js";
+import { formatHostPort } from "../addresses/choose.js";
 import { isServed } from "../local-api/local-server.js";
 import { descriptorOf, type Listener } from "./protocol.js";
 
@@ -127,6 +128,25 @@ export async function listenTcp(host: string, port: number): Promise<ListeningSo
   const fd = await listen({ host, port }, () => {});
   return { kind: "tcp", fd, close: () => closeSync(fd) };
 }
+
+/** Opens the TCP socket that a flag asks for. @param what names the server @throws Error that names the flag */
+export async function listenForFlag(
+  { host, port }: { readonly host: string; readonly port: number },
+  what: string,
+  flag: string,
+): Promise<ListeningSocket> {
+  try {
+    return await listenTcp(host, port);
+  } catch (error) {
+    const reason = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? (error as Error).message;
+    throw new Error(`cannot serve ${what} at ${formatHostPort(host, port)}: ${reason}; check ${flag}`);
+  }
+}
+
+const REASONS: Readonly<Record<string, string>> = {
+  EADDRINUSE: "address already in use",
+  EADDRNOTAVAIL: "not an address of this host",
+};
 
 /**
  * Binds a socket, and returns a duplicate of its descriptor that no Node server owns.

@@ -32,7 +32,7 @@ export type ToApiThread =
   { readonly kind: "connection"; readonly listener: Listener["kind"]; readonly fd: number } | { readonly kind: "stop" };
 
 export type FromApiThread =
-  | { readonly kind: "log" | "debug"; readonly line: string }
+  | { readonly kind: "log" | "info" | "debug"; readonly line: string }
   /** Nobody has used the API for a while: the thread accepts nothing more, and ends. */
   | { readonly kind: "idle" };
 

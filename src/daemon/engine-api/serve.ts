@@ -1,11 +1,10 @@
 /** Serves the Docker Engine API on unix sockets, for users and for tasks, and, where that is wanted, by TCP. */
 import { hasRuntime } from "../../agent/engine/oci-runtime.js";
 import { taskSockets } from "../../model/local-sockets.js";
-import { formatHostPort } from "../addresses/choose.js";
 import type { LocalServer } from "../local-api/local-server.js";
 import type { NodeContext } from "../manager/node-manager.js";
 import { EngineApiListener } from "./engine-api-listener.js";
-import { type ListeningSocket, listenForTasks, listenTcp, listenUnix } from "./listening-socket.js";
+import { type ListeningSocket, listenForFlag, listenForTasks, listenUnix } from "./listening-socket.js";
 import { renewMounts } from "./renew-mounts.js";
 import { serverKey } from "./server-key.js";
 
@@ -30,7 +29,7 @@ export async function serveEngineApi({ flags, sockets, state, managerUser, log }
       listening.push(await listenForTasks("task", full, hasEngine));
       listening.push(await listenForTasks("reading task", readOnly, hasEngine));
     }
-    if (address) listening.push(await tcpSocket(address));
+    if (address) listening.push(await listenForFlag(address, "the Docker Engine API", "--docker-api-addr"));
     const listener = new EngineApiListener({
       sockets: listening,
       controlSocket: sockets.control,
@@ -54,19 +53,3 @@ export async function serveEngineApi({ flags, sockets, state, managerUser, log }
     throw error;
   }
 }
-
-async function tcpSocket({ host, port }: { readonly host: string; readonly port: number }): Promise<ListeningSocket> {
-  try {
-    return await listenTcp(host, port);
-  } catch (error) {
-    const reason = REASONS[(error as NodeJS.ErrnoException).code ?? ""] ?? (error as Error).message;
-    throw new Error(
-      `cannot serve the Docker Engine API at ${formatHostPort(host, port)}: ${reason}; check --docker-api-addr`,
-    );
-  }
-}
-
-const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: "address already in use",
-  EADDRNOTAVAIL: "not an address of this host",
-};

@@ -1,5 +1,5 @@
 /**
- * Creates the key and the self-signed certificate with which the Engine API is served by TCP. Docker's clients verify the name or address that they
+ * Creates the key and the self-signed certificate with which the Engine API or the dashboard is served by TCP. Docker's clients verify the name or address that they
  * connect to, which node certificates do not contain. So users give this certificate to their clients as the CA (`--tlscacert`).
  */
 import { readFileSync } from "node:fs";
@@ -10,17 +10,27 @@ import type { ServerKey } from "../../engine-api/server/client-authenticator.js"
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { selfSignedCertificate } from "../../security/pki/self-signed.js";
 
-const KEY_FILE = "docker-api-key.pem";
-/** The certificate that clients are given as their CA. It holds no secret, and is world-readable. */
-const CERTIFICATE_FILE = "docker-api.pem";
+/** Returns where a server's key and certificate are kept. The certificate holds no secret, and is world-readable. */
+export function serverKeyFiles(
+  folder: string,
+  server: string,
+): { readonly keyFile: string; readonly certificateFile: string } {
+  return { keyFile: join(folder, `${server}-key.pem`), certificateFile: join(folder, `${server}.pem`) };
+}
 
 /**
  * Loads the server's key and certificate, and creates them on first use.
  * @param folder the state folder, so that clients need the certificate only once
  * @param host the address that the server listens at
+ * @param names the server's names beside the host's
  */
-export function serverKey(folder: string, host: string): ServerKey {
-  const [keyFile, certificateFile] = [join(folder, KEY_FILE), join(folder, CERTIFICATE_FILE)];
+export function serverKey(
+  folder: string,
+  host: string,
+  server = "docker-api",
+  names: readonly string[] = [],
+): ServerKey {
+  const { keyFile, certificateFile } = serverKeyFiles(folder, server);
   try {
     return { keyPem: readFileSync(keyFile, "utf8"), certificatePem: readFileSync(certificateFile, "utf8") };
   } catch (error) {
@@ -31,8 +41,8 @@ export function serverKey(folder: string, host: string): ServerKey {
   const made = selfSignedCertificate(
     {
       organization: "tswarm",
-      organizationalUnit: "docker-api",
-      dnsNames: [hostname(), "localhost"],
+      organizationalUnit: server,
+      dnsNames: [hostname(), "localhost", ...names],
       addresses: [...addresses].filter((address) => !/^(0\.0\.0\.0|::|fe80:.*)$/.test(address)).map(ipToBytes),
     },
     Date.now(),

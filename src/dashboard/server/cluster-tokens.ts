@@ -34,7 +34,6 @@ export class ClusterTokens implements Gate {
   }
 
   async sessionOf(key: string): Promise<Session> {
-    if (key === "") throw new HttpError(401, `a token is needed: ${ADVICE}`);
     const hash = hashOfSecret(key);
     const find = () => this.#tokens.find((token) => token.hash === hash);
     const isKnown = find() !== undefined;
@@ -45,6 +44,7 @@ export class ClusterTokens implements Gate {
     }
     const token = performance.now() - this.#listedMs < GRACE_MS ? find() : undefined;
     if (!token && this.#problem !== "") throw new HttpError(503, this.#problem);
+    if (key === "") throw new HttpError(401, `a token is needed: ${ADVICE}`);
     if (!token) throw new HttpError(401, `this token is wrong or was revoked: ${ADVICE}`);
     if (token.expiresMs <= Date.now()) throw new HttpError(401, `this token has expired: ${ADVICE}`);
     return { name: token.name, role: token.role };

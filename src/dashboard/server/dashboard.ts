@@ -1,9 +1,12 @@
 /** Answers the dashboard's HTTP requests, for `tsctl dashboard` and for tswarmd alike. */
 import type { IncomingMessage, ServerOptions, ServerResponse } from "node:http";
 import { pause } from "../../async/wakeup.js";
+import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { stackOf } from "../../log/stack-trace.js";
+import type { ImageAccess } from "../actions/images.js";
 import type { Refusal, Route, Session } from "../protocol.js";
+import { ActionRequests } from "./action-requests.js";
 import { EventStream, eventOf } from "./event-stream.js";
 import type { Gate } from "./gate.js";
 import { HttpError, INTERNAL_ERROR, statusOf } from "./http-error.js";
@@ -17,6 +20,9 @@ export interface DashboardOptions extends LiveViewsOptions {
   readonly site: Site;
   /** The folder with the page's bundles. */
   readonly assets: string;
+  readonly images: ImageAccess;
+  /** Returns the connection through which a session makes changes, which names their author. */
+  readonly connectionOf: (session: Session) => Connection;
   readonly onLogin?: (session: Session, address: string) => void;
 }
 
@@ -42,6 +48,7 @@ export class Dashboard {
   readonly #options: DashboardOptions;
   readonly #files: PageFiles;
   readonly #views: LiveViews;
+  readonly #actions = new ActionRequests();
   /** The open streams, each with the name of its session. */
   readonly #tabs = new Map<EventStream, string>();
   readonly #requests = new Map<string, number>();
@@ -99,6 +106,13 @@ export class Dashboard {
     this.#count(session);
     if (path === "/api/stream") {
       return this.#stream(Object.fromEntries(new URLSearchParams(query)), key, session, request, response);
+    }
+    if (path === "/api/plan" || path === "/api/apply") {
+      if (session.role !== "operator") throw new HttpError(403, "a viewer cannot change anything");
+      const context = { connection: this.#options.connectionOf(session), images: this.#options.images };
+      const body = await readJson(request);
+      const answer = path === "/api/plan" ? this.#actions.plan(context, body) : this.#actions.apply(context, body);
+      return writeJson(response, 200, await answer);
     }
     if (path !== "/api/logout") throw new HttpError(404, "page not found");
     gate.logOut(key);

@@ -1,6 +1,7 @@
 import { RpcError, UnreachableError } from "../../client/connection.js";
 import { ClientError, NotFoundError } from "../../client/failure.js";
 import { Status } from "../../client/rpc/status.js";
+import { OutdatedPlanError } from "../actions/prepared-action.js";
 
 /** Refuses a request with an HTTP status, and one line for the user. */
 export class HttpError extends ClientError {
@@ -24,6 +25,7 @@ export const INTERNAL_ERROR = "internal error: see the log of the dashboard's se
 
 export function statusOf(error: ClientError): number {
   if (error instanceof HttpError) return error.status;
+  if (error instanceof OutdatedPlanError) return 409;
   if (error instanceof UnreachableError) return 503;
   if (error instanceof NotFoundError) return 404;
   return (error instanceof RpcError ? RPC_STATUSES[error.code] : undefined) ?? 400;

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { ANONYMOUS } from "../actions/images.js";
 import type { Session } from "../protocol.js";
 import { VIEWS } from "../views/views.js";
 import { Dashboard, type DashboardOptions, MAX_CONNECTIONS, SERVER_OPTIONS } from "./dashboard.js";
@@ -10,7 +11,7 @@ import type { Site } from "./request-guard.js";
 
 export interface LoopbackOptions
   extends Pick<DashboardOptions, "connection" | "assets">,
-    Partial<Pick<DashboardOptions, "views" | "log">> {
+    Partial<Pick<DashboardOptions, "views" | "log" | "images">> {
   readonly session: Session;
   /** Without a port, a free one is chosen. */
   readonly port?: number | undefined;
@@ -42,7 +43,8 @@ export async function serveOnLoopback(options: LoopbackOptions): Promise<Loopbac
   const origin = `http://${ADDRESS}:${(server.address() as AddressInfo).port}`;
   const gate = new OneTimeLinks(session, (token) => onLink(`${origin}/#token=${token}`));
   const log = (line: string) => void process.stderr.write(`${line}\n`);
-  const dashboard = new Dashboard({ views: VIEWS, log, ...rest, gate, site: SITE });
+  const connectionOf = () => options.connection;
+  const dashboard = new Dashboard({ views: VIEWS, log, images: ANONYMOUS, ...rest, gate, site: SITE, connectionOf });
   server.on("request", (request, response) => void dashboard.answer(request, response));
   dashboard.prepare();
   gate.renew();

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { type ServiceSpec, ServiceSpec as ServiceSpecCodec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { randomName } from "../../../client/random-name.js";
+import { withImage } from "../../../client/service-edits.js";
 import { hasChosenPlatforms } from "../../../model/labels/spec-labels.js";
 import { processRuntime } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
@@ -16,7 +17,7 @@ import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
 import { addHealthFlags } from "./health.js";
-import { type ImageEdit, parseImageFlag, readImageEdit, withImage } from "./image.js";
+import { type ImageEdit, parseImageFlag, readImageEdit } from "./image.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readMode } from "./mode.js";
 import { addPlacementFlags, readPlacement } from "./placement.js";

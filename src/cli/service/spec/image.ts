@@ -1,6 +1,5 @@
-/** Handles the image that a service runs, and what was found out about it. */
+/** Handles the flags for the image that a service runs. */
 import type { Command } from "commander";
-import type { ContainerSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../../model/image-reference.js";
 import { UsageError } from "../../failure.js";
@@ -16,17 +15,6 @@ export interface ImageEdit {
   readonly isLookedUp: boolean;
   /** Whether nodes get the registry credentials of this host's user. */
   readonly withAuth: boolean;
-}
-
-export interface ResolvedImage {
-  /** The image, with its digest when it is known. */
-  readonly image: string;
-  /** The platforms that the image runs on; empty when they are not known, undefined when the image stays the same. */
-  readonly platforms: readonly Platform[] | undefined;
-  /** The credentials in the form of X-Registry-Auth; undefined to keep those that the nodes have. */
-  readonly registryAuth: string | undefined;
-  /** The lines to print about a look-up that has failed, unless the leader makes its own. */
-  readonly warning?: string;
 }
 
 /** Adds --image to `create` or `update`. */
@@ -59,23 +47,4 @@ export function parseImageFlag(text: string, flag: string): string {
   const image = parseImage(text);
   if (!image) throw new UsageError(`${flag}: "${text}" ${imageProblem(text)}`);
   return familiarText(withDefaultTag(image));
-}
-
-/** Returns the task with the image that was found. @param isChosen whether the user has chosen the platforms, which are then kept */
-export function withImage(task: TaskSpec, found: ResolvedImage, isChosen: boolean): TaskSpec {
-  if (task.runtime?.$case !== "container") return task;
-  const { value } = task.runtime;
-  const platforms = (isChosen ? undefined : found.platforms) ?? task.placement?.platforms ?? [];
-  const placement = task.placement ?? { constraints: [], preferences: [], platforms: [], maxReplicas: 0 };
-  return {
-    ...task,
-    runtime: { $case: "container", value: { ...value, image: found.image, pullOptions: pullOptions(value, found) } },
-    placement: task.placement || platforms.length > 0 ? { ...placement, platforms } : undefined,
-  };
-}
-
-/** Returns the credentials. Those of one registry are not sent to another. */
-function pullOptions(before: ContainerSpec, { image, registryAuth }: ResolvedImage): ContainerSpec["pullOptions"] {
-  if (registryAuth !== undefined) return { registryAuth };
-  return parseImage(before.image)?.domain === parseImage(image)?.domain ? before.pullOptions : undefined;
 }

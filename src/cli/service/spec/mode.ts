@@ -1,6 +1,7 @@
 /** Reads and changes how many tasks a service or a job has. */
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { scaledMode } from "../../../client/service-edits.js";
 import { isJob } from "../../../model/service-spec.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
@@ -81,16 +82,11 @@ export function readModeEdit(flags: FlagReader): (spec: ServiceSpec) => Mode {
 
 /** Returns the mode with another number of replicas, or of completions of a replicated job. @throws UsageError for any other mode */
 export function withReplicas(spec: ServiceSpec, replicas: number, flag: string): Mode {
-  const { mode } = spec;
-  if (mode?.$case === "replicatedJob") {
-    return { $case: "replicatedJob", value: { ...mode.value, totalCompletions: replicas } };
-  }
-  if (mode !== undefined && mode.$case !== "replicated") {
-    throw new UsageError(
-      `${flag}: service ${spec.annotations?.name} is not replicated: its mode determines the number of tasks`,
-    );
-  }
-  return { $case: "replicated", value: { replicas } };
+  const mode = scaledMode(spec, replicas);
+  if (mode) return mode;
+  throw new UsageError(
+    `${flag}: service ${spec.annotations?.name} is not replicated: its mode determines the number of tasks`,
+  );
 }
 
 function parseConcurrent(text: string, flag: string): number {

@@ -1,6 +1,6 @@
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import type { ResolvedImage } from "../../../client/service-edits.js";
 import type { Files } from "./files.js";
-import type { ResolvedImage } from "./image.js";
 
 /** The objects that the names on a command line stand for. */
 export interface ResolvedReferences {

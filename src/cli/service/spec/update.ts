@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { NetworkAttachmentConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { withImage } from "../../../client/service-edits.js";
 import { hasChosenPlatforms } from "../../../model/labels/spec-labels.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
@@ -15,7 +16,7 @@ import { addContainerFlags } from "./container.js";
 import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
 import { addHealthFlags } from "./health.js";
-import { type ImageEdit, readImageEdit, withImage } from "./image.js";
+import { type ImageEdit, readImageEdit } from "./image.js";
 import { addListEditFlags, readListEdits } from "./lists.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readModeEdit } from "./mode.js";

@@ -2,11 +2,11 @@
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Connection } from "../../client/connection.js";
-import { listServices, listTasks, nodeName, serviceName } from "../../client/objects.js";
-import { listPins } from "../../client/volumes/pins.js";
-import { type HeldVolume, heldBy } from "../../client/volumes/volume-states.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volume-use.js";
+import type { Connection } from "../connection.js";
+import { listServices, listTasks, nodeName, serviceName } from "../objects.js";
+import { listPins } from "../volumes/pins.js";
+import { type HeldVolume, heldBy } from "../volumes/volume-states.js";
 
 /** How many volumes get a line, so that the commands below them stay on the screen. */
 const MAX_LINES = 10;

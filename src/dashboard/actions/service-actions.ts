@@ -1,0 +1,207 @@
+/** Scales, updates, restarts and rolls back services, as the commands of `tsctl service` do. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { FieldChange, Revision } from "../../api/generated/tswarm/v1/history.js";
+import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { type ImageReport, ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
+import { changeService, rollBackService } from "../../client/change-service.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError, NotFoundError } from "../../client/failure.js";
+import { findRevision, listRevisions, rollBackTo } from "../../client/history/revisions.js";
+import { NoHistoryError } from "../../client/history/support.js";
+import { hasTags, previewImages } from "../../client/image/service-writes.js";
+import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../client/objects.js";
+import { scaledMode, withImage } from "../../client/service-edits.js";
+import { volumeWarnings } from "../../client/volumes/check-service.js";
+import { unlessOutdated } from "../../client/volumes/pins.js";
+import { familiarText } from "../../model/image-reference.js";
+import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
+import { specChanges } from "../../model/spec-changes.js";
+import { containerOf } from "../../model/workload.js";
+import type { Action, ActionPlan } from "../protocol.js";
+import { HIDDEN } from "../server/hidden-values.js";
+import { updateEffects } from "./effects.js";
+import { checkOptions, findImage, readImage } from "./images.js";
+import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";
+
+type ServiceAction = Extract<Action, { readonly serviceId: string }>;
+type Specified = Service & { readonly spec: ServiceSpec };
+
+/** What an action makes of a service. */
+interface Edit {
+  readonly title: string;
+  readonly command: string;
+  readonly spec: ServiceSpec;
+  readonly resolve?: ResolveImages;
+  /** What to say about the image unless the leader looks it up. */
+  readonly imageWarning?: string | undefined;
+  readonly rollback?: { readonly revision: number | undefined; readonly undone: readonly Revision[] };
+}
+
+const NO_PLAN =
+  "the leader cannot predict what happens to the tasks, because it is Docker's or runs an earlier release";
+
+export async function prepareServiceAction(context: ActionContext, action: ServiceAction): Promise<PreparedAction> {
+  const { connection } = context;
+  const { serviceId } = action;
+  const { service: found } = await connection.call(ControlService.getService, { serviceId, insertDefaults: false });
+  if (!found?.spec?.task) throw new NotFoundError(`no such service: ${serviceId}`);
+  const service = { ...found, spec: found.spec };
+  const edit = await editOf(context, service, action);
+  return {
+    // The version also changes with an image that was rebuilt under its tag.
+    basis: basisOf(action, service.specVersion, service.spec, edit.spec),
+    plan: () => plan(context, service, edit),
+    apply: () => apply(connection, service, edit),
+  };
+}
+
+async function editOf({ connection, images }: ActionContext, service: Specified, action: ServiceAction): Promise<Edit> {
+  const { spec } = service;
+  const name = serviceName(service);
+  switch (action.kind) {
+    case "scale": {
+      const { replicas } = action;
+      const mode = scaledMode(spec, replicas);
+      if (!mode) throw new ClientError(`service ${name} is not replicated: its mode determines the number of tasks`);
+      return {
+        title: `Scale ${name} to ${replicas}`,
+        command: `tsctl service scale ${name}=${replicas}`,
+        spec: { ...spec, mode },
+      };
+    }
+    case "restart":
+      return { title: `Restart ${name}`, command: `tsctl service update --force ${name}`, spec: forced(spec) };
+    case "update-image": {
+      const container = containerOf(spec.task);
+      if (!container) throw new ClientError(`service ${name} runs no container, so it has no image`);
+      const image = readImage(action.image);
+      const found = await findImage(image, images, container.labels[PULL_LABEL] !== "never");
+      return {
+        title: `Update ${name} to ${familiarText(image)}`,
+        command: `tsctl service update --image ${familiarText(image)} ${name}`,
+        spec: { ...spec, task: withImage(spec.task!, found, hasChosenPlatforms(spec)) },
+        resolve: ResolveImages.ALWAYS,
+        imageWarning: found.warning,
+      };
+    }
+    case "roll-back":
+      return action.revision === undefined
+        ? toPrevious(connection, service)
+        : toRevision(connection, service, action.revision);
+  }
+}
+
+async function toPrevious(connection: Connection, service: Service): Promise<Edit> {
+  const name = serviceName(service);
+  if (!service.previousSpec) throw new ClientError(`service ${name} does not have a previous spec`);
+  const revisions = await listRevisions(connection, service.id).catch((error: unknown) => {
+    if (error instanceof NoHistoryError) return [];
+    throw error;
+  });
+  return {
+    title: `Roll back ${name}`,
+    command: `tsctl service rollback ${name}`,
+    spec: service.previousSpec,
+    rollback: { revision: undefined, undone: revisions.slice(-1) },
+  };
+}
+
+async function toRevision(connection: Connection, service: Service, revision: number): Promise<Edit> {
+  const name = serviceName(service);
+  const revisions = await listRevisions(connection, service.id);
+  return {
+    title: `Roll back ${name} to revision ${revision}`,
+    command: `tsctl service rollback --to ${revision} ${name}`,
+    spec: findRevision(service, revisions, revision).spec!,
+    rollback: { revision, undone: revisions.filter(({ number }) => number > revision) },
+  };
+}
+
+async function plan(
+  { connection, images }: ActionContext,
+  service: Specified,
+  edit: Edit,
+): Promise<Omit<ActionPlan, "basis">> {
+  const { title, command, spec, rollback } = edit;
+  const isRollback = rollback !== undefined;
+  const [report, nodes, networks, ofVolumes] = await Promise.all([
+    previewImage(connection, service, edit),
+    listNodes(connection),
+    listNetworks(connection),
+    volumeWarnings(connection, { current: service, spec, isRollback }, checkOptions(images)),
+  ]);
+  const networkNames = new Map(networks.map((network) => [network.id, networkName(network)]));
+  const nodeNames = new Map(nodes.map((node) => [node.id, nodeName(node)]));
+  const written = specChanges(service.spec, spec, (id) => networkNames.get(id) ?? id);
+  const rebuilt = written.some(({ field }) => field === "image") ? [] : rebuiltImages(report, rollback?.undone ?? []);
+  // A tag that stands for another image replaces all tasks, as a forced update does.
+  const request = {
+    serviceId: service.id,
+    spec: rebuilt.length > 0 ? { ...spec, task: forced(service.spec).task } : spec,
+  };
+  const placement = await unlessOutdated(connection.call(PlannerService.planUpdate, request));
+  const { effects, warnings } = placement
+    ? updateEffects({ spec, isRollback, plan: placement, nodeName: (id) => nodeNames.get(id) || id })
+    : { effects: [], warnings: [NO_PLAN] };
+  return {
+    title,
+    command,
+    changes: [...rebuilt, ...written.map(shownChange)],
+    effects,
+    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes],
+  };
+}
+
+/** Asks the leader what the tags would stand for. A rollback resolves none. @throws ClientError when the image would be refused */
+async function previewImage(connection: Connection, { id }: Service, edit: Edit): Promise<ImageReport | undefined> {
+  const { spec, resolve = ResolveImages.WHEN_NEW, rollback } = edit;
+  if (rollback || !hasTags(spec)) return undefined;
+  const [report] =
+    (await previewImages(connection, [{ serviceId: id, serviceVersion: undefined, spec, resolve }])) ?? [];
+  if (report?.refusal) throw new ClientError(report.refusal);
+  return report;
+}
+
+/** Lists the tags that stay and will stand for another image, which specifications do not show. @param undone the revisions that a rollback undoes */
+function rebuiltImages(report: ImageReport | undefined, undone: readonly Revision[]): ActionPlan["changes"] {
+  const field = "image";
+  if (report) {
+    return report.changes.map(({ image, before, after }) => ({
+      field,
+      before: before === "" ? image : `${image} (${before})`,
+      after: `${image} (${after})`,
+    }));
+  }
+  const changes = undone.flatMap((revision) => revision.changes.filter((change) => change.field === field));
+  const [before = "", after = ""] = [changes.at(-1)?.after, changes[0]?.before];
+  return before === after || after === "" ? [] : [{ field, before, after }];
+}
+
+async function apply(connection: Connection, service: Specified, edit: Edit): Promise<readonly string[]> {
+  const { spec, resolve = ResolveImages.WHEN_NEW, rollback } = edit;
+  if (rollback) {
+    const { revision } = rollback;
+    await (revision === undefined ? rollBackService(connection, service) : rollBackTo(connection, service, revision));
+    return [];
+  }
+  const change = (current: ServiceSpec) => {
+    if (basisOf(current) !== basisOf(service.spec)) throw new OutdatedPlanError();
+    return spec;
+  };
+  return imageWarnings((await changeService(connection, service, change, { resolve })).report, edit);
+}
+
+function imageWarnings(report: ImageReport | undefined, { imageWarning }: Edit): readonly string[] {
+  if (report?.isLookedUp) return report.warnings;
+  return imageWarning === undefined ? [] : [imageWarning];
+}
+
+function forced(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, task: { ...spec.task!, forceUpdate: spec.task!.forceUpdate + 1 } };
+}
+
+function shownChange({ field, before, after, hidden }: FieldChange): ActionPlan["changes"][number] {
+  return hidden ? { field, before: HIDDEN, after: HIDDEN } : { field, before, after };
+}
