@@ -32,6 +32,7 @@ const GROUPS = [
   "database-move",
   "migrate",
   "engine-api",
+  "dashboard",
   "scale",
   "tsctl",
   "stack-deploy",

@@ -2,9 +2,9 @@
 import { X509Certificate } from "node:crypto";
 import { dirname } from "node:path";
 import type { Connection } from "../../client/connection.js";
-import { localUser } from "../../client/local-user.js";
 import { credentialsFor } from "../../client/image/credentials.js";
 import { engineSocket } from "../../client/image/look-up.js";
+import { localUser } from "../../client/local-user.js";
 import { currentCluster } from "../../client/objects.js";
 import type { Session } from "../../dashboard/protocol.js";
 import { serveOnLoopback } from "../../dashboard/server/loopback.js";

@@ -4,6 +4,7 @@ import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/d
 import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
+import { withoutValues } from "../../client/diagnosis/hidden-values.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
@@ -30,11 +31,14 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
 }
 
 export function viewerService(service: Service): Service {
-  const { spec, previousSpec } = service;
+  const { spec, previousSpec, updateStatus } = service;
+  const cleaned = (text: string) =>
+    viewerError(viewerError(text, spec?.task, spec?.annotations), previousSpec?.task, spec?.annotations);
   return getOrAdd(services, service, () => ({
     ...service,
     spec: spec && viewerSpec(spec),
     previousSpec: previousSpec && viewerSpec(previousSpec),
+    updateStatus: updateStatus && { ...updateStatus, message: cleaned(updateStatus.message) },
   }));
 }
 
@@ -44,6 +48,7 @@ export function viewerTask(task: Task): Task {
     spec: task.spec && viewerTaskSpec(task.spec),
     serviceAnnotations: viewerAnnotations(task.serviceAnnotations),
     logDriver: viewerDriver(task.logDriver),
+    status: task.status && { ...task.status, err: viewerError(task.status.err, task.spec, task.serviceAnnotations) },
   }));
 }
 
@@ -57,6 +62,11 @@ export function viewerConfig(config: Config): Config {
 
 export function viewerVolume(volume: NodeVolume): NodeVolume {
   return { ...volume, options: viewerVolumeOptions(volume.options) };
+}
+
+/** An engine quotes the options of a mount that fails, and a health check may print a variable. */
+function viewerError(text: string, spec: TaskSpec | undefined, service: Annotations | undefined): string {
+  return text === "" ? text : withoutValues(text, spec, service?.name);
 }
 
 function viewerTaskSpec(spec: TaskSpec): TaskSpec {

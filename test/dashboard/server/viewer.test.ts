@@ -1,16 +1,21 @@
 /** Tests that no view can show a viewer an environment value, the content of a config or a volume option. */
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
+import { Semaphore } from "../../../src/agent/concurrency.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeVolume } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { readEvents } from "../../../src/client/history/events.js";
 import { listRevisions } from "../../../src/client/history/revisions.js";
 import { listConfigs, listServices, listTasks } from "../../../src/client/objects.js";
 import type { Role, Route } from "../../../src/dashboard/protocol.js";
+import { MAX_TABS_PER_NAME } from "../../../src/dashboard/server/dashboard.js";
 import { viewerVolume } from "../../../src/dashboard/server/hidden-values.js";
 import type { View, ViewContext } from "../../../src/dashboard/views/view.js";
 import { VIEWS } from "../../../src/dashboard/views/views.js";
 import { volumeKind } from "../../../src/model/volume-use.js";
+import { readWorkload } from "../../../src/model/workload.js";
 import { systemClock } from "../../../src/store/clock.js";
 import { WITHOUT_HEARTBEATS } from "../../manager/manager-group.js";
 import { TestCluster } from "../../manager/test-cluster.js";
@@ -46,6 +51,14 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
       "--label",
       `tswarm.pre-start=${JSON.stringify([{ command: ["migrate"], environment: { KEY: "private-step" } }])}`,
     ],
+  );
+  const [agent] = cluster.agents;
+  const isFailing = (task: Task) => readWorkload(task.spec).settings.env.includes("KEY=private-process");
+  await until("the worker has a task", () => [...agent!.tasks.values()].some(isFailing));
+  await agent!.report(
+    [...agent!.tasks.values()].find(isFailing)!.id,
+    TaskState.FAILED,
+    "unhealthy: private-process is wrong",
   );
   await cluster.manager.idle();
   return cluster;
@@ -90,6 +103,7 @@ test("a view that shows all it can get shows an operator every value, and a view
   const shown = await shownTo("viewer");
   t.deepEqual(secretsIn(shown), []);
   t.regex(shown, /KEY=\(hidden\)/);
+  t.regex(shown, /unhealthy: \(hidden\) is wrong/);
 });
 
 test("every view works for a viewer, and shows no private value", async (t) => {
@@ -100,23 +114,22 @@ test("every view works for a viewer, and shows no private value", async (t) => {
     return kind ? cluster.manager.store.view((read) => read.all(kind)).map(({ id }) => id) : ["shop"];
   };
   // A tab that a view does not have gives its first one.
-  const tabs = ["", "settings", "history", "logs", "traffic", "why"];
+  const tabs = ["", "settings", "details", "revisions", "history", "logs", "traffic", "why"];
   const routes = Object.keys(VIEWS).flatMap((view) =>
     idsOf(view).flatMap((id) => tabs.map((tab): Route => ({ view, id, tab }))),
   );
-  const partsOf = (route: Route) =>
-    Object.entries(VIEWS[route.view!]!(route)).flatMap(([name, part]) => ("compute" in part ? [name] : []));
+  const partsOf = (route: Route) => Object.keys(VIEWS[route.view!]!(route));
   const distinct = new Map(routes.map((route) => [[route.view, route.id, partsOf(route)].join(), route]));
-  await Promise.all(
-    [...distinct.values()].map(async (route, index, all) => {
-      const tab = await client.open(route);
-      await until(`${JSON.stringify(route)} is complete`, () =>
-        partsOf(route).every((name) => tab.of(name).length > 0),
-      );
-      tab.close();
-      t.deepEqual(secretsIn(tab.messages), [], `${index + 1} of ${all.length}: ${JSON.stringify(route)}`);
-    }),
-  );
+  const turns = new Semaphore(MAX_TABS_PER_NAME / 2);
+  const look = async (route: Route) => {
+    const tab = await client.open(route);
+    // The agent has no logs.
+    const parts = partsOf(route).filter((name) => name !== "logs");
+    await until(`${JSON.stringify(route)} is complete`, () => parts.every((name) => tab.of(name).length > 0));
+    tab.close();
+    t.deepEqual(secretsIn(tab.messages), [], JSON.stringify(route));
+  };
+  await Promise.all([...distinct.values()].map((route) => turns.run(() => look(route))));
   t.deepEqual(logged, []);
 });
 
