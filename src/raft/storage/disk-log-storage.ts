@@ -143,6 +143,7 @@ class DiskLogStorage implements SealedLogStorage {
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       syncP50Ms: this.#syncTimes.percentile(0.5),
       syncP99Ms: this.#syncTimes.percentile(0.99),
+      syncs: this.#syncTimes.totals,
       keyId: this.#log.keyId ?? this.#options.keyRing.current.id,
       keys: this.#keysInUse().size,
     };

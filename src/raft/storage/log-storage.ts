@@ -29,6 +29,8 @@ export interface LogStorageStats {
   /** The median duration of the last syncs; 0 when there were none. */
   readonly syncP50Ms: number;
   readonly syncP99Ms: number;
+  /** The number and the total duration of all syncs since the log was opened. */
+  readonly syncs?: { readonly count: number; readonly sumMs: number };
   readonly keyId: string;
   /** The number of keys with which existing data are sealed. */
   readonly keys: number;

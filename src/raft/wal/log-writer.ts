@@ -31,9 +31,16 @@ const MAX_SAMPLES = 1024;
 export class SyncTimes {
   readonly #ms = new Float64Array(MAX_SAMPLES);
   #count = 0;
+  #sumMs = 0;
 
   add(ms: number): void {
     this.#ms[this.#count++ % MAX_SAMPLES] = ms;
+    this.#sumMs += ms;
+  }
+
+  /** The number and the total duration of all syncs, not only the recent ones. */
+  get totals(): { readonly count: number; readonly sumMs: number } {
+    return { count: this.#count, sumMs: this.#sumMs };
   }
 
   /**
