@@ -34,6 +34,7 @@ const GROUPS = [
   "engine-api",
   "dashboard",
   "scale",
+  "metrics",
   "tsctl",
   "stack-deploy",
 ];

@@ -10,7 +10,6 @@ import { localInfoService, localNodeService } from "./local-api/local-node-servi
 import { type LocalServer, serveGroup, serveLocally } from "./local-api/local-server.js";
 import { localTasksServices } from "./local-api/local-tasks-service.js";
 import { localVolumeNeedsService } from "./local-api/local-volume-needs-service.js";
-import { ManagerClient } from "./manager/manager-client.js";
 import { findManagerUser } from "./manager/manager-user.js";
 import type { NodeContext } from "./manager/node-manager.js";
 import { checkLeave, leaveCluster } from "./node/leave.js";
@@ -89,9 +88,8 @@ async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
     servers.push(await serveLocally(sockets.node, services, undefined, log));
     if (managerUser) servers.push(await serveGroup(sockets.info, localInfoService(node, log), managerUser.gid, log));
     if (flags.metrics) {
-      const { serveMetrics } = await import("./metrics.js");
-      const manager = new ManagerClient(sockets.control);
-      servers.push(await serveMetrics(flags.metrics, { info: () => node.info(), manager }));
+      const { daemonSources, serveMetrics } = await import("./metrics/serve.js");
+      servers.push(await serveMetrics(flags.metrics, daemonSources(context, node)));
     }
     if (flags.engineApi.isOn) {
       const { serveEngineApi } = await import("./engine-api/serve.js");

@@ -30,12 +30,24 @@ export interface ForwarderStats {
   noUpstream: number;
   /** Attempts at one server that ended without a usable answer. */
   failedTries: number;
+  /** Forwarded queries for which every server has failed or refused. */
+  failed: number;
+  /** The total time that the forwarded queries have taken, without those that are outstanding. */
+  waitedMs: number;
 }
 
 export class Forwarder {
   readonly #options: Required<ForwarderOptions>;
   readonly #perSandbox = new Map<string, number>();
-  readonly stats: ForwarderStats = { forwarded: 0, outstanding: 0, overLimit: 0, noUpstream: 0, failedTries: 0 };
+  readonly stats: ForwarderStats = {
+    forwarded: 0,
+    outstanding: 0,
+    overLimit: 0,
+    noUpstream: 0,
+    failedTries: 0,
+    failed: 0,
+    waitedMs: 0,
+  };
 
   constructor(options: ForwarderOptions) {
     this.#options = { timeoutMs: 1500, maxPerSandbox: 256, maxPerNode: 1024, ...options };
@@ -67,10 +79,12 @@ export class Forwarder {
     this.#perSandbox.set(sandbox, waiting + 1);
     this.stats.outstanding++;
     this.stats.forwarded++;
+    const startMs = performance.now();
     try {
       return await this.#ask(query, transport, servers);
     } finally {
       this.stats.outstanding--;
+      this.stats.waitedMs += performance.now() - startMs;
       const left = this.#perSandbox.get(sandbox)! - 1;
       if (left === 0) this.#perSandbox.delete(sandbox);
       else this.#perSandbox.set(sandbox, left);
@@ -87,9 +101,10 @@ export class Forwarder {
         continue;
       }
       last = result;
-      if (result.rcode !== RCODE.SERVFAIL && result.rcode !== RCODE.REFUSED) break;
+      if (isResolved(result)) break;
       this.stats.failedTries++;
     }
+    if (!last || !isResolved(last)) this.stats.failed++;
     if (!last) return emptyResponse(query, RCODE.SERVFAIL);
     const tooLong = transport === "udp" && last.bytes.length > query.udpSizeBytes;
     return tooLong ? truncatedResponse(query) : answerForClient(last, query);
@@ -114,4 +129,8 @@ export class Forwarder {
       return [];
     }
   }
+}
+
+function isResolved({ rcode }: UpstreamAnswer): boolean {
+  return rcode !== RCODE.SERVFAIL && rcode !== RCODE.REFUSED;
 }

@@ -40,7 +40,11 @@ export class ManagerClient {
   /** The connection of an earlier call, for the next one: to open one takes longer than most answers. */
   #cached: { readonly client: Client; readonly expiry: NodeJS.Timeout } | undefined;
 
-  constructor(readonly socket: string) {}
+  /** @param idleTimeoutMs how long an idle connection is kept */
+  constructor(
+    readonly socket: string,
+    readonly idleTimeoutMs = IDLE_TIMEOUT_MS,
+  ) {}
 
   /** Returns the manager's status. @returns undefined while no manager answers */
   async status(timeoutMs = STATUS_TIMEOUT_MS): Promise<ManagerStatusResponse | undefined> {
@@ -66,6 +70,11 @@ export class ManagerClient {
   /** Counts the objects in the manager's store. @throws ServiceError */
   async countObjects(): Promise<readonly ObjectCount[]> {
     return (await this.#call(LocalManagerService.countObjects, {}, STATUS_TIMEOUT_MS)).counts;
+  }
+
+  /** Returns the manager's metrics in Prometheus' text format. @throws ServiceError */
+  async metrics(): Promise<string> {
+    return (await this.#call(LocalManagerService.metrics, {}, STATUS_TIMEOUT_MS)).text;
   }
 
   /** Returns the cluster with its join tokens. @throws ServiceError */
@@ -140,7 +149,7 @@ export class ManagerClient {
 
   #cache(client: Client): void {
     this.#takeCached()?.close();
-    this.#cached = { client, expiry: setTimeout(() => this.#takeCached()?.close(), IDLE_TIMEOUT_MS).unref() };
+    this.#cached = { client, expiry: setTimeout(() => this.#takeCached()?.close(), this.idleTimeoutMs).unref() };
   }
 }
 

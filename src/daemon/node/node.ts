@@ -242,6 +242,10 @@ export class ClusterNode {
     for (const line of driverProblems(this.#agent.facts)) log(line, "warning");
   }
 
+  get agent(): Agent | undefined {
+    return this.#agent;
+  }
+
   /** The tasks of this node; undefined until the agent has started. */
   get tasks(): LocalTasks | undefined {
     return this.#agent?.tasks;

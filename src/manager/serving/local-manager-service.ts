@@ -16,6 +16,7 @@ import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-
 import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import type { Store } from "../../store/store.js";
 import { portOf } from "../address.js";
+import { ManagerMetrics } from "../metrics/manager-metrics.js";
 import { writing } from "../write-error.js";
 import { countObjects, managerStatus } from "./manager-status.js";
 import { type Phase, refusalOf } from "./phase.js";
@@ -42,6 +43,7 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
     if (host.phase === "running" && raft) return raft;
     throw refusalOf(host.phase) ?? refusalOf("starting")!;
   };
+  const metrics = new ManagerMetrics();
   return partialService(
     LocalManagerService,
     {
@@ -49,6 +51,12 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
       countObjects: unary(() => {
         running();
         return { counts: host.member ? countObjects(host.member.store) : [] };
+      }, log),
+      metrics: unary(() => {
+        const { raft, member, phase } = host;
+        return {
+          text: metrics.text(phase === "running" && raft && member ? { raft, store: member.store } : undefined),
+        };
       }, log),
       unlock: unary(async ({ unlockKey }: UnlockManagerRequest) => {
         const kek = readKey(unlockKey);

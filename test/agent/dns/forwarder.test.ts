@@ -70,7 +70,7 @@ for (const [title, outcomes, asked, rcode] of orders) {
     );
     t.is(rcodeOf(response), rcode);
     t.is(response.readUInt16BE(0), 0x1234, "the client's own id");
-    t.is(made.stats.outstanding, 0);
+    t.like(made.stats, { outstanding: 0, failed: rcode === 2 || rcode === 5 ? 1 : 0 });
   });
 }
 

@@ -2,9 +2,10 @@
 import { execFile, spawnSync } from "node:child_process";
 import { promisify } from "node:util";
 import test from "ava";
-import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { DAEMON } from "../../scripts/fabric/programs.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
+import { DAEMON } from "../../../scripts/fabric/programs.js";
+import { type DaemonHost, DaemonHosts, until } from "../daemon-host.js";
+import { samplesOf } from "./samples.js";
 
 const ADDRESS = "127.0.0.1:9323";
 const SCRAPE = `fetch("http://${ADDRESS}/metrics").then(async (answer) => console.log(await answer.text()))`;
@@ -13,8 +14,7 @@ const SCRAPE = `fetch("http://${ADDRESS}/metrics").then(async (answer) => consol
 async function figures({ host }: DaemonHost): Promise<ReadonlyMap<string, number>> {
   const [program, ...args] = inNamespaceCommand(host.namespace, [process.execPath, "-e", SCRAPE]);
   const { stdout } = await promisify(execFile)(program!, args);
-  const lines = stdout.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
-  return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").at(-1))]));
+  return samplesOf(stdout);
 }
 
 test("metrics have Docker Engine's names, and an address in use is reported", async (t) => {
@@ -24,8 +24,11 @@ test("metrics have Docker Engine's names, and an address in use is reported", as
   t.is(before.get("swarm_node_manager"), 0);
   for (const name of ["swarm_manager_services_total", "tswarm_manager_quorum"]) t.false(before.has(name), name);
   await daemon.node.init({ advertiseAddr: daemon.host.address });
-  await until("the node is ready", async () => (await figures(daemon)).get('swarm_manager_nodes{state="ready"}') === 1);
-  const found = await figures(daemon);
+  let found = before;
+  await until("the node is ready", async () => {
+    found = await figures(daemon);
+    return found.get('swarm_manager_nodes{state="ready"}') === 1;
+  });
   const { clusterId, nodeId } = await daemon.node.info();
   t.is(found.get(`swarm_node_info{swarm_id="${clusterId}",node_id="${nodeId}"}`), 1);
   t.is(found.get("swarm_manager_leader"), 1);
@@ -33,6 +36,12 @@ test("metrics have Docker Engine's names, and an address in use is reported", as
   t.is(found.get("swarm_manager_services_total"), 0);
   t.is(found.get('swarm_manager_tasks_total{state="running"}'), 0);
   t.true(found.get("tswarm_tracked_connections_limit")! > found.get("tswarm_tracked_connections")!);
+  t.is(found.get(`tswarm_node_ready{node="h1",node_id="${nodeId}"}`), 1);
+  t.true(found.get("tswarm_raft_sync_duration_seconds_count")! > 0);
+  for (const certificate of ["node", "manager", "root"]) {
+    const expiry = found.get(`tswarm_certificate_expiry_timestamp_seconds{certificate="${certificate}"}`)!;
+    t.true(expiry > Date.now() / 1000, certificate);
+  }
 
   const other = [
     DAEMON,

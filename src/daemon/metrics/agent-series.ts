@@ -1,0 +1,23 @@
+/** The series of the node's agent: its name server and its data plane. */
+import type { NameServerStats } from "../../agent/dns/name-server.js";
+import type { NodeCounters } from "../../agent/traffic/node-traffic.js";
+import type { Exposition } from "../../model/metrics/exposition.js";
+
+export function addDns(page: Exposition, stats: NameServerStats): void {
+  const { answered, forwarded, refused, ignored, overLimit, noUpstream } = stats;
+  const results = { answered, forwarded, refused, ignored, over_limit: overLimit, no_upstream: noUpstream };
+  for (const [result, count] of Object.entries(results)) page.add("tswarm_dns_queries_total", count, { result });
+  page.add("tswarm_dns_forward_failures_total", stats.failed);
+  page.addTotals("tswarm_dns_forward_duration_seconds", stats.waitedMs / 1000, forwarded - stats.outstanding);
+}
+
+export function addDataPlane(page: Exposition, { services, driftRepairs, unreachablePeers }: NodeCounters): void {
+  for (const { serviceName, via, connections, requestBytes, responseBytes } of services) {
+    const labels = { service: serviceName, via };
+    page.add("tswarm_service_connections_total", connections, labels);
+    page.add("tswarm_service_received_bytes_total", requestBytes, labels);
+    page.add("tswarm_service_sent_bytes_total", responseBytes, labels);
+  }
+  for (const [kind, count] of Object.entries(driftRepairs)) page.add("tswarm_drift_repairs_total", count, { kind });
+  page.add("tswarm_unreachable_peers", unreachablePeers);
+}

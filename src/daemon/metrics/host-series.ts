@@ -1,0 +1,44 @@
+/** The series of the node's host: certificates, disks and tracked connections. */
+import type { StatsFs } from "node:fs";
+import { trackedConnections } from "../../host/tracked-connections.js";
+import type { Exposition } from "../../model/metrics/exposition.js";
+import { CertificateError } from "../../security/pki/certificate-error.js";
+import { type ParsedCertificate, readCertificates } from "../../security/pki/parse-certificate.js";
+import type { Certificates } from "./sources.js";
+
+export function addCertificates(page: Exposition, certificates: Certificates): void {
+  for (const [certificate, pem] of Object.entries(certificates)) {
+    const all = readIfValid(pem);
+    // A node's own certificate comes before its intermediates. Of several trusted roots, the newest is the one that stays.
+    const [found] = certificate === "root" ? all.sort((a, b) => b.notAfterMs - a.notAfterMs) : all;
+    if (!found) continue;
+    page.add("tswarm_certificate_start_timestamp_seconds", found.notBeforeMs / 1000, { certificate });
+    page.add("tswarm_certificate_expiry_timestamp_seconds", found.notAfterMs / 1000, { certificate });
+  }
+}
+
+/** The manager writes its own certificate, so that file may hold anything. */
+function readIfValid(pem: string | undefined): ParsedCertificate[] {
+  try {
+    return pem === undefined ? [] : readCertificates(pem);
+  } catch (error) {
+    if (error instanceof CertificateError) return [];
+    throw error;
+  }
+}
+
+export function addDisk(page: Exposition, directory: string, { bsize, blocks, bavail, files, ffree }: StatsFs): void {
+  page.add("tswarm_disk_size_bytes", blocks * bsize, { directory });
+  page.add("tswarm_disk_available_bytes", bavail * bsize, { directory });
+  // Some file systems, such as Btrfs, do not count inodes.
+  if (files === 0) return;
+  page.add("tswarm_disk_inodes_limit", files, { directory });
+  page.add("tswarm_disk_inodes_available", ffree, { directory });
+}
+
+export function addTrackedConnections(page: Exposition): void {
+  const connections = trackedConnections();
+  if (!connections) return;
+  page.add("tswarm_tracked_connections", connections.used);
+  page.add("tswarm_tracked_connections_limit", connections.limit);
+}

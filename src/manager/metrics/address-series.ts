@@ -1,0 +1,100 @@
+/** The series of addresses and subnets. They are counted from the store, because only the leader has an allocator. */
+import type { NetworkAttachment } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { IPAMConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { formatRange, type IpFamily, type IpRange, overlaps, parseAddress, parseRange } from "../../model/address.js";
+import type { Exposition } from "../../model/metrics/exposition.js";
+import type { StoreReader } from "../../store/tables.js";
+import { AddressPool } from "../allocator/address-pool.js";
+import type { SubnetSource } from "../allocator/subnet-pool.js";
+import { isOver } from "../task-life.js";
+
+type ByFamily = Record<IpFamily, number>;
+
+interface Subnet {
+  readonly range: IpRange;
+  /** The number of addresses that can be allocated. */
+  readonly size: number;
+}
+
+/** Objects of the store never change, and parsing a thousand subnets would take most of a scrape. */
+const subnets = new WeakMap<IPAMConfig, Subnet | undefined>();
+
+export function addAddresses(page: Exposition, read: StoreReader, sources: readonly SubnetSource[]): void {
+  const used = heldAddresses(read);
+  const ranges: IpRange[] = [];
+  for (const { id, spec, ipam } of read.all("network")) {
+    const limits: ByFamily = { 4: 0, 6: 0 };
+    for (const { range, size } of (ipam?.configs ?? []).flatMap((config) => subnetOf(config) ?? [])) {
+      limits[range.family] += size;
+      ranges.push(range);
+    }
+    for (const family of [4, 6] as const) {
+      if (limits[family] === 0) continue;
+      const labels = { network: spec?.annotations?.name ?? id, family: `ipv${family}` };
+      page.add("tswarm_network_addresses_used", used.get(id)?.[family] ?? 0, labels);
+      page.add("tswarm_network_addresses_limit", limits[family], labels);
+    }
+  }
+  // The IPv6 pool is not a setting, and has 65,536 subnets. A pool that is listed twice must not give two series.
+  const pools = new Map(sources.filter(({ pool }) => pool.family === 4).map((one) => [formatRange(one.pool), one]));
+  for (const [pool, source] of pools) {
+    page.add("tswarm_address_pool_subnets_used", occupiedSubnets(source, ranges), { pool });
+    page.add("tswarm_address_pool_subnets_limit", Math.floor(2 ** (source.subnetLength - source.pool.length)), {
+      pool,
+    });
+  }
+}
+
+/** Counts the addresses that are held, by the id of their network. */
+function heldAddresses(read: StoreReader): ReadonlyMap<string, ByFamily> {
+  const held = new Map(read.all("network").map(({ id }): [string, ByFamily] => [id, { 4: 0, 6: 0 }]));
+  const hold = (networkId: string, family: IpFamily) => {
+    const counts = held.get(networkId);
+    if (counts) counts[family]++;
+  };
+  const attach = (attachments: readonly NetworkAttachment[]) => {
+    for (const { network, addresses } of attachments) {
+      // Every network has IPv4, so a single address need not be read.
+      if (addresses.length === 1) hold(network?.id ?? "", 4);
+      else for (const address of addresses) hold(network?.id ?? "", familyOf(address));
+    }
+  };
+  for (const task of read.all("task")) if (!isOver(task)) attach(task.networks);
+  for (const node of read.all("node")) attach(node.attachments);
+  for (const { endpoint } of read.all("service")) {
+    for (const { networkId, addr } of endpoint?.virtualIps ?? []) if (addr !== "") hold(networkId, familyOf(addr));
+  }
+  return held;
+}
+
+function familyOf(address: string): IpFamily {
+  return address.includes(":") ? 6 : 4;
+}
+
+function subnetOf(config: IPAMConfig): Subnet | undefined {
+  if (subnets.has(config)) return subnets.get(config);
+  const range = parseRange(config.subnet);
+  const excluded = [config.gateway, ...Object.values(config.reserved)].flatMap((text) => parseAddress(text) ?? []);
+  const subnet = range && {
+    range,
+    size: new AddressPool(range, parseRange(config.range) ?? range, excluded).available(0),
+  };
+  subnets.set(config, subnet);
+  return subnet;
+}
+
+/** Counts the subnets of an IPv4 pool that overlap a range. A chosen range may cover several, or share one with other ranges. */
+function occupiedSubnets({ pool, subnetLength }: SubnetSource, ranges: readonly IpRange[]): number {
+  const indexOf = (address: bigint) => Number((address - pool.first) >> BigInt(32 - subnetLength));
+  const spans = ranges
+    .filter((range) => overlaps(range, pool))
+    .map(({ first, last }) => [indexOf(first), Math.min(indexOf(last), indexOf(pool.last))] as const)
+    .sort(([a], [b]) => a - b);
+  let count = 0;
+  let next = 0;
+  for (const [first, last] of spans) {
+    count += Math.max(0, last + 1 - Math.max(first, next));
+    next = Math.max(next, last + 1);
+  }
+  return count;
+}
