@@ -64,6 +64,7 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
   copy(join(project, "packaging/debian/tmpfiles.txt"), "usr/lib/tmpfiles.d/tswarm.conf");
   copy(join(project, "packaging/debian/default.txt"), "etc/default/tswarmd");
   copy(join(project, "packaging/debian/lintian-overrides.txt"), "usr/share/lintian/overrides/tswarm");
+  copy(join(project, "packaging/monitoring"), "usr/share/tswarm/monitoring");
   layOutManual(manual, root, copy);
   layOutDocuments(project, modules, root, facts);
 }

@@ -21,7 +21,7 @@ function adapt(root: string): void {
 }
 
 /** The folders that belong to the package and are removed with it; all others belong to the system. */
-const OWN_FOLDERS = ["usr/lib/tswarm", "usr/share/doc/tswarm"];
+const OWN_FOLDERS = ["usr/lib/tswarm", "usr/share/doc/tswarm", "usr/share/tswarm"];
 
 function foldersBelow(root: string, folder: string): readonly string[] {
   return readdirSync(join(root, folder), { withFileTypes: true, recursive: true })

@@ -34,6 +34,8 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "usr/share/bash-completion/completions/tsctl",
     "usr/share/zsh/vendor-completions/_tsctl",
     "usr/share/fish/vendor_completions.d/tsctl.fish",
+    "usr/share/tswarm/monitoring/alerts.yml",
+    "usr/share/tswarm/monitoring/grafana.json",
     "usr/share/doc/tswarm/copyright",
     "usr/share/doc/tswarm/changelog.gz",
     "usr/share/doc/tswarm/changelog.Debian.gz",
