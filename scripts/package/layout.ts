@@ -47,7 +47,7 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
   copy(join(runtime, "LICENSE"), `${HOME}/bin/LICENSE`);
   copy(join(project, "packaging/host-setup.sh"), `${HOME}/bin/host-setup`);
   // V8's code caches are created during the installation, because they depend on the processor.
-  const bundles = filesIn(join(project, "build/bundles")).filter((name) => /\.cjs(\.map)?$/.test(name));
+  const bundles = filesIn(join(project, "build/bundles")).filter((name) => /\.(cjs|cjs\.map|js|css)$/.test(name));
   for (const path of ["src/cli/tsctl.cjs", ...bundles.map((name) => `bundles/${name}`)]) {
     copy(join(project, "build", path), `${HOME}/build/${path}`);
   }

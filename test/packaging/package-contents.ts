@@ -29,6 +29,8 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "usr/lib/tmpfiles.d/tswarm.conf",
     "usr/lib/tswarm/package.json",
     "usr/lib/tswarm/build/src/manager/main.js",
+    "usr/lib/tswarm/build/bundles/page.js",
+    "usr/lib/tswarm/build/bundles/page.css",
     "usr/share/man/man1/tsctl.1.gz",
     "usr/share/man/man8/tswarmd.8.gz",
     "usr/share/bash-completion/completions/tsctl",
