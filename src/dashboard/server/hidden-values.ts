@@ -4,8 +4,8 @@ import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/d
 import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
-import { withoutValues } from "../../client/diagnosis/hidden-values.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
