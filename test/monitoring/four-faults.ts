@@ -30,7 +30,7 @@ export const FOUR_FAULTS = {
  * four. Removing the cluster undoes them.
  */
 export async function prepareFourFaults(cluster: Cluster): Promise<void> {
-  const crash = ["sh", "-c", `echo starting; echo '${CRASH_OUTPUT}' >&2; exit 3`];
+  const crash = ["sh", "-c", `echo starting >&2; echo '${CRASH_OUTPUT}' >&2; exit 3`];
   await cluster.engines.load(makeImage({ tags: ["shop:1"] }));
   await cluster.engines.load(makeImage({ tags: ["shop-worker:2"], config: { Cmd: crash } }));
   cluster.control(["update", "--dispatcher-heartbeat", `${heartbeatSeconds()}s`]);

@@ -17,7 +17,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   const known = unanswered.length > 0 ? "Nothing is known to be wrong" : "Nothing is wrong";
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
   return page([
-    paragraph(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
+    wrapped(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
     ...problems.map((problem) => problemLines(problem, explanation, nowMs)),
     section(
       problems.length > 0 ? "What the cluster knows" : "",
@@ -43,30 +43,35 @@ export function clusterPage({ services, nodes }: ClusterSnapshot, problems: read
 function problemLines(problem: Problem, explanation: Explanation | undefined, nowMs: number): readonly string[] {
   const { severity, subject, summary, cause, sinceMs, command } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
-  const since = sinceMs === undefined ? "" : ` (since ${ago(sinceMs, nowMs)})`;
-  const title = `${capital(severity)}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}${since}`;
-  const isLast = explanation === undefined || explanation.command === command;
-  return [...paragraph(title), ...indented(`${capital(cause)}.`, "  "), ...(isLast ? [] : commandLines(command))];
+  const label = `${capital(severity)}${sinceMs === undefined ? "" : ` for ${span(sinceMs, nowMs)}`}`;
+  const lines =
+    summary === explanation?.summary
+      ? wrapped(`${label}: ${cause}.`)
+      : [
+          ...wrapped(`${label}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}`),
+          ...indented(`${cause}.`, "  Cause: "),
+        ];
+  return explanation === undefined || explanation.command === command ? lines : [...lines, ...commandLines(command)];
 }
 
 function historyLines(history: readonly PastEvent[], nowMs: number): readonly string[] {
   return columns(
     history.map(({ timeMs, message, author }) => [
-      ago(timeMs, nowMs),
+      `${span(timeMs, nowMs)} ago`,
       author === "" ? message : `${message} (by ${author})`,
     ]),
   );
 }
 
 function logLines({ task, node, lines }: TaskOutput): readonly string[] {
-  if (lines.length === 0) return paragraph(`Task ${task} on ${node} has written no output.`);
+  if (lines.length === 0) return wrapped(`Task ${task} on ${node} has written no output.`);
   // Colours of the program would show as escaped text.
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is to go
   const plain = lines.map((line) => visible(line.replace(/\u001b\[[\d;]*m/g, "")).trimEnd());
   const rows = plain.flatMap((line) =>
     pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`),
   );
-  return [...paragraph(`Last output of ${task} on ${node}:`), ...rows];
+  return [...wrapped(`Last output of ${task} on ${node}:`), ...rows];
 }
 
 /** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
@@ -87,8 +92,8 @@ function columns(rows: readonly (readonly [label: string, text: string])[]): rea
   return rows.flatMap(([label, text]) => indented(text, `  ${label.padEnd(width)}  `));
 }
 
-function paragraph(text: string): readonly string[] {
-  return indented(text, "");
+function wrapped(text: string): readonly string[] {
+  return wrap(visible(text), WIDTH).flatMap((line) => pieces(line, WIDTH));
 }
 
 /** Wraps a text after a prefix, below which the further lines are blank. */
@@ -123,8 +128,8 @@ function page(blocks: readonly (readonly string[])[]): string {
   return blocks.flatMap((lines) => (lines.length > 0 ? `${lines.join("\n")}\n` : [])).join("\n");
 }
 
-function ago(timeMs: number, nowMs: number): string {
-  return `${humanDuration(Math.max(1000, nowMs - timeMs))} ago`;
+function span(timeMs: number, nowMs: number): string {
+  return humanDuration(Math.max(1000, nowMs - timeMs));
 }
 
 /** Returns a problem with all of its keys, which are documented and must not change. */

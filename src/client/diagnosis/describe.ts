@@ -59,7 +59,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
   const { id } = service;
   const the = { snapshot, service, nowMs };
   const { slots, summary, isComplete, problems } = diagnoseService(the);
-  const running = slots.flatMap(({ tasks }) => tasks.filter(isNetworked));
+  const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.filter(isNetworked) : []));
   // Every node passes the connections to a published port on through its tunnels.
   const isInMesh =
     running.length > 0 && service.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS);

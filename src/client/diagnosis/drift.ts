@@ -5,6 +5,7 @@ import {
   type ObservedItem,
   ObserveRequest,
 } from "../../api/generated/tswarm/v1/link.js";
+import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Connection } from "../connection.js";
 import { isDrifted, itemState, nodeError } from "../drift.js";
@@ -32,6 +33,9 @@ const DEFAULT_LIMIT_MS = 4000;
 /** The share of the time limit that nodes get for each of the two looks. */
 const LOOK_SHARE = 0.4;
 const MAX_LOOK_MS = 600_000;
+/** Matches a remedy that is one command for the node's firewall, and not advice in words. */
+const FIREWALL_COMMAND = /^(?:ip6?tables[\w-]*|nft|ufw|firewall-cmd) [\w ./=&:,-]+$/;
+const TUNNEL_PATH = /^(?:tunnels|IPsec|WireGuard):/;
 
 /** Asks all nodes for drift. @throws ClientError when the leader does not answer */
 export async function findDrift(connection: Connection, snapshot: ClusterSnapshot): Promise<readonly Problem[]> {
@@ -74,29 +78,52 @@ export function driftProblems(
     (result?.items ?? []).filter((one) => isDrifted(one) && concerns(one));
   const keyOf = (nodeId: string, { kind, place, key }: ObservedItem) => `${nodeId} ${kind} ${place} ${key}`;
   const before = new Set(first.flatMap((one) => drifted(one).map((item) => keyOf(one.nodeId, item))));
-  return second.flatMap((observation) => {
+  return second.flatMap((observation): Problem | readonly Problem[] => {
     const { nodeId } = observation;
     const node = snapshot.nodes.get(nodeId);
     const items = drifted(observation).filter((item) => before.has(keyOf(nodeId, item)));
     const item = items.find(({ remedy }) => remedy !== "") ?? items[0];
     if (!item || !node) return [];
+    const subject = { kind: "node", id: nodeId, name: hostOf(snapshot, nodeId) } as const;
+    const about = { severity: "warning", subject, sinceMs: undefined } as const;
+    if (item.kind === "firewall") {
+      const { key, found, remedy } = item;
+      const isCommand = FIREWALL_COMMAND.test(remedy);
+      return {
+        ...about,
+        key: `node/${nodeId}/firewall`,
+        summary: "its firewall blocks traffic of the cluster",
+        cause: readable(snapshot, `${key}: ${found}${remedy && !isCommand ? `; ${remedy}` : ""}`),
+        command: onHost(node, isCommand ? quote(remedy) : "tsctl doctor"),
+      };
+    }
     const service = snapshot.services.get(item.serviceId || (scope.serviceId ?? ""));
     const network =
       snapshot.networks.get(item.networkId) ?? [...snapshot.networks.values()].find((n) => n.spec?.ingress);
     const target = service ? serviceName(service) : network && networkName(network);
-    const isFirewall = item.kind === "firewall";
     return {
+      ...about,
       key: `node/${nodeId}/drift`,
-      severity: "warning",
-      subject: { kind: "node", id: nodeId, name: hostOf(snapshot, nodeId) },
-      summary: isFirewall
-        ? "its firewall blocks traffic of the cluster"
-        : `${counted(items.length, "kernel object")} drifted`,
+      summary: `${counted(items.length, "kernel object")} drifted`,
       cause: readable(snapshot, itemText(item)),
-      command: target && !isFirewall ? tsctl("net inspect", target) : onHost(node, "tsctl doctor"),
-      sinceMs: undefined,
-    } satisfies Problem;
+      command: target ? tsctl("net inspect", target) : onHost(node, "tsctl doctor"),
+    };
   });
+}
+
+/** Adds the problems that nodes have reported. A firewall's rule against tunnels is the cause of the node's broken paths, and no problem beside them. */
+export function withDrift(problems: readonly Problem[], drift: readonly Problem[]): readonly Problem[] {
+  const firewallOf = ({ key, subject }: Problem) =>
+    key === `node/${subject.id}/path`
+      ? drift.find((one) => one.key === `node/${subject.id}/firewall` && TUNNEL_PATH.test(one.cause))
+      : undefined;
+  const joined = problems.map((problem) => {
+    const firewall = firewallOf(problem);
+    if (!firewall) return problem;
+    const cause = `${problem.cause.replace(/: [^:]*$/, "")}; the node's own firewall is in the way of ${firewall.cause}`;
+    return { ...problem, cause, command: firewall.command };
+  });
+  return [...joined, ...drift.filter((one) => !problems.some((problem) => firewallOf(problem) === one))];
 }
 
 /** Nodes leave out the load balancers of other services, but not the objects of their networks and tasks. */
@@ -113,7 +140,6 @@ function scopeTest({ tasksByService }: ClusterSnapshot, { serviceId }: DriftScop
 
 function itemText(item: ObservedItem): string {
   const { kind, key, place, wanted, found, remedy } = item;
-  if (kind === "firewall") return `${key} is ${found}${remedy && `: ${remedy}`}`;
   const values = itemState(item) === "different" ? ` (${found} instead of ${wanted})` : "";
   return `${kind} ${key} in ${place} is ${itemState(item)}${values}; ${remedy || "the node repairs that by itself"}`;
 }

@@ -8,11 +8,12 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { readEvents } from "../history/events.js";
+import { whyNotRecording } from "../history/support.js";
 import { readLastLines } from "../logs/last-lines.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { type Description, describe } from "./describe.js";
-import { type DriftSurvey, surveyDrift } from "./drift.js";
+import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
 import { isDown, stateOf } from "./facts.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
@@ -39,15 +40,18 @@ export async function explain(
   const description = describe(snapshot, target, nowMs, connection.staleMs);
   const { subject, summary, driftScope, isChanging } = description;
   const taskId = description.problems.find((problem) => problem.taskId)?.taskId;
-  const [drift, history, logs] = await Promise.all([
+  const [drift, history, gap, logs] = await Promise.all([
     ask("data plane", connection, limitMs, async (c) => driftScope && surveyDrift(c, snapshot, driftScope, limitMs)),
     ask("history", connection, limitMs, (c) => recentEvents(c, snapshot, description)),
+    ask("history", connection, limitMs, whyNotRecording),
     ask("logs", connection, limitMs, (c) => taskOutput(c, snapshot, taskId)),
   ]);
-  const problems = [...description.problems, ...(drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? [])];
+  const problems = withDrift(description.problems, drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? []);
   const errors = problems.filter(({ severity }) => severity === "error");
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
-  const noPins: Unanswered[] = snapshot.pins ? [] : [{ source: "volumes", reason: "the leader did not answer" }];
+  const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];
+  if (!snapshot.pins) unanswered.push({ source: "volumes", reason: "no leader of tswarm has answered" });
+  if (history.answer && gap.answer) unanswered.push({ source: "history", reason: gap.answer });
   return {
     subject,
     verdict: sorted[0]?.severity ?? (isChanging ? "changing" : "ok"),
@@ -56,7 +60,7 @@ export async function explain(
     findings: [...description.findings, ...driftFindings(drift.answer)],
     history: history.answer ?? [],
     logs: logs.answer,
-    unanswered: [...noPins, ...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed],
+    unanswered,
     command: sorted[0]?.command ?? "",
   };
 }

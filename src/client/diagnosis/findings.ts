@@ -47,7 +47,7 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
   const { snapshot, service, nowMs } = the;
   const wanted = slots.flatMap(({ tasks }) => tasks.filter(isWanted));
   const nodes = [...new Set(wanted.flatMap((task) => (isPlaced(task) && snapshot.nodes.get(task.nodeId)) || []))];
-  const hosts = nodes.map(({ id }) => hostOf(snapshot, id));
+  const hosts = nodes.filter((node) => !isDown(node)).map(({ id }) => hostOf(snapshot, id));
   const addresses = (service.endpoint?.virtualIps ?? []).flatMap(({ networkId, addr }) => {
     const network = snapshot.networks.get(networkId);
     return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];

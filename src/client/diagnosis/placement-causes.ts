@@ -2,12 +2,16 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { formatBytes } from "../../model/text/format.js";
+import { volumeUses } from "../../model/volume-use.js";
 import { containerOf } from "../../model/workload.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
-import { type Cause, engineProblem, isDown, isOpen, isWanted, type ServiceCase, stateOf } from "./facts.js";
+import { type Cause, engineProblem, isDown, isOpen, isWanted, nodeLabel, type ServiceCase, stateOf } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
 import { counted, hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 
@@ -101,6 +105,8 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
   }
   const advice = /\): (.+)$/.exec(said)?.[1];
   if (advice) return { text: advice, command: inspect };
+  const plugin = said.includes("missing plugin") ? pluginCause(the, task, usable) : undefined;
+  if (plugin) return { text: readable(snapshot, plugin), command: inspect };
   const short = said.includes("insufficient resources") ? resourceCause(the, task, usable) : undefined;
   return short ?? { text: `the scheduler finds ${said.replace(/^(?!no )/, "no node: ")}`, command: inspect };
 }
@@ -127,22 +133,21 @@ function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: r
 
 /** Names the reservation for which no node has room; undefined when each fits somewhere. */
 function resourceCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause | undefined {
+  const rooms = roomsOf(snapshot);
   for (const field of ["memoryBytes", "nanoCpus"] as const) {
-    const reserved = ({ spec }: Task) => spec?.resources?.reservations?.[field] ?? 0;
-    const rooms = usable.map(({ id, description }) => {
-      const taken = (snapshot.tasksByNode.get(id) ?? [])
-        .filter(holdsResources)
-        .reduce((sum, t) => sum + reserved(t), 0);
-      return { id, left: Math.max(0, (description?.resources?.[field] ?? 0) - taken) };
-    });
-    const best = rooms.sort((a, b) => b.left - a.left)[0];
-    if (!best || best.left >= reserved(task)) continue;
+    const reserved = task.spec?.resources?.reservations?.[field] ?? 0;
+    let best = { id: "", left: -1 };
+    for (const { id } of usable) {
+      const left = rooms.get(id)?.[field] ?? 0;
+      if (left > best.left) best = { id, left };
+    }
+    if (best.id === "" || best.left >= reserved) continue;
     const isMemory = field === "memoryBytes";
     const amount = (value: number) => (isMemory ? `${formatBytes(value)} of memory` : counted(value / 1e9, "CPU"));
     const fits = isMemory ? Math.floor(best.left / MIB) : Math.floor(best.left / 1e7) / 100;
     const value = isMemory ? (fits >= MIN_RESERVED_MIB ? `${fits}M` : "0") : String(fits);
     return {
-      text: `each task reserves ${amount(reserved(task))}, and no node has more than ${amount(best.left)} left (${hostOf(snapshot, best.id)})`,
+      text: `each task reserves ${amount(reserved)}, and no node has more than ${amount(best.left)} left (${hostOf(snapshot, best.id)})`,
       command: tsctl(`service update --reserve-${isMemory ? "memory" : "cpu"}`, value, serviceName(service)),
     };
   }
@@ -150,6 +155,40 @@ function resourceCause({ snapshot, service }: ServiceCase, task: Task, usable: r
   if (generic.length === 0) return undefined;
   const text = readable(snapshot, `no node has enough of the generic resource ${nameList(generic)} left`);
   return { text, command: tsctl("service inspect", serviceName(service)) };
+}
+
+type Room = Readonly<Record<"memoryBytes" | "nanoCpus", number>>;
+
+/** In a cluster that is full, every service asks. */
+const knownRooms = new WeakMap<ClusterSnapshot, ReadonlyMap<string, Room>>();
+
+/** Returns what each node has left to reserve. */
+function roomsOf(snapshot: ClusterSnapshot): ReadonlyMap<string, Room> {
+  const roomOf = ({ id, description }: Node): Room => {
+    const tasks = (snapshot.tasksByNode.get(id) ?? []).filter(holdsResources);
+    const left = (field: keyof Room) => {
+      const taken = tasks.reduce((sum, { spec }) => sum + (spec?.resources?.reservations?.[field] ?? 0), 0);
+      return Math.max(0, (description?.resources?.[field] ?? 0) - taken);
+    };
+    return { memoryBytes: left("memoryBytes"), nanoCpus: left("nanoCpus") };
+  };
+  return getOrAdd(knownRooms, snapshot, () => new Map([...snapshot.nodes].map(([id, node]) => [id, roomOf(node)])));
+}
+
+/** Names what nodes lack that the scheduler calls a plugin. */
+function pluginCause({ snapshot }: ServiceCase, task: Task, usable: readonly Node[]): string | undefined {
+  const hasEngine = (node: Node) => nodeLabel(node, ENGINE_LABEL) !== undefined || isDockerNode(node.description);
+  if (containerOf(task.spec) && usable.length > 0 && !usable.some(hasEngine)) {
+    const hosts = nameList(usable.map(({ id }) => hostOf(snapshot, id)));
+    return `it runs containers, and there is no Docker Engine in use on ${hosts}`;
+  }
+  const volumeDrivers = volumeUses(task).flatMap(({ driver }) => (driver === "" || driver === "local" ? [] : driver));
+  const logDriver = task.spec?.logDriver?.name;
+  const drivers = [
+    ...volumeDrivers.map((one) => `volume driver ${one}`),
+    ...(logDriver ? [`log driver ${logDriver}`] : []),
+  ];
+  return drivers.length > 0 ? `no node that may run it has all of its plugins: ${nameList(drivers)}` : undefined;
 }
 
 function holdsResources(task: Task): boolean {

@@ -1,6 +1,6 @@
 /** Finds the problems of one service: one for each cause, however many of its slots have it. This module is pure. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { withoutValues } from "../../model/hidden-values.js";
@@ -8,7 +8,7 @@ import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre
 import { isJob } from "../../model/service-spec.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
-import { type Cause, changedMs, type ServiceCase } from "./facts.js";
+import { type Cause, changedMs, isWanted, type ServiceCase, stateOf } from "./facts.js";
 import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCause } from "./failure-causes.js";
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
@@ -78,10 +78,14 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
     const slot = group.reduce((a, b) => (changedMs(b.symptom!.task) > changedMs(a.symptom!.task) ? b : a));
     const { kind, task } = slot.symptom!;
     const { text, command, blames, isTotal = true } = causeOf(the, slot);
-    const isRunning = group.every(({ state }) => state === "running");
-    // An old task that serves while its successor waits is no outage, unlike one between two crashes.
-    const isOutage = kind === "silent" ? isTotal : kind === "failing" || !isRunning;
-    const but = { silent: ", but connections are refused", failing: isRunning ? ", but they keep failing" : "" };
+    const isCovered = group.every(hasOlderTaskServing);
+    const isOutage = kind === "silent" ? isTotal : !isCovered;
+    const failing = isCovered
+      ? ", but new tasks fail"
+      : group.every(({ state }) => state === "running")
+        ? ", but they keep failing"
+        : "";
+    const but = { silent: ", but connections are refused", failing };
     const problem: Problem = {
       key: `service/${the.service.id}/${key}`,
       severity: isOutage ? "error" : "warning",
@@ -94,6 +98,12 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
     };
     return { problem, blames };
   });
+}
+
+/** Whether a task goes on serving while the one that is to replace it has the trouble. */
+function hasOlderTaskServing({ state, symptom, tasks }: Slot): boolean {
+  const older = tasks.slice(tasks.indexOf(symptom!.task) + 1);
+  return state === "running" && older.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING);
 }
 
 /** Tasks that wait for different nodes have different causes. */
@@ -188,7 +198,7 @@ function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "command" | "tas
   const name = serviceName(service);
   const message = service.updateStatus?.message ?? "";
   const task = snapshot.tasks.get(/termination of task (\S+)/.exec(message)?.[1]?.replace(";", "") ?? "");
-  const command = rollBackCommand(the) ?? tsctl("service update", name);
+  const command = rollBackCommand(the) ?? tsctl("service update --force", name);
   if (task && isFailure(task)) {
     return { cause: `a new task failed: ${failureCause(the, task).text}`, command, taskId: task.id };
   }

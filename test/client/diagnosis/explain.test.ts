@@ -1,0 +1,132 @@
+/** Tests how one object is found and explained, and the page that shows it. */
+import test from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ItemState, NodeObservation, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
+import { explanationPage } from "../../../src/cli/why/page.js";
+import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import type { Connection } from "../../../src/client/connection.js";
+import { describe } from "../../../src/client/diagnosis/describe.js";
+import { driftProblems } from "../../../src/client/diagnosis/drift.js";
+import { explain } from "../../../src/client/diagnosis/explain.js";
+import type { Explanation } from "../../../src/client/diagnosis/explanation.js";
+import { findTarget } from "../../../src/client/diagnosis/find-target.js";
+import { NO_PINS } from "../../../src/client/volumes/pins.js";
+import { splitWords } from "../../../src/model/text/split-words.js";
+import { idOf, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
+
+const H1 = node("h1");
+const WEB = service("web");
+const AGENT = service("agent", {}, { spec: { mode: { $case: "global", value: {} } } });
+const CRASHED = task(WEB, { state: TaskState.FAILED, err: "task: non-zero exit (139)", created: 900, changed: 800 });
+const RUNNING = task(WEB, { created: 800 });
+const ON_H1 = task(AGENT, { slot: 0 });
+const SNAPSHOT = snapshotOf({
+  nodes: [H1, node("db", { id: idOf("n1") }), node("twin", { id: idOf("n2") }), node("twin", { id: idOf("n3") })],
+  services: [WEB, AGENT, service("db")],
+  tasks: [CRASHED, RUNNING, ON_H1],
+  pins: NO_PINS,
+});
+
+test("a word finds a service, a task or a node", (t) => {
+  const found = (word: string, kind?: "node") => findTarget(SNAPSHOT, word, kind).id;
+  t.is(found("web"), WEB.id);
+  t.is(found("H1"), H1.id);
+  t.is(found("web.1"), RUNNING.id);
+  t.is(found(`web.1.${CRASHED.id}`), CRASHED.id);
+  t.is(found(CRASHED.id.slice(0, 12)), CRASHED.id);
+  t.is(found("agent.h1"), ON_H1.id);
+  t.is(found("db", "node"), idOf("n1"));
+  t.throws(() => found("db"), { message: "db is the name of a service and of a node" });
+  t.throws(() => found("twin"), { message: /twin is ambiguous \(2 matches\)/ });
+  t.throws(() => found("web.2"), { message: "no such service, task or node: web.2" });
+  t.throws(() => found("web", "node"), { message: "no such node: web" });
+});
+
+test("an old failure is the task's own, and not that of its service", (t) => {
+  t.deepEqual(describe(SNAPSHOT, { kind: "service", id: WEB.id }, NOW_MS).problems, []);
+  const { problems, findings } = describe(SNAPSHOT, { kind: "task", id: CRASHED.id }, NOW_MS);
+  t.like(problems, [{ severity: "warning", command: `tsctl task logs ${CRASHED.id}`, taskId: CRASHED.id }]);
+  t.regex(problems[0]!.cause, /status 139 \(SIGSEGV, a segmentation fault\) after about a minute/);
+  t.regex(findings[0]!.text, /its slot now has task \w+, which is running/);
+});
+
+test("no text has an environment value or a volume option", (t) => {
+  const options = { type: "cifs", device: "//files/share", o: "username=bob,password=hunter22" };
+  const mounts = [{ volumeOptions: { driverConfig: { options } } }];
+  const db = service("db", { runtime: { $case: "container", value: { image: "db:1", env: ["KEY=s3cr3t"], mounts } } });
+  for (const [of, err] of [
+    [db, "task: unhealthy: the check exited with status 1: s3cr3t or hunter22 is wrong for //files/share"],
+    [WEB, "failed to mount local volume: mount //files/share:/data, data: password=hunter22: permission denied"],
+  ] as const) {
+    const snapshot = snapshotOf({ nodes: [H1], services: [of], tasks: restarting(of, err) });
+    const text = JSON.stringify(describe(snapshot, { kind: "service", id: of.id }, NOW_MS));
+    t.regex(text, /\(hidden\)(?: is wrong|: permission denied)/);
+    t.notRegex(text, /s3cr3t|hunter22|files\/share/);
+  }
+});
+
+test("drift counts when it lasts, and concerns the service", (t) => {
+  const seen = (...items: Partial<ObservedItem>[]) => [
+    NodeObservation.fromPartial({ nodeId: H1.id, result: { items } }),
+  ];
+  const own = {
+    kind: "destination",
+    place: "ingress",
+    key: "10.0.0.5",
+    state: ItemState.ITEM_MISSING,
+    serviceId: WEB.id,
+  };
+  const other = { ...own, key: "10.0.0.6", serviceId: AGENT.id };
+  const scope = { serviceId: WEB.id };
+  t.deepEqual(driftProblems(SNAPSHOT, scope, seen(own), seen({ ...own, key: "10.0.0.7" })), []);
+  t.deepEqual(driftProblems(SNAPSHOT, scope, seen(other), seen(other)), []);
+  t.like(driftProblems(SNAPSHOT, scope, seen(own, other), seen(own, other)), [
+    { summary: "1 kernel object drifted", command: "tsctl net inspect web" },
+  ]);
+});
+
+test("sources that never answer are named, and their streams are closed", async (t) => {
+  const signals: (AbortSignal | undefined)[] = [];
+  const never = new Promise<never>(() => {});
+  const silent = {
+    staleMs: 0,
+    call: () => never,
+    stream(_method: unknown, _request: unknown, signal?: AbortSignal) {
+      signals.push(signal);
+      return { [Symbol.asyncIterator]: () => ({ next: () => never }) };
+    },
+  } as unknown as Connection;
+  const { verdict, unanswered } = await explain(silent, SNAPSHOT, { kind: "node", id: H1.id }, NOW_MS, 1);
+  t.is(verdict, "ok");
+  t.deepEqual(
+    unanswered.map(({ source }) => source),
+    ["data plane", "history"],
+  );
+  t.deepEqual(
+    signals.map((signal) => signal?.aborted),
+    [true],
+  );
+});
+
+test("a page fits 80 columns, controls no terminal, and ends with a command that can be pasted", (t) => {
+  const long = `${"x".repeat(200)} \u001b[2J ${"word ".repeat(40)}`;
+  const command = `tsctl service update --constraint-rm 'node.labels.zone==a b' --publish-add 8080:80 ${"s".repeat(40)}`;
+  const subject = { kind: "service", id: "s", name: "web" } as const;
+  const explanation: Explanation = {
+    subject,
+    verdict: "error",
+    summary: "0 of 1 replicas run",
+    problems: [{ key: "k", severity: "error", subject, summary: long, cause: long, command, sinceMs: NOW_MS }],
+    findings: [{ source: "data plane", isWrong: true, text: long }],
+    history: [{ timeMs: NOW_MS, message: long, author: "root on h1", warning: false }],
+    logs: { taskId: "t", task: "web.1", node: "h1", lines: [long] },
+    unanswered: [{ source: "logs", reason: long }],
+    command,
+  };
+  const page = explanationPage(explanation, NOW_MS);
+  t.deepEqual(
+    page.split("\n").filter((line) => line.length > 80 || line.includes("\u001b")),
+    [],
+  );
+  t.deepEqual(splitWords(page.split("Next step:\n")[1]!.replaceAll("\\\n", "")), splitWords(command));
+});
