@@ -13,8 +13,9 @@ export function counted(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
 }
 
+/** Begins a sentence with a capital, unless its first word looks like a name: `web.1`, `host-2`. */
 export function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
+  return text.replace(/^[a-z](?=[a-z]*(?:[ ,]|$))/, (letter) => letter.toUpperCase());
 }
 
 const UNITS: readonly (readonly [name: string, ms: number, fromMs: number])[] = [

@@ -52,7 +52,10 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
   const stacks = stacksOf(assessment);
   return {
     problems: mapPage(pageOf(assessment.problems, route, MAX_PROBLEMS), problemRow),
-    services: shareOf(services, ({ status }) => !isTrouble(status.tone)),
+    services: shareOf(
+      services,
+      ({ status, ready, wanted, isJob }) => !isTrouble(status.tone) && (isJob || ready >= wanted),
+    ),
     tasks: {
       good: stacks.reduce((sum, { running }) => sum + running, 0),
       all: stacks.reduce((sum, { wanted }) => sum + wanted, 0),

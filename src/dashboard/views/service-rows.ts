@@ -9,8 +9,10 @@ import {
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { slotKey } from "../../client/convergence/view.js";
+import type { Problem } from "../../client/diagnosis/problem.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { awaitedStep } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { formatEnum } from "../../model/text/format.js";
@@ -28,7 +30,8 @@ export interface Rollout {
   readonly updated: number;
   readonly total: number;
   readonly startedMs: number;
-  readonly message: string;
+  /** The pre-start step that it waits for; usually empty. */
+  readonly step: string;
 }
 
 export interface ServiceRow extends Reference {
@@ -73,14 +76,17 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
     ports: portTexts(service),
     rollout: rolloutOf(snapshot, service, counts.wanted),
   };
-  return { ...row, status: statusOf(row, problemsById.get(service.id)?.[0]?.severity) };
+  return { ...row, status: statusOf(row, problemsById.get(service.id) ?? []) };
 }
 
-function statusOf(row: Omit<ServiceRow, "status">, severity: "error" | "warning" | undefined): Status {
+function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[]): Status {
   const { ready, wanted, rollout } = row;
-  if (severity === "error") return { tone: "error", text: ready === 0 && !row.isJob ? "Down" : "Failing" };
+  const errors = problems.filter(({ severity }) => severity === "error");
+  if (errors.length > 0 && ready === 0 && !row.isJob) return { tone: "error", text: "Down" };
+  if (errors.some(({ subject }) => subject.id === row.id)) return { tone: "error", text: "Failing" };
+  if (rollout?.status.tone === "warning") return rollout.status;
+  if (problems.length > 0) return { tone: "warning", text: "Degraded" };
   if (rollout) return rollout.status;
-  if (severity === "warning") return { tone: "warning", text: "Degraded" };
   if (wanted === 0) return { tone: "idle", text: row.mode === "replicated" ? "Stopped" : "No tasks" };
   if (ready < wanted) return { tone: "busy", text: row.isJob ? "Running" : "Starting" };
   return { tone: "ok", text: row.isJob ? "Complete" : "Healthy" };
@@ -116,7 +122,7 @@ function rolloutOf(snapshot: ClusterSnapshot, service: Service, total: number): 
   const tasks = snapshot.tasksByService.get(service.id) ?? [];
   const updated = countSlots(tasks, (task) => isWanted(task) && isRunning(snapshot, task) && !isOutdated(task));
   const startedMs = timestampMs(updateStatus.startedAt);
-  return { status, updated: Math.min(updated, total), total, startedMs, message: cut(updateStatus.message) };
+  return { status, updated: Math.min(updated, total), total, startedMs, step: cut(awaitedStep(service) ?? "") };
 }
 
 /**

@@ -18,6 +18,7 @@ import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./probl
 import { outdatedTest, type ServiceRow, serviceRow } from "./service-rows.js";
 import { failedAttempt, hasEnded, slotStatus, slotsOf, type TaskRow, taskRow } from "./task-rows.js";
 import { byUrgency, type Status } from "./tone.js";
+import { trafficPart } from "./traffic/traffic-view.js";
 import type { Part, View } from "./view.js";
 
 /** The number of earlier tasks that a slot lists, which is what a cluster keeps by default. */
@@ -118,6 +119,8 @@ function tabPart(route: Route): Readonly<Record<string, Part>> {
   switch (route.tab) {
     case "logs":
       return { logs: LOGS_PART };
+    case "traffic":
+      return { traffic: trafficPart(serviceId) };
     case "revisions":
       return { revisions: revisionsPart() };
     case "history":

@@ -74,7 +74,7 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
 function reasonOf(task: Task): string {
   const isSilent = stateOf(task) === TaskState.RUNNING && portNoteOf(task) !== undefined;
   const note = isSilent ? task.status!.message : whyHeldBack(task);
-  return errorOf(task) || task.annotations?.labels[EVICTED_LABEL] || note;
+  return errorOf(task).replace(/^task: /, "") || task.annotations?.labels[EVICTED_LABEL] || note;
 }
 
 export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {

@@ -37,7 +37,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
           <h3>
             {!isHere && (
               <>
-                <Link to={targetOf(subject)}>{subject.name}</Link>{" "}
+                <Link to={targetOf(subject)}>{subject.name}</Link>:{" "}
               </>
             )}
             <span>{isHere ? capital(summary) : summary}</span>
@@ -48,7 +48,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
             </span>
           )}
         </div>
-        <p>{capital(cause)}</p>
+        <p>{cause.startsWith(subject.name) ? cause : capital(cause)}</p>
         {others.length > 0 && (
           <p class="affected">
             Affects{" "}

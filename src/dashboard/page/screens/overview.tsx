@@ -8,7 +8,7 @@ import { Loaded } from "../components/loaded.js";
 import { Pager } from "../components/paging.js";
 import { Problems } from "../components/problems.js";
 import { RolloutProgress } from "../components/rollout.js";
-import { Meter, State, StatusIcon } from "../components/status.js";
+import { Meter, StatusIcon } from "../components/status.js";
 import { counted, formatCount } from "../format.js";
 import type { Target } from "../route.js";
 
@@ -65,13 +65,11 @@ function Overview(data: OverviewData) {
               <ul class="rollouts">
                 {rollouts.map(({ id, name, rollout }) => (
                   <li key={id}>
-                    <p class="headline">
+                    <RolloutProgress {...rollout!}>
                       <Link class="name" to={{ view: "service", id }}>
                         {name}
                       </Link>
-                      <State tone={rollout!.status.tone}>{rollout!.status.text}</State>
-                    </p>
-                    <RolloutProgress {...rollout!} />
+                    </RolloutProgress>
                   </li>
                 ))}
               </ul>

@@ -13,7 +13,8 @@ import { Problems } from "../components/problems.js";
 import { RolloutProgress } from "../components/rollout.js";
 import { Badge } from "../components/status.js";
 import { Ago } from "../components/time.js";
-import { capital, formatCount } from "../format.js";
+import { formatCount } from "../format.js";
+import { ServiceTraffic } from "../traffic/traffic-screen.js";
 import { Runs, SERVICES, Tags } from "./services.js";
 import { Slots } from "./slots.js";
 
@@ -40,14 +41,17 @@ function Service(service: ServiceData) {
         </Card>
       )}
       {rollout && (
-        <Card title="Rollout" aside={capital(rollout.message)} padded>
-          <RolloutProgress {...rollout} />
+        <Card padded>
+          <RolloutProgress {...rollout}>
+            <h2>Rollout</h2>
+          </RolloutProgress>
         </Card>
       )}
       <Tabs
         tabs={{
           tasks: ["Tasks", () => <Tasks {...service} />],
           logs: ["Logs", () => <Logs namesTasks />],
+          traffic: ["Traffic", () => <ServiceTraffic />],
           why: ["Diagnosis", () => <Diagnosis />],
           revisions: ["Revisions", () => <Revisions {...service} />],
           history: ["History", () => <History />],
