@@ -11,6 +11,8 @@ import { PAGE_SIZE, searchOf } from "./paging.js";
 import { runsText } from "./task-rows.js";
 import type { ComputedPart, FollowedPart, View } from "./view.js";
 
+const SEARCHED_FOR_RECENT = 1000;
+
 export interface EventRow {
   readonly sequence: number;
   readonly timeMs: number;
@@ -77,15 +79,30 @@ export function eventFilter(route: Route): (event: HistoryEvent) => boolean {
 
 /** Sends the newest events that the route asks for, and then follows the history. */
 export function eventsPart(
-  of: Partial<Pick<HistoryEventsRequest, "serviceId" | "nodeId">>,
-  size = PAGE_SIZE,
+  route: Route,
+  of: Partial<Pick<HistoryEventsRequest, "serviceId" | "nodeId">> = {},
+): FollowedPart {
+  const isFiltered = Boolean(route.q || route.show || route.before);
+  // One event more than a page tells whether there are older ones.
+  return followEvents(
+    { ...of, last: isFiltered ? 0 : PAGE_SIZE + 1, follow: !route.before },
+    eventFilter(route),
+    PAGE_SIZE,
+  );
+}
+
+/** The latest events without those of single tasks, of which one rollout or crash loop makes many. */
+export function recentEventsPart(size: number): FollowedPart {
+  return followEvents({ last: SEARCHED_FOR_RECENT, follow: true }, ({ type }) => type !== "task", size);
+}
+
+function followEvents(
+  request: Partial<HistoryEventsRequest>,
+  fits: (event: HistoryEvent) => boolean,
+  size: number,
 ): FollowedPart {
   return {
-    async follow({ connection, snapshot, route }, send, signal) {
-      const fits = eventFilter(route);
-      const isFiltered = Boolean(route.q || route.show || route.before);
-      // One event more than a page tells whether there are older ones.
-      const request = { ...of, last: isFiltered ? 0 : size + 1, follow: !route.before };
+    async follow({ connection, snapshot }, send, signal) {
       let held: readonly HistoryEvent[] = [];
       let hasBegun = false;
       for await (const { events, caughtUp } of readEventBatches(connection, request, signal)) {
@@ -121,4 +138,4 @@ export function revisionsPart(): ComputedPart {
   };
 }
 
-export const historyView: View = () => ({ events: eventsPart({}) });
+export const historyView: View = (route) => ({ events: eventsPart(route) });

@@ -174,7 +174,7 @@ export const nodesView: View = (route) => ({
 function tabPart(route: Route): Readonly<Record<string, Part>> {
   switch (route.tab) {
     case "history":
-      return { events: eventsPart({ nodeId: route.id ?? "" }) };
+      return { events: eventsPart(route, { nodeId: route.id ?? "" }) };
     case "why":
       return { diagnosis: diagnosisPart("node") };
     case "details":

@@ -5,7 +5,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { byName } from "../../client/objects.js";
 import type { Route } from "../protocol.js";
-import { eventsPart } from "./history.js";
+import { recentEventsPart } from "./history.js";
 import { mapPage, type Page, pageOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
@@ -17,7 +17,7 @@ const MAX_PROBLEMS = 10;
 const MAX_STACKS = 8;
 const MAX_SERVICES_OF_STACK = 8;
 const MAX_ROLLOUTS = 5;
-const RECENT_EVENTS = 8;
+const RECENT_EVENTS = 5;
 
 /** How many of some objects are as they should be. */
 export interface Share {
@@ -82,5 +82,5 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
 
 export const overviewView: View = (route) => ({
   overview: { compute: (context) => overviewData(assess(context), route) },
-  events: eventsPart({}, RECENT_EVENTS),
+  events: recentEventsPart(RECENT_EVENTS),
 });

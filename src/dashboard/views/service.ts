@@ -124,7 +124,7 @@ function tabPart(route: Route): Readonly<Record<string, Part>> {
     case "revisions":
       return { revisions: revisionsPart() };
     case "history":
-      return { events: eventsPart({ serviceId }) };
+      return { events: eventsPart(route, { serviceId }) };
     case "why":
       return { diagnosis: diagnosisPart("service") };
     case "settings":

@@ -51,7 +51,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
         <p>{cause.startsWith(subject.name) ? cause : capital(cause)}</p>
         {others.length > 0 && (
           <p class="affected">
-            Affects{" "}
+            {others.length < affected.length ? "Also affects " : "Affects "}
             {others.map((one, at) => (
               <span key={one.id}>
                 {at > 0 && ", "}

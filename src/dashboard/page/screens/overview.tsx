@@ -12,7 +12,7 @@ import { Meter, StatusIcon } from "../components/status.js";
 import { counted, formatCount } from "../format.js";
 import type { Target } from "../route.js";
 
-const RECENT_EVENTS = 8;
+const RECENT_EVENTS = 5;
 
 export function OverviewScreen() {
   return (
