@@ -38,7 +38,7 @@ export class ActionRequests {
 }
 
 /** @throws HttpError */
-export function readAction(body: JsonObject): Action {
+function readAction(body: JsonObject): Action {
   const { kind } = body;
   switch (kind) {
     case "scale":

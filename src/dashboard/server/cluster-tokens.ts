@@ -1,5 +1,6 @@
 /** The gate of `tswarmd --dashboard-addr`: the tokens whose hashes the cluster has. A token is its own key, so sessions outlast restarts. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { pause } from "../../async/wakeup.js";
 import { type Connection, TimeoutError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { type DashboardToken, dashboardTokens, hashOfSecret } from "../../model/labels/dashboard-tokens.js";
@@ -11,17 +12,26 @@ import { HttpError } from "./http-error.js";
 const FRESH_MS = 1000;
 /** An unknown token may just have been created. It causes a new list, but no more often than this. */
 const MIN_PAUSE_MS = 100;
-const LIST_TIMEOUT_MS = 2000;
+const LIST_TIMEOUT_MS = 10_000;
+/** A known token waits no longer for a list than this after it was asked for, so that a silent manager does not stop the page. */
+const KNOWN_WAIT_MS = 1000;
 /** While the manager does not answer, the last list holds for this long, so that open tabs can say what has happened. */
 const GRACE_MS = 300_000;
 const ADVICE = 'create one on a manager with "tsctl dashboard token create NAME"';
+
+/** A list of tokens that has been asked for. */
+interface Listing {
+  readonly answered: Promise<void>;
+  /** Also resolves when the answer takes long. */
+  readonly overdue: Promise<void>;
+}
 
 export class ClusterTokens implements Gate {
   readonly #connection: Connection;
   #tokens: readonly DashboardToken[] = [];
   #listedMs = Number.NEGATIVE_INFINITY;
   #askedMs = Number.NEGATIVE_INFINITY;
-  #listing: Promise<void> | undefined;
+  #listing: Listing | undefined;
   /** Why the last list has failed; empty when it has not. */
   #problem = "";
 
@@ -35,14 +45,11 @@ export class ClusterTokens implements Gate {
 
   async sessionOf(key: string): Promise<Session> {
     const hash = hashOfSecret(key);
-    const find = () => this.#tokens.find((token) => token.hash === hash);
-    const isKnown = find() !== undefined;
-    if (!isKnown || performance.now() - this.#askedMs > FRESH_MS) {
-      const listing = this.#list();
-      // Once the manager is known to be silent, those who are signed in do not wait for it.
-      if (!isKnown || this.#problem === "") await listing;
-    }
-    const token = performance.now() - this.#listedMs < GRACE_MS ? find() : undefined;
+    const find = () =>
+      performance.now() - this.#listedMs < GRACE_MS ? this.#tokens.find((token) => token.hash === hash) : undefined;
+    if (find() === undefined) await this.#list().answered;
+    else if (performance.now() - this.#askedMs > FRESH_MS) await this.#list().overdue;
+    const token = find();
     if (!token && this.#problem !== "") throw new HttpError(503, this.#problem);
     if (key === "") throw new HttpError(401, `a token is needed: ${ADVICE}`);
     if (!token) throw new HttpError(401, `this token is wrong or was revoked: ${ADVICE}`);
@@ -54,10 +61,14 @@ export class ClusterTokens implements Gate {
     // The page forgets the token, which stays valid until it is revoked.
   }
 
-  #list(): Promise<void> {
-    this.#listing ??= this.#ask().finally(() => {
+  #list(): Listing {
+    if (this.#listing) return this.#listing;
+    const ended = new AbortController();
+    const answered = this.#ask().finally(() => {
       this.#listing = undefined;
+      ended.abort();
     });
+    this.#listing = { answered, overdue: pause(KNOWN_WAIT_MS, ended.signal) };
     return this.#listing;
   }
 

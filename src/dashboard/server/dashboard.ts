@@ -34,11 +34,11 @@ export const SERVER_OPTIONS: ServerOptions = {
   connectionsCheckingInterval: 5000,
 };
 export const MAX_CONNECTIONS = 1024;
-export const MAX_TABS = 200;
+const MAX_TABS = 200;
 /** One token cannot take all tabs. */
 export const MAX_TABS_PER_NAME = 50;
 /** The requests of one name within a window of time: ample for a person who types into a search field, which opens a stream for each key. */
-export const MAX_REQUESTS = 300;
+const MAX_REQUESTS = 300;
 const RATE_WINDOW_MS = 10_000;
 /** How often a tab's key and the staleness are checked, and after how many checks the status is repeated. */
 const CHECK_INTERVAL_MS = 1000;

@@ -10,7 +10,7 @@ import type { Role, Route } from "../protocol.js";
 import type { ComputedPart, FollowedPart, View, ViewContext } from "../views/view.js";
 import { type EventStream, eventOf } from "./event-stream.js";
 import { viewerSnapshot } from "./hidden-values.js";
-import { INTERNAL_ERROR } from "./http-error.js";
+import { INTERNAL_ERROR, statusOf } from "./http-error.js";
 import { viewConnection } from "./view-access.js";
 
 export interface LiveViewsOptions {
@@ -172,7 +172,13 @@ export class LiveViews {
       const send = (items: readonly unknown[]) => stream.append(eventOf({ kind: "items", name, items }));
       if (!signal.aborted) await part.follow(context, send, signal);
     } catch (error) {
-      if (!signal.aborted) stream.replace(`part ${name}`, this.#failure(name, error));
+      if (signal.aborted) return;
+      stream.replace(`part ${name}`, this.#failure(name, error));
+      if (!(error instanceof ClientError) || statusOf(error) !== 503) return;
+      // Items cannot be taken back, so the part starts over with the page's next stream, once the manager answers again.
+      do await pause(REFRESH_MS, signal);
+      while (mirror.stale !== "" && !signal.aborted);
+      stream.end();
     }
   }
 

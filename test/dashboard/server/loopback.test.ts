@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
+import { UnreachableError } from "../../../src/client/connection.js";
 import { ClientError } from "../../../src/client/failure.js";
 import { serviceName } from "../../../src/client/objects.js";
 import { MAX_TABS_PER_NAME } from "../../../src/dashboard/server/dashboard.js";
@@ -149,12 +150,15 @@ test("the number of tabs is limited, and a closed one makes room", async (t) => 
 test("a tab is told why its data is stale, and catches up when the manager is back", async (t) => {
   const group = await ManagerGroup.start(t, 2, WITHOUT_HEARTBEATS);
   const [own, other] = group.hosts as [(typeof group.hosts)[0], (typeof group.hosts)[0]];
-  const { client } = await serve(t, own.socket, { views: { overview: names } });
+  const logs: View = () => ({ lines: { follow: () => Promise.reject(new UnreachableError("gone")) } });
+  const { client } = await serve(t, own.socket, { views: { overview: names, logs } });
   const tab = await client.open();
   await tab.first("names");
   const says = (reason: RegExp) => until(`the status is ${reason}`, () => reason.test(tab.status?.stale ?? "none"));
   await other.stop();
   await says(/^the managers have no leader/);
+  const interrupted = await client.open({ view: "logs" });
+  t.is(await interrupted.first("lines"), "gone");
   await own.stop();
   await says(/^Cannot connect to the tswarm daemon/);
   await Promise.all([own.start(), other.start()]);
@@ -162,6 +166,7 @@ test("a tab is told why its data is stale, and catches up when the manager is ba
   await says(/^$/);
   await until("the new service is shown", () => tab.of("names").length > 1);
   t.deepEqual(tab.of("names"), [[], ["web"]]);
+  await until("the tab whose followed part has failed starts over", () => interrupted.hasEnded);
 });
 
 test("tsctl dashboard makes a viewer of a read-only certificate, and ends with Ctrl-C", async (t) => {
