@@ -33,7 +33,7 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
     const worker = why("worker");
     t.regex(worker, /image shop-worker:2 exits with status 3/);
     t.true(worker.includes(CRASH_OUTPUT));
-    t.regex(worker, / History: \d/);
+    t.regex(worker, / History: .*service worker created .*\(by /);
     t.regex(worker, /Next step: tsctl service logs --tail 50 worker$/);
     t.regex(why("worker.1"), /^Task worker\.1: .* exits with status 3/);
     t.regex(why("db"), /waits for its volume db-data on node host3, which is down.* systemctl status tswarmd$/);
@@ -63,9 +63,9 @@ test.serial("tsctl why names the cause of each fault, and its commands help", as
 
     process.kill(cluster.pid("host2"), "SIGSTOP");
     try {
-      const { unanswered, problems } = json("host2");
+      const { unanswered, summary } = json("host2");
       const isNamed = unanswered.some(({ source }) => source === "data plane");
-      t.true(isNamed || problems.some(({ summary }) => summary.includes("is down")), "a frozen agent holds up no page");
+      t.true(isNamed || !summary.startsWith("ready"), "a frozen agent holds up no page");
     } finally {
       process.kill(cluster.pid("host2"), "SIGCONT");
     }

@@ -29,18 +29,12 @@ export interface DriftSurvey {
   readonly silent: readonly { readonly node: string; readonly reason: string }[];
 }
 
-const DEFAULT_LIMIT_MS = 4000;
 /** The share of the time limit that nodes get for each of the two looks. */
 const LOOK_SHARE = 0.4;
 const MAX_LOOK_MS = 600_000;
 /** Matches a remedy that is one command for the node's firewall, and not advice in words. */
 const FIREWALL_COMMAND = /^(?:ip6?tables[\w-]*|nft|ufw|firewall-cmd) [\w ./=&:,-]+$/;
 const TUNNEL_PATH = /^(?:tunnels|IPsec|WireGuard):/;
-
-/** Asks all nodes for drift. @throws ClientError when the leader does not answer */
-export async function findDrift(connection: Connection, snapshot: ClusterSnapshot): Promise<readonly Problem[]> {
-  return (await surveyDrift(connection, snapshot, {}, DEFAULT_LIMIT_MS)).problems;
-}
 
 /** Reports only what two looks in a row show, since objects come and go with every task. @throws ClientError when the leader does not answer */
 export async function surveyDrift(
@@ -120,7 +114,7 @@ export function withDrift(problems: readonly Problem[], drift: readonly Problem[
   const joined = problems.map((problem) => {
     const firewall = firewallOf(problem);
     if (!firewall) return problem;
-    const cause = `${problem.cause.replace(/: [^:]*$/, "")}; the node's own firewall is in the way of ${firewall.cause}`;
+    const cause = `${problem.cause.replace(/: [^:]*$/, "")}; on that node it is ${firewall.cause.replace(TUNNEL_PATH, "").trim()}`;
     return { ...problem, cause, command: firewall.command };
   });
   return [...joined, ...drift.filter((one) => !problems.some((problem) => firewallOf(problem) === one))];

@@ -21,6 +21,8 @@ import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 /** How long each source has to answer. */
 const DEFAULT_LIMIT_MS = 3000;
 const EVENTS = 6;
+/** How many events are read to find those. */
+const EVENTS_READ = 200;
 const LOG_LINES = 10;
 const MAX_LINE_LENGTH = 1000;
 /** The limit on the nodes with drift that a page names. */
@@ -98,14 +100,23 @@ async function recentEvents(
   { historyOf }: Description,
 ): Promise<readonly PastEvent[]> {
   const past: PastEvent[] = [];
-  for await (const event of readEvents(connection, { ...historyOf, last: EVENTS })) {
+  for await (const event of readEvents(connection, { ...historyOf, last: EVENTS_READ })) {
     const { time, message, author, warning, serviceId } = event;
     // A warning may quote the error of a task.
     const service = warning ? snapshot.services.get(serviceId) : undefined;
     const text = service ? withoutValues(message, service.spec?.task, serviceName(service)) : message;
     past.push({ timeMs: timestampMs(time), message: readable(snapshot, text), author: authorText(author), warning });
   }
-  return past;
+  return tellingEvents(past);
+}
+
+/** Chooses the last events, with a repeated one only once, and always the last change that somebody has made. This function is pure. */
+export function tellingEvents(events: readonly PastEvent[]): readonly PastEvent[] {
+  const lastAt = new Map(events.map(({ message }, at) => [message, at]));
+  const distinct = events.filter(({ message, author }, at) => author !== "" || lastAt.get(message) === at);
+  const last = distinct.slice(-EVENTS);
+  const change = distinct.findLast(({ author }) => author !== "");
+  return change && !last.includes(change) ? [change, ...last.slice(1)] : last;
 }
 
 /** @returns undefined for a task that has not started @throws ClientError when its node does not answer */

@@ -83,7 +83,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     const paths = pathNotesOf(node);
     if (paths.length > 0) {
-      const cause = `${paths.join("; ")}: the hosts are up, so a firewall between them probably blocks the tunnel`;
+      const cause = `${paths.join("; ")}: a firewall probably blocks the tunnel, unless the host has just failed`;
       const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
       add("path", "a tunnel to the node is blocked", cause, "tsctl net check", more);
     }

@@ -7,7 +7,7 @@ import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import type { Connection } from "../../../src/client/connection.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
 import { driftProblems } from "../../../src/client/diagnosis/drift.js";
-import { explain } from "../../../src/client/diagnosis/explain.js";
+import { explain, tellingEvents } from "../../../src/client/diagnosis/explain.js";
 import type { Explanation } from "../../../src/client/diagnosis/explanation.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
@@ -83,6 +83,14 @@ test("drift counts when it lasts, and concerns the service", (t) => {
   t.like(driftProblems(SNAPSHOT, scope, seen(own, other), seen(own, other)), [
     { summary: "1 kernel object drifted", command: "tsctl net inspect web" },
   ]);
+});
+
+test("a crash loop does not push the last change off the page", (t) => {
+  const event = (message: string, author = "") => ({ timeMs: 0, message, author, warning: false });
+  const shown = (messages: readonly string[]) =>
+    tellingEvents([event("updated", "ada on h1"), ...messages.map((one) => event(one))]).map(({ message }) => message);
+  t.deepEqual(shown([..."ababab"]), ["updated", "a", "b"]);
+  t.deepEqual(shown([..."abcdefgh"]), ["updated", ..."defgh"]);
 });
 
 test("sources that never answer are named, and their streams are closed", async (t) => {
