@@ -2,9 +2,9 @@
 import type { Author, HistoryEvent } from "../api/generated/tswarm/v1/history.js";
 import type { Transaction } from "./transaction.js";
 
-/** An event before it has its place and its time. */
+/** An event before it has its place, its time and its author. */
 export type NewEvent = Pick<HistoryEvent, "type" | "id" | "action" | "attributes" | "message"> &
-  Partial<Omit<HistoryEvent, "sequence" | "time">>;
+  Partial<Omit<HistoryEvent, "sequence" | "time" | "author">>;
 
 export interface Cause {
   /** Absent for what the cluster does by itself. */

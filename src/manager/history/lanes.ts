@@ -4,9 +4,9 @@
  */
 
 import { type HistoryEvent, HistoryPage } from "../../api/generated/tswarm/v1/history.js";
-import type { NewEvent } from "../../store/cause.js";
 import type { Selector } from "../../store/watch-hub.js";
 import { Records } from "../resource-records.js";
+import { recordCodec } from "./record-codec.js";
 
 export interface LaneLimits {
   /** The size of all events. One transaction must be able to rewrite them. */
@@ -28,7 +28,8 @@ export const HISTORY_KINDS = "tswarm.history.";
 export const EVENTS_PER_VERSION = 1000;
 
 function lane(name: string, bytes: number, recentBytes: number, foldedBytes: number): Lane {
-  const pages = new Records(HISTORY_KINDS + name, "tswarm.v1.HistoryPage", HistoryPage, ({ start }) => String(start));
+  const codec = recordCodec(HistoryPage);
+  const pages = new Records(HISTORY_KINDS + name, "tswarm.v1.HistoryPage", codec, ({ start }) => String(start));
   return { pages, bytes, recentBytes, foldedBytes };
 }
 
@@ -45,7 +46,7 @@ export const PAGE_SELECTORS: readonly Selector[] = LANES.map(({ pages }) => ({
   key: pages.kind,
 }));
 
-export function laneOf({ author, type, attributes }: NewEvent): Lane {
+export function laneOf({ author, type, attributes }: HistoryEvent): Lane {
   if (author) return CHANGES;
   if (type === "task") return TASKS;
   return type === "node" && attributes["leader.new"] !== "true" ? NODES : CLUSTER;

@@ -27,7 +27,7 @@ export function nodeUpdate(before: Node, node: Node): NewEvent | undefined {
     "state.new" in facts && stateText(before, node, now),
     facts["brokenpath.new"] ? `has a broken path: ${facts["brokenpath.new"]}` : undefined,
     facts["brokenpath.new"] === "" && "has no broken path any more",
-    managerText(facts),
+    managerText(facts, now),
   ].filter((phrase) => phrase);
   if (phrases.length === 0) return undefined;
   const warning =
@@ -52,8 +52,9 @@ function stateText(before: Node, { status }: Node, { state }: Facts): string {
   return `is ${state === "unknown" ? "in an unknown state" : state}${status?.message ? `: ${status.message}` : ""}`;
 }
 
-function managerText(facts: Facts): string | undefined {
-  if (facts["reachability.new"] === "") return "is no longer a manager";
+function managerText(facts: Facts, { role }: Facts): string | undefined {
+  // All managers lose their stored status while one of them is Docker's.
+  if (facts["reachability.new"] === "") return role === "manager" ? undefined : "is no longer a manager";
   if (facts["reachability.old"] === "") return "is a manager now";
   const phrases = [
     facts["leader.old"] === "true" && "no longer leads",

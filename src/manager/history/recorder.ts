@@ -57,12 +57,16 @@ function record(tx: Transaction, version: number, { author, events: given = [] }
     if (change.kind !== "task") own.push(...eventsOf(change, changes, tx, author));
     else if (change.action !== "remove") tasks.push(change);
   }
-  // What happens to tasks is the cluster's doing, whoever has caused it.
-  const events = [...own.map((event) => ({ ...event, author })), ...taskEvents(tasks, tx)];
   const lanes = new Map<Lane, HistoryEvent[]>();
-  for (const [position, event] of events.slice(0, EVENTS_PER_VERSION).entries()) {
-    getOrAdd(lanes, laneOf(event), () => []).push(completed(event, version * EVENTS_PER_VERSION + position, tx.now));
-  }
+  let position = 0;
+  const add = (event: NewEvent, by: Author | undefined) => {
+    if (position === EVENTS_PER_VERSION) return;
+    const done = completed(event, by, version * EVENTS_PER_VERSION + position++, tx.now);
+    getOrAdd(lanes, laneOf(done), () => []).push(done);
+  };
+  for (const event of own) add(event, author);
+  // What happens to tasks is the cluster's doing, whoever has caused it.
+  if (tasks.length > 0) for (const event of taskEvents(tasks, tx)) add(event, undefined);
   for (const [{ pages }, page] of lanes) {
     addExtension(tx, pages.kind);
     pages.put(tx, { start: page[0]!.sequence, events: page, droppedUntil: undefined });
@@ -115,10 +119,7 @@ function recordService(
     removeRevisions(tx, service.id);
     return serviceRemoval(service);
   }
-  if (!previous) {
-    recordRevision(tx, undefined, service, { time, author, changes: [] });
-    return serviceCreation(service);
-  }
+  if (!previous) return serviceCreation(service);
   const changes = serviceChanges(previous, service, tx);
   if (service.spec !== previous.spec) {
     recordRevision(tx, previous, service, { time, author, changes, note: rollbackNote(previous, service) });
@@ -126,8 +127,8 @@ function recordService(
   return serviceUpdate(previous, service, { changes, isRequested: author !== undefined }, tx);
 }
 
-function completed(event: NewEvent, sequence: number, time: Timestamp): HistoryEvent {
-  const { type, id, action, author, changes = [], serviceId = "", nodeId = "", warning = false, count = 0 } = event;
+function completed(event: NewEvent, author: Author | undefined, sequence: number, time: Timestamp): HistoryEvent {
+  const { type, id, action, changes = [], serviceId = "", nodeId = "", warning = false, count = 0 } = event;
   const attributes: Record<string, string> = {};
   for (const key in event.attributes) attributes[key] = clipped(event.attributes[key]!);
   const message = clipped(event.message, MAX_MESSAGE_LENGTH);

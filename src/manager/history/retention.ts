@@ -33,7 +33,7 @@ export function eventBytes(event: HistoryEvent): number {
 }
 
 function stringBytes(...strings: readonly string[]): number {
-  return strings.reduce((bytes, one) => bytes + Buffer.byteLength(one) + STRING_OVERHEAD_BYTES, 0);
+  return Buffer.byteLength(strings.join("")) + strings.length * STRING_OVERHEAD_BYTES;
 }
 
 /**

@@ -1,11 +1,13 @@
 /** Stores the revisions of services. Each has a record of its own, so that an update writes one specification and not all of them. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { StoredRevision } from "../../api/generated/tswarm/v1/history.js";
+import { type Author, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
 import { CREDENTIALS_FIELD } from "../../model/spec-changes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withoutCredentials } from "../registry-credentials.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
-import { HISTORY_KINDS } from "./lanes.js";
+import { CHANGES, HISTORY_KINDS } from "./lanes.js";
+import { recordCodec } from "./record-codec.js";
 import {
   type KeptRevision,
   leastNeeded,
@@ -19,7 +21,12 @@ import {
 /** Larger revisions are not stored. Specifications are a few kilobytes, and one with a seccomp profile about 20. */
 const MAX_REVISION_BYTES = 64 * 1024;
 
-export const REVISIONS = new Records(`${HISTORY_KINDS}revisions`, "tswarm.v1.StoredRevision", StoredRevision, keyOf);
+export const REVISIONS = new Records(
+  `${HISTORY_KINDS}revisions`,
+  "tswarm.v1.StoredRevision",
+  recordCodec(StoredRevision),
+  keyOf,
+);
 
 function keyOf({ serviceId, slot }: Pick<StoredRevision, "serviceId" | "slot">): string {
   return `${serviceId}/${slot}`;
@@ -27,7 +34,17 @@ function keyOf({ serviceId, slot }: Pick<StoredRevision, "serviceId" | "slot">):
 
 /** Returns the revisions of a service, oldest first. The last one is its present specification. */
 export function revisionsOf(read: StoreReader, service: Service): readonly KeptRevision[] {
-  return withUnrecorded(storedRevisions(read, service.id), service, read);
+  const stored = storedRevisions(read, service.id);
+  return withUnrecorded(stored, service, read, stored.length === 0 ? creatorOf(read, service.id) : undefined);
+}
+
+/** A service has no record until its first update, which spares every creation a copy of its specification. */
+function creatorOf(read: StoreReader, serviceId: string): Author | undefined {
+  for (const { events } of CHANGES.pages.all(read)) {
+    const creation = events.find(({ id, action }) => id === serviceId && action === "create");
+    if (creation) return creation.author;
+  }
+  return undefined;
 }
 
 /** A service's records have the slots from 0 on, without a gap. */
@@ -40,25 +57,22 @@ function storedRevisions(read: StoreReader, serviceId: string): KeptRevision[] {
   }
 }
 
-/** Records a service's specification, if it is new. @param before undefined for a new service */
-export function recordRevision(
-  tx: RecordWriter,
-  before: Service | undefined,
-  service: Service,
-  facts: RevisionFacts,
-): void {
-  const known = before ? revisionsOf(tx, before) : [];
-  const last = known.at(-1);
+/** Records the specification that an update has given a service, if it is new. */
+export function recordRevision(tx: RecordWriter, before: Service, service: Service, facts: RevisionFacts): void {
+  const known = revisionsOf(tx, before);
+  const last = known.at(-1)!;
   // Credentials are not part of what rolls back.
   const changes = facts.changes.filter(({ field }) => field !== CREDENTIALS_FIELD);
-  if (!last || changes.length > 0) {
+  if (changes.length > 0) {
     save(tx, service.id, [...known, nextRevision(last, service, { ...facts, changes })]);
-  } else if (last.slot !== undefined && versionOf(last) !== versionOf(service)) {
-    // The same specification was sent again. Its new version is the one by which its pre-start steps are known.
-    const revision = { ...last.revision, spec: withoutCredentials(service.spec!) };
-    const stored = { serviceId: service.id, slot: last.slot, revision, specVersion: service.specVersion };
-    REVISIONS.put(tx, stored, MAX_REVISION_BYTES);
+    return;
   }
+  if (versionOf(last) === versionOf(service)) return;
+  // The same specification was sent again. Its new version is the one by which its pre-start steps are known.
+  const revision = { ...last.revision, spec: withoutCredentials(service.spec!) };
+  const renewed = { revision, specVersion: service.specVersion };
+  if (last.slot === undefined) save(tx, service.id, known.with(-1, renewed));
+  else REVISIONS.put(tx, { ...renewed, serviceId: service.id, slot: last.slot }, MAX_REVISION_BYTES);
 }
 
 /** Gives a record to the revisions that have none. */

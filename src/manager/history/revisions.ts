@@ -33,14 +33,16 @@ export function nextRevision(
 }
 
 /**
- * Appends the specifications of a service that were never recorded, because they are older than the history or were written by a leader that
- * keeps none. Of those, the service itself still has the present and the previous one.
+ * Appends the specifications of a service that were never recorded, because they are its first, are older than the history, or were written by a
+ * leader that keeps none. Of those, the service itself still has the present and the previous one.
  * @param stored the recorded revisions, oldest first
+ * @param creator the author of the specification with which the service was created
  */
 export function withUnrecorded(
   stored: readonly KeptRevision[],
   service: Service,
   read: StoreReader,
+  creator?: Author,
 ): readonly KeptRevision[] {
   const { meta, previousSpec, previousSpecVersion, updateStatus } = service;
   const revisions = [...stored];
@@ -54,8 +56,8 @@ export function withUnrecorded(
   const append = (version: Pick<Service, "spec" | "specVersion">, time: Timestamp | undefined) => {
     const changes = changesTo(version);
     const isFirst = revisions.length === 0 && versionOf(version) === 0;
-    if (changes)
-      revisions.push(nextRevision(revisions.at(-1), version, { time: isFirst ? meta?.createdAt : time, changes }));
+    const origin = isFirst ? { time: meta?.createdAt, author: creator } : { time };
+    if (changes) revisions.push(nextRevision(revisions.at(-1), version, { ...origin, changes }));
   };
   if (!changesTo(service)) return stored;
   if (previousSpec) append({ spec: previousSpec, specVersion: previousSpecVersion }, undefined);
