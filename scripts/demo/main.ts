@@ -7,6 +7,7 @@ import { release } from "node:os";
 import { setTimeout as wait } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Cluster } from "../fabric/cluster.js";
+import { showDashboard } from "./dashboard.js";
 import { demonstrate, IPVS_STEPS, STEPS } from "./demonstration.js";
 import { migrateSwarm } from "./migration.js";
 import { hasIpvs, runOnDebianKernel } from "./other-kernel.js";
@@ -23,7 +24,7 @@ const USAGE = `usage: npm run demo -- [--processes] [--ipvs] [--migrate] [--stay
                (User-Mode Linux) if this one has no IPVS
   --migrate    Start a Docker swarm with a stack, a secret and a database, and
                move it to tswarm under load
-  --stay       Leave the cluster running until Ctrl-C`;
+  --stay       Leave the cluster running until Ctrl-C, with its dashboard`;
 
 const options = readOptions();
 const hasEngines = !options.processes && !options.ipvs;
@@ -105,10 +106,13 @@ It runs on. In another terminal:
 
   export TSWARM_HOST=${cluster.socket}
   npx tsctl service scale ${service}=5
+  npx tsctl why ${service}
+  npx tsctl events --since 10m
   npx tsctl net inspect ${network}
   ip netns exec ${cluster.host("client").namespace} curl ${cluster.hosts[1]!.address}:8080
 
 Ctrl-C here removes everything.`);
+    showDashboard(stage, cluster.socket, abort.signal);
     await new Promise((wake) => abort.signal.addEventListener("abort", wake));
   }
   await leave();
