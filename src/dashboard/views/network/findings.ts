@@ -15,9 +15,10 @@ export function findingsOf(state: NetworkState): readonly Finding[] {
   const isPublished = ways.some(({ key }) => key === "published");
   const nodeIds = [...(isPublished ? state.upNodeIds : state.callerNodeIds)];
   const kinds = new Set([state.kind, ...ways.flatMap(({ balanced }) => balanced?.kind ?? [])]);
+  const among = new Set(isPublished ? [] : nodeIds);
   const sorted = (findings: readonly Finding[]) => [...findings].sort((a, b) => byName(a.text, b.text));
   return [
-    ...sorted(nodeIds.flatMap((id) => brokenPaths(state, id, kinds, new Set(isPublished ? [] : nodeIds)))),
+    ...sorted(nodeIds.flatMap((id) => brokenPaths(state, id, kinds, among))),
     ...sorted(state.services.flatMap((service) => ofService(state, service))),
     ...sorted(nodeIds.flatMap((id) => driftOf(state, id, isPublished))),
   ].sort((a, b) => byUrgency(a.tone, b.tone));

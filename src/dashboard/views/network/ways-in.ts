@@ -19,11 +19,14 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
   const ways: WayIn[] = [];
   const ports = (ingress && serviceRow(service, ingress.id, true)?.ports) ?? [];
   if (ingress && ports.length > 0) {
-    const targets = new Set(ports.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`));
+    const { publishedPort, targetPort, protocol } = ports[0]!;
     ways.push({
       key: "published",
-      title: someOf([...new Set(ports.map(({ publishedPort }) => `:${publishedPort}`))]),
-      detail: `Published → ${someOf([...targets])}`,
+      title:
+        ports.length === 1
+          ? `:${publishedPort} → ${targetPort}${protocol === "tcp" ? "" : `/${protocol}`}`
+          : someOf([...new Set(ports.map((port) => `:${port.publishedPort}`))]),
+      detail: ports.length === 1 ? "Published port" : "Published ports",
       balanced: { networkId: ingress.id, kind: pathKindOf(ingress), nodeIds: state.upNodeIds },
     });
   }
