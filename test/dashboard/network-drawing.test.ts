@@ -1,5 +1,6 @@
 import test from "ava";
 import { Network, Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { EndpointSpec_ResolutionMode as Mode } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { PathKind, TrafficReport } from "../../src/api/generated/tswarm/v1/link.js";
 import { snapshotOf } from "../../src/client/cluster-snapshot.js";
@@ -93,6 +94,7 @@ test("flows lead from each entry through their node's balancer to their task", (
   });
   const { lane, words } = draw(cluster(3, 2), {
     h1: { flows: [flow("shop", "t2", 1)] },
+    h2: {},
     h3: { flows: [flow("ingress", "t1", 2), flow("ingress", "t2", 4)] },
   });
   const busy = [...lane.arrivals, ...lane.tunnels].filter(({ bytes }) => bytes > 0);
@@ -122,6 +124,15 @@ test("a broken tunnel is red in both directions, and blamed on one node", (t) =>
   t.deepEqual(words, ["Broken tunnel: h1 cannot be reached from h2, h3 by VXLAN"]);
   const other = draw(cluster(2, 2), { h2: { broken: [{ nodeId: "h1", kind: PathKind.PATH_IPSEC }] } });
   t.deepEqual([edges(other.lane, "broken"), other.words], [[], []], "the network does not use that kind of tunnel");
+});
+
+test("a service with DNS round robin has no balancer, but its tunnels can break", (t) => {
+  const snapshot = cluster(2, 2);
+  const spec = { ...snapshot.services.get("web")!.spec!, endpoint: { mode: Mode.DNSRR, ports: [] } };
+  const services = new Map([["web", Service.fromPartial({ id: "web", spec })]]);
+  const { lane } = draw({ ...snapshot, services }, { h1: vxlanTo("h2") });
+  t.deepEqual([lane.balancers.map(({ title }) => title), lane.rate], [["No load balancer"], undefined]);
+  t.deepEqual(edges(lane, "broken"), ["direct > host h2"]);
 });
 
 test("drift marks the balancer or the task that it concerns, and fades", (t) => {
@@ -191,7 +202,7 @@ test("traffic is summed over a service's networks, with the newest steps aligned
   const traffic = answer({}, [part("web", "shop", [1, 2]), part("web", "ingress", [10]), part("gone", "shop", [100])]);
   const { series, rows } = trafficData(cluster(1, 1), traffic, {});
   t.deepEqual(series.connections.slice(-3), [0, 1, 12]);
-  t.like(rows, { total: 1, rows: [{ name: "web", via: ":8080/tcp, 10.0.1.2", total: { connections: 14 } }] });
+  t.like(rows, { total: 1, rows: [{ name: "web", via: "10.0.1.2, :8080/tcp", total: { connections: 14 } }] });
   t.deepEqual(
     trafficData(cluster(1, 1), traffic, undefined).rows.rows.map(({ name }) => name),
     ["ingress", "shop"],

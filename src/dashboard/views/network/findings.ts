@@ -1,10 +1,12 @@
 /** Says in words what is wrong on a network. The module is pure. */
+
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { nameList } from "../../../client/name-list.js";
+import { byName } from "../../../client/objects.js";
 import { pathNotesOf } from "../../../model/path-notes.js";
 import { portNoteOf } from "../../../model/port-notes.js";
 import { byUrgency } from "../tone.js";
-import { byName, someOf } from "../traffic/traffic-source.js";
 import type { Finding } from "./drawing.js";
 import { driftTone, type NetworkState, placedTasks, TUNNEL_NAMES } from "./network-state.js";
 import { isUnserved } from "./task-boxes.js";
@@ -44,7 +46,7 @@ function brokenPaths(
     const peers = state.blamedOn(nodeId, kind).filter((id) => among.size === 0 || among.has(id));
     if (peers.length === 0) return [];
     const packets = kind === PathKind.PATH_IPSEC ? "ESP" : notes.length === 1 && /UDP \d+$/.exec(notes[0]!)?.[0];
-    const from = someOf(peers.map((id) => state.nameOf(id)));
+    const from = nameList(peers.map((id) => state.nameOf(id)));
     return finding(
       `${state.nameOf(nodeId)} cannot be reached from ${from} by ${TUNNEL_NAMES[kind]}${packets ? ` (${packets})` : ""}`,
     );
@@ -61,8 +63,8 @@ function ofService(state: NetworkState, service: Service): Finding[] {
   const notes = tasks.flatMap((task) => portNoteOf(task) ?? []);
   if (notes.length === 0) return [];
   const { silent, listening } = notes[0]!;
-  const instead = listening.length > 0 ? `; the program listens on ${someOf(listening)}` : "";
-  const text = `nothing listens on ${someOf(silent)} in ${notes.length} of ${tasks.length} tasks of ${name}${instead}`;
+  const instead = listening.length > 0 ? `; the program listens on ${nameList(listening)}` : "";
+  const text = `nothing listens on ${nameList(silent)} in ${notes.length} of ${tasks.length} tasks of ${name}${instead}`;
   return [{ ...about, title: "Closed port", text }];
 }
 

@@ -1,11 +1,13 @@
 /** Builds the lane of one service. What is in trouble gets a box of its own first, and what exceeds the limits is folded into one. The module is pure. */
+
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
+import { byName } from "../../../client/objects.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
 import { algorithmOf } from "../../../model/load-balancing.js";
 import { addAmounts, bytesOf } from "../../../model/traffic.js";
 import { byUrgency, isTrouble, type Status, type Tone } from "../tone.js";
-import { byName, rateOf, rounded } from "../traffic/traffic-source.js";
+import { rateOf, rounded } from "../traffic/traffic-source.js";
 import type { Box, Edge, HostBox, Lane } from "./drawing.js";
 import { driftTone, type NetworkState, placedTasks } from "./network-state.js";
 import { isUnserved, taskStatus } from "./task-boxes.js";
@@ -106,11 +108,14 @@ class LaneBuilder {
   }
 
   #isBlamed(nodeId: string): boolean {
-    return this.#ways.some(
-      ({ balanced }) =>
-        balanced &&
-        this.state.blamedOn(nodeId, balanced.kind).some((peerId) => this.#crosses(balanced.nodeIds, nodeId, peerId)),
-    );
+    const { state } = this;
+    // With DNS round robin, callers use the same tunnels without a balancer.
+    const callers = { kind: state.kind, nodeIds: state.callerNodeIds };
+    return this.#ways
+      .flatMap(({ key, balanced }) => balanced ?? (key === "dns" ? callers : []))
+      .some(({ kind, nodeIds }) =>
+        state.blamedOn(nodeId, kind).some((peerId) => this.#crosses(nodeIds, nodeId, peerId)),
+      );
   }
 
   /** Whether the service's connections would use the tunnel between two nodes. */
@@ -225,6 +230,7 @@ class LaneBuilder {
     for (const { nodeId, taskId, rate } of this.#flows) edges.add(from.get(nodeId), to.get(this.#nodeOf(taskId)), rate);
     for (const [id, key] of to) {
       if (!key.endsWith(FOLDED) && from.get(id) === `balancer ${id}`) edges.mark(from.get(id), key, "local");
+      if (this.#ways.some((way) => way.key === "dns") && this.#isBlamed(id)) edges.mark(DIRECT, key, "broken");
       for (const { balanced } of this.#ways) {
         for (const peerId of balanced ? this.state.cutOff(id, balanced.kind) : []) {
           if (balanced?.nodeIds.has(peerId)) edges.mark(from.get(peerId), key, "broken");
@@ -240,7 +246,8 @@ class LaneBuilder {
     const tone = worst([...balancers, ...hosts, ...hosts.flatMap(({ rows }) => rows)]);
     if (isTrouble(tone)) return { tone, text: "Needs attention" };
     if (this.#tasks.length === 0) return { tone: "idle", text: "No tasks" };
-    return this.state.answer ? { tone: "ok", text: "Paths are open" } : { tone: "idle", text: "Paths are not known" };
+    const isKnown = [...this.#tasksByNode.keys()].every((id) => this.state.reportOf(id)?.report);
+    return isKnown ? { tone: "ok", text: "Paths are open" } : { tone: "idle", text: "Paths are not known" };
   }
 }
 

@@ -1,14 +1,16 @@
 /** The drawing of a network: `?view=network&id=NETWORK`, and with `&service=SERVICE` that of one service with less folded. */
+
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { ClientError, NotFoundError } from "../../../client/failure.js";
+import { byName } from "../../../client/objects.js";
 import { encryptionOf } from "../../../model/network-encryption.js";
 import { networkDriver, nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { portNoteOf } from "../../../model/port-notes.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import type { Route } from "../../protocol.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
-import { byName, gapsOf, type TrafficAnswer, trafficSource } from "../traffic/traffic-source.js";
+import { gapsOf, type TrafficAnswer, trafficSource } from "../traffic/traffic-source.js";
 import type { View } from "../view.js";
 import type { NetworkDrawing } from "./drawing.js";
 import { findingsOf } from "./findings.js";

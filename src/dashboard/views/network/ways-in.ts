@@ -1,9 +1,10 @@
 /** Lists the ways by which connections reach a service. The module is pure. */
+
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { nameList } from "../../../client/name-list.js";
 import { serviceRow } from "../../../model/service-row.js";
-import { someOf } from "../traffic/traffic-source.js";
 import { type NetworkState, pathKindOf } from "./network-state.js";
 
 export interface WayIn {
@@ -25,7 +26,7 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
       title:
         ports.length === 1
           ? `:${publishedPort} → ${targetPort}${protocol === "tcp" ? "" : `/${protocol}`}`
-          : someOf([...new Set(ports.map((port) => `:${port.publishedPort}`))]),
+          : nameList([...new Set(ports.map((port) => `:${port.publishedPort}`))]),
       detail: ports.length === 1 ? "Published port" : "Published ports",
       balanced: { networkId: ingress.id, kind: pathKindOf(ingress), nodeIds: state.upNodeIds },
     });
@@ -38,7 +39,7 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
   } else if (row) ways.push({ key: "dns", title: row.name, detail: "DNS round robin" });
   const hostPorts = (service.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
   if (hostPorts.length > 0) {
-    const title = someOf(hostPorts.map(({ publishedPort }) => `:${publishedPort || "any"}`));
+    const title = nameList(hostPorts.map(({ publishedPort }) => `:${publishedPort || "any"}`));
     ways.push({ key: "host", title, detail: "Host port" });
   }
   return ways;

@@ -1,10 +1,12 @@
 /** What both views of traffic do with the leader's answer. */
+
 import type {
   NodeTraffic,
   TrafficAmounts,
   TrafficRequest,
   TrafficResponse,
 } from "../../../api/generated/tswarm/v1/link.js";
+import { nameList } from "../../../client/name-list.js";
 import { readTraffic } from "../../../client/traffic.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
 import { bytesOf, NO_AMOUNTS } from "../../../model/traffic.js";
@@ -23,7 +25,6 @@ export interface TrafficAnswer extends TrafficResponse {
 
 /** Nodes count in steps of several seconds, and the leader reuses an answer for this long for each node. */
 const REUSE = { atLeastMs: 1500, perNodeMs: 10 };
-const MAX_NAMES = 3;
 
 /** Returns a function that reads traffic, and asks the leader no more often than it can have news. Its promise rejects with a ClientError. */
 export function trafficSource(): (context: ViewContext, request: Partial<TrafficRequest>) => Promise<TrafficAnswer> {
@@ -47,20 +48,12 @@ export function rateOf(amounts: TrafficAmounts = NO_AMOUNTS): Rate {
   return { connections: rounded(amounts.connections), bytes: rounded(bytesOf(amounts)) };
 }
 
-/** Lists a few names: "a, b, c and 7 more". */
-export function someOf(names: readonly string[]): string {
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : "";
-  return [...names].sort(byName).slice(0, MAX_NAMES).join(", ") + more;
-}
-
-export const byName: (a: string, b: string) => number = new Intl.Collator("en", { numeric: true }).compare;
-
 /** Says which traffic the answer leaves out, one sentence for each reason. */
 export function gapsOf({ nodes, isTruncated }: Pick<TrafficResponse, "nodes" | "isTruncated">): readonly string[] {
   const byReason = new Map<string, NodeTraffic[]>();
   for (const node of nodes) if (node.missing) getOrAdd(byReason, node.missing, () => []).push(node);
   const gaps = [...byReason].slice(0, 5).map(([reason, some]) => {
-    const names = someOf(some.map(({ hostname, nodeId }) => hostname || nodeId));
+    const names = nameList(some.map(({ hostname, nodeId }) => hostname || nodeId));
     return `Traffic that is balanced on ${names} is not counted: ${some.length > 1 ? "each" : "it"} ${reason}.`;
   });
   return isTruncated

@@ -1,13 +1,15 @@
 /** Traffic by service over the last minutes, for the cluster and for one service. */
+
 import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
+import { byName } from "../../../client/objects.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
 import { serviceRow } from "../../../model/service-row.js";
 import { addAmounts, addSeries, bytesOf, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../../model/traffic.js";
 import type { Route } from "../../protocol.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
 import type { ComputedPart, View } from "../view.js";
-import { byName, gapsOf, rounded, type TrafficAnswer, trafficSource } from "./traffic-source.js";
+import { gapsOf, rounded, type TrafficAnswer, trafficSource } from "./traffic-source.js";
 
 /** Rates per second, one for each step, the newest last. */
 export type Series = Readonly<Record<keyof TrafficAmounts, readonly number[]>>;
