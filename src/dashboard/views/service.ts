@@ -16,7 +16,7 @@ import { cut, nodeReference, type Reference, routeService, taskTitle } from "./o
 import { mapPage, PAGE_SIZE, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./problems.js";
 import { outdatedTest, type ServiceRow, serviceRow } from "./service-rows.js";
-import { failedAttempt, hasEnded, slotStatus, slotsOf, type TaskRow, taskRow } from "./task-rows.js";
+import { failedAttempt, isRunning, slotStatus, slotsOf, type TaskRow, taskRow } from "./task-rows.js";
 import { byUrgency, type Status } from "./tone.js";
 import { trafficPart } from "./traffic/traffic-view.js";
 import type { Part, View } from "./view.js";
@@ -96,7 +96,7 @@ export function slotRows(snapshot: ClusterSnapshot, service: Service, route: Rou
       isOutdated: isOutdated(slot.current),
       failed: failed && taskRow(snapshot, failed),
       earlier: earlier.map((task) => taskRow(snapshot, task)),
-      leaving: earlier.filter((task) => !hasEnded(task)).length,
+      leaving: earlier.filter((task) => isRunning(snapshot, task)).length,
     };
   });
 }

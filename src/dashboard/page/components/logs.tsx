@@ -34,6 +34,11 @@ export function Logs({ namesTasks = false, hasEnded = false }: LogsProps) {
     box.current.scrollTop = box.current.scrollHeight;
     lastTop.current = box.current.scrollTop;
   }, [lines, frozen]);
+  // The newest lines are at the end, which a service's problems may have pushed off the screen.
+  const hasLines = Boolean(lines?.length);
+  useLayoutEffect(() => {
+    if (!q) box.current?.scrollIntoView({ block: "nearest" });
+  }, [hasLines]);
   useEffect(() => {
     const selected = () => {
       const selection = getSelection();

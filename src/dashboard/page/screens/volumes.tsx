@@ -1,7 +1,7 @@
 import type { VolumeRow, VolumesData } from "../../views/volumes.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
 import { Link } from "../components/link.js";
-import { Loaded, Loading } from "../components/loaded.js";
+import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
@@ -58,6 +58,11 @@ export function VolumesScreen() {
 
 function Volumes({ page, gaps, isAsking }: VolumesData) {
   const { q } = useRoute();
+  const asking = (
+    <Empty icon="volumes" title="No volumes so far">
+      The nodes are being asked for theirs.
+    </Empty>
+  );
   const none = (
     <Empty icon="volumes" title="No volumes">
       A named volume appears here once a task has mounted it.
@@ -65,7 +70,7 @@ function Volumes({ page, gaps, isAsking }: VolumesData) {
   );
   return (
     <>
-      {page.total === 0 && (isAsking ? <Loading /> : q ? <NoMatch /> : none)}
+      {page.total === 0 && (isAsking ? asking : q ? <NoMatch /> : none)}
       {page.total > 0 && (
         <Table
           label="Volumes"
