@@ -1,0 +1,160 @@
+/** Uses the page in Chromium, with the real server and a manager in this process. */
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import type { Browser, Page, Request } from "playwright-core";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { openConnection } from "../../../src/client/connection.js";
+import type { Role } from "../../../src/dashboard/protocol.js";
+import { serveOnLoopback } from "../../../src/dashboard/server/loopback.js";
+import { VIEWS } from "../../../src/dashboard/views/views.js";
+import { BUILD } from "../../../src/host/installation.js";
+import { FakeAgent } from "../../manager/fake-agent.js";
+import { nodeId, processService, TestCluster } from "../../manager/test-cluster.js";
+import { launchBrowser, openLink, openSection, PATIENCE_MS } from "./browser.js";
+
+const MARKUP = "<img src=x onerror=alert(1)><b>bold</b>";
+const LONG_WORD = "long".repeat(15);
+
+let browser: Browser;
+test.before(async () => {
+  browser = await launchBrowser();
+});
+test.after.always(() => browser?.close());
+
+/** Opens the dashboard of a cluster whose node, stack and label are named with markup. */
+async function open(t: ExecutionContext, role: Role) {
+  const cluster = await TestCluster.start(t, 0);
+  const agent = new FakeAgent(cluster.socket, nodeId(1), MARKUP);
+  cluster.agents.push(agent);
+  await agent.start();
+  const network = await cluster.createNetwork("shop");
+  const labels = { "com.docker.stack.namespace": MARKUP, note: MARKUP };
+  const web = await cluster.createService(
+    processService("web", 2, { annotations: { name: "web", labels }, task: { networks: [{ target: network.id }] } }),
+  );
+  await cluster.untilRunning(web.id, 2);
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: PATIENCE_MS });
+  const links: string[] = [];
+  const defects: string[] = [];
+  const dashboard = await serveOnLoopback({
+    connection,
+    session: { name: "alice", role },
+    assets: join(BUILD, "bundles"),
+    onLink: (link) => links.push(link),
+    log: (line) => defects.push(line),
+  });
+  const tab = await openLink(browser, links[0]!);
+  t.teardown(async () => {
+    await tab.page.close();
+    await dashboard.close();
+    connection.close();
+  });
+  return { ...tab, cluster, agent, network, web, links, defects };
+}
+
+/** Goes to a route as the browser's forward button does, which is cheaper than loading the page. */
+async function show(page: Page, query: string): Promise<void> {
+  await page.evaluate(`history.pushState(null, "", "?${query}"); dispatchEvent(new PopStateEvent("popstate"))`);
+}
+
+async function tabTo(page: Page, text: string): Promise<void> {
+  for (let presses = 0; presses < 50; presses++) {
+    await page.keyboard.press("Tab");
+    if ((await page.evaluate("document.activeElement.textContent")) === text) return;
+  }
+  throw new Error(`the Tab key does not reach "${text}"`);
+}
+
+test.serial("every view fits a phone, keeps markup as text, and causes no error", async (t) => {
+  const { page, complaints, defects, cluster, agent, network, web } = await open(t, "operator");
+  const broken = await cluster.createService(processService(LONG_WORD, 1));
+  const [task] = await cluster.untilRunning(broken.id, 1);
+  await agent.report(task!.id, TaskState.FAILED, `${MARKUP} ${LONG_WORD}`);
+  await page.setViewportSize({ width: 360, height: 740 });
+  const views: readonly (readonly [query: string, text: string])[] = [
+    ["view=overview", MARKUP],
+    ["view=services", MARKUP],
+    [`view=service&id=${broken.id}`, `${MARKUP} ${LONG_WORD}`],
+    [`view=service&id=${web.id}&tab=settings`, "label note"],
+    [`view=service&id=${web.id}&tab=revisions`, "Revision 1"],
+    [`view=service&id=${web.id}&tab=logs`, "Output"],
+    [`view=task&id=${task!.id}`, `${MARKUP} ${LONG_WORD}`],
+    ["view=nodes", MARKUP],
+    [`view=node&id=${nodeId(1)}`, "web.2"],
+    ["view=networks", "shop"],
+    [`view=network&id=${network.id}`, "shop"],
+    ["view=volumes", "No volumes"],
+    ["view=traffic", "Traffic"],
+    ["view=history", LONG_WORD],
+    ["view=service&id=gone", "There is no such service"],
+  ];
+  for (const [query, text] of views) {
+    await show(page, query);
+    await page.getByRole("main").getByText(text).locator("visible=true").first().waitFor();
+    t.is(await page.locator("img, b").count(), 0, `${query} has made elements of text`);
+    t.is(await page.evaluate("document.documentElement.scrollWidth - innerWidth"), 0, `${query} scrolls sideways`);
+  }
+  const visited = views.map(([query]) => new URLSearchParams(query).get("view"));
+  t.deepEqual([...new Set(visited)].sort(), Object.keys(VIEWS).sort());
+  t.deepEqual([...complaints, ...defects], []);
+});
+
+test.serial("an action by keyboard shows its plan and takes effect, and the URL holds the view", async (t) => {
+  const { page, complaints, cluster, web } = await open(t, "operator");
+  await page.getByRole("heading", { name: "Nothing needs attention" }).waitFor();
+  await openSection(page, "Services");
+  await page.getByRole("link", { name: "web", exact: true }).press("Enter");
+  await page.getByRole("link", { name: "web.2" }).waitFor();
+  await tabTo(page, "Scale");
+  await page.keyboard.press("Enter");
+  await page.getByRole("dialog").waitFor();
+  await page.keyboard.type("3");
+  await page.getByRole("region", { name: "Plan" }).getByText("web=3").waitFor();
+  t.is(cluster.tasks(web.id).length, 2, "a plan changes nothing");
+  await page.keyboard.press("Enter");
+  await page.getByRole("link", { name: "web.3" }).waitFor();
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
+  t.is((await cluster.untilRunning(web.id, 3)).length, 3);
+  t.is(await page.evaluate("document.activeElement.textContent"), "Scale", "the focus returns, and survives updates");
+
+  await page.getByRole("searchbox").fill("web.3");
+  await page.getByRole("link", { name: "web.2" }).waitFor({ state: "hidden" });
+  await page.reload();
+  await page.getByRole("link", { name: "web.3" }).waitFor();
+  t.is(await page.getByRole("searchbox").inputValue(), "web.3");
+  await page.goBack();
+  await page.getByRole("heading", { level: 1, name: "Services" }).waitFor();
+  await page.goForward();
+  await page.getByRole("heading", { level: 1, name: "web" }).waitFor();
+  t.deepEqual(complaints, []);
+});
+
+test.serial(
+  "a viewer has no actions, signs out and in, has no stream while hidden, and is told of stale data",
+  async (t) => {
+    const { page, cluster, web, links } = await open(t, "viewer");
+    await show(page, `view=service&id=${web.id}`);
+    await page.getByRole("link", { name: "web.2" }).waitFor();
+    t.is(await page.getByRole("button", { name: /Scale|Restart/ }).count(), 0);
+
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await page.getByLabel("Token").fill(links[0]!);
+    await page.keyboard.press("Enter");
+    await page.getByRole("alert").waitFor();
+    await page.getByLabel("Token").fill(links.at(-1)!);
+    await page.keyboard.press("Enter");
+    await page.getByRole("link", { name: "web.2" }).waitFor();
+
+    // A headless browser never hides a tab, so the page is told that it has.
+    const setHidden = (value: boolean) =>
+      page.evaluate(`Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+      document.dispatchEvent(new Event("visibilitychange"))`);
+    const isStream = (request: Request) => request.url().includes("/api/stream");
+    await Promise.all([page.waitForEvent("requestfailed", isStream), setHidden(true)]);
+    await Promise.all([page.waitForResponse((response) => isStream(response.request())), setHidden(false)]);
+
+    await cluster.manager.stop();
+    await page.getByRole("alert").getByText("This data may be out of date").waitFor();
+    t.true(await page.getByRole("link", { name: "web.2" }).isVisible(), "what was known stays");
+  },
+);
