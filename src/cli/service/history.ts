@@ -67,7 +67,7 @@ export const SERVICE_HISTORY_COMMAND: CommandDefinition = {
 function columnsAt(nowMs: number): readonly Column<Revision>[] {
   return [
     { title: "REVISION", value: ({ number }) => String(number) },
-    { title: "CREATED", value: ({ time }) => timeAgo(time, nowMs) },
+    { title: "CREATED", value: ({ time }) => timeAgo(time, nowMs) || "-" },
     { title: "AUTHOR", value: ({ author }) => authorText(author) || "-" },
   ];
 }
@@ -102,11 +102,10 @@ function inPieces(line: string, cells: number): readonly string[] {
   return [characters.slice(0, cells).join(""), ...inPieces(`  ${characters.slice(cells).join("")}`, cells)];
 }
 
-/** The changes of the first revision are all of its settings, which would bury the later ones. */
-function summaryOf({ number, note, changes }: Revision): readonly string[] {
-  const lines = [...(note === "" ? [] : [note]), ...(number === 1 ? [] : changes.map(changeText))];
+function summaryOf({ number, author, note, changes }: Revision): readonly string[] {
+  const lines = [...(note === "" ? [] : [note]), ...changes.map(changeText)];
   if (lines.length > 0) return lines;
-  return [number === 1 ? "created" : "no change"];
+  return [number === 1 && author ? "created" : "not recorded"];
 }
 
 function revisionJson({ number, time, author, note, changes }: Revision, current: boolean): Record<string, unknown> {

@@ -1,15 +1,21 @@
 /**
  * Joins the two accounts of a change. The watch reports every change under any leader, but knows no authors or reasons; the history knows them, but
- * leaves out routine changes of tasks, and has events that are no change of an object. The class is pure.
+ * folds like events of tasks, and has events that are no change of an object. The class is pure.
  */
+import { getOrAdd } from "../../collections/get-or-add.js";
 import type { ClusterEvent } from "./describe.js";
 
 export type Source = "watch" | "history";
 
-/** How long an event waits for its other account. Both come from one manager, usually in the same millisecond. */
-export const HOLD_MS = 200;
+/**
+ * How long an event of the watch waits for the history's account. That usually follows within a millisecond, but after a broken connection the two
+ * streams are reopened one after the other.
+ */
+export const HOLD_MS = 500;
 /** How many events without their other account are remembered, so that it is not shown as a duplicate when it comes late. */
 const MAX_UNMATCHED = 20_000;
+/** The same limit for one key, which only events of the history repeat for long. */
+const MAX_ALIKE = 16;
 
 interface Entry {
   event: ClusterEvent;
@@ -19,7 +25,7 @@ interface Entry {
 export class EventJoin {
   #waiting: Entry[] = [];
   /** The entries that only one source has reported, by that source and their key, the oldest first. */
-  readonly #unmatched = new Map<string, Entry>();
+  readonly #unmatched = new Map<string, Entry[]>();
 
   get length(): number {
     return this.#waiting.length;
@@ -33,17 +39,21 @@ export class EventJoin {
   add(source: Source, event: ClusterEvent, nowMs: number): void {
     const key = keyOf(event);
     const otherKey = `${source === "watch" ? "history" : "watch"} ${key}`;
-    const twin = this.#unmatched.get(otherKey);
+    const twins = this.#unmatched.get(otherKey);
+    const twin = twins?.shift();
     if (twin) {
-      this.#unmatched.delete(otherKey);
+      if (twins!.length === 0) this.#unmatched.delete(otherKey);
       const [watched, kept] = source === "watch" ? [event, twin.event] : [twin.event, event];
-      twin.event = { ...kept, attributes: { ...watched.attributes, ...kept.attributes } };
+      // The watch reports each of the events that the history has folded into this one.
+      const recorded = { ...kept.recorded!, count: 0 };
+      twin.event = { ...kept, attributes: { ...kept.attributes, ...watched.attributes }, recorded };
       twin.dueMs = nowMs;
       return;
     }
-    const entry = { event, dueMs: nowMs + HOLD_MS };
+    const entry = { event, dueMs: source === "watch" ? nowMs + HOLD_MS : nowMs };
     this.#waiting.push(entry);
-    this.#unmatched.set(`${source} ${key}`, entry);
+    const alike = getOrAdd(this.#unmatched, `${source} ${key}`, () => []);
+    if (alike.push(entry) > MAX_ALIKE) alike.shift();
     if (this.#unmatched.size > MAX_UNMATCHED) this.#unmatched.delete(this.#unmatched.keys().next().value!);
   }
 
@@ -55,6 +65,8 @@ export class EventJoin {
 }
 
 /** Only updates happen to an object more than once, and only they have the same time in both accounts. */
-function keyOf({ type, id, action, timeMs }: ClusterEvent): string {
+function keyOf({ type, id, action, attributes, timeMs }: ClusterEvent): string {
+  // A leader records its election before it updates its node.
+  if (attributes["leader.new"] === "true") return `leader ${id}`;
   return `${type} ${id} ${action} ${action === "update" ? Math.floor(timeMs) : ""}`;
 }

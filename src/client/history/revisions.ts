@@ -21,8 +21,7 @@ export async function listRevisions(connection: Connection, serviceId: string): 
 export function findRevision(service: Service, revisions: readonly Revision[], number: number): Revision {
   const found = revisions.find((revision) => revision.number === number);
   if (found) return found;
-  const [first, last] = [revisions[0]?.number, revisions.at(-1)?.number];
-  const kept = first === last ? `only revision ${first}` : `revisions ${first} to ${last}`;
+  const kept = revisions.map((revision) => revision.number).join(", ");
   throw new NotFoundError(`service ${serviceName(service)} has no revision ${number}: the history keeps ${kept}`);
 }
 

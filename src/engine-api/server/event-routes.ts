@@ -1,6 +1,7 @@
 /** `/events`: merges the events of the cluster and of the node's engine into one stream, line by line. */
 import type { ApiReply } from "../route.js";
 import { inType } from "../swarm/event-format.js";
+import { parseFilters } from "../swarm/filters.js";
 import { type Backends, fallsBackToEngine, routeOf } from "./backends.js";
 import { type ServerCall, type ServerRoute, TO_ENGINE } from "./server-call.js";
 
@@ -26,7 +27,8 @@ export function eventRoutes(backends: Backends): readonly ServerRoute[] {
           if (engine.isAbsent || !(await fallsBackToEngine(backends, error))) throw error;
           return TO_ENGINE;
         }
-        if (engine.isAbsent || !("stream" in own)) return own;
+        // The engine's events have no authors, and it would ignore that filter.
+        if (engine.isAbsent || !("stream" in own) || parseFilters(call).get("author")?.length) return own;
         const local = await engine.stream({ method: "GET", url: call.url, signal: call.signal });
         // The engine is not told what the client accepts, so it writes plain lines in every version.
         const ofEngine = inType(own.contentType, wholeLines(local));

@@ -10,6 +10,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js";
 import { OUTSIDE_ENDS } from "../../../src/model/outside-ends.js";
 import { PRE_START_LABEL, writePreStart } from "../../../src/model/pre-start.js";
 import { containerOf } from "../../../src/model/workload.js";
@@ -81,6 +82,12 @@ class App {
       spec: undefined,
       rollback: 1,
     });
+  }
+
+  async rollBackTo(revision: number): Promise<void> {
+    await this.cluster.manager.idle();
+    const serviceVersion = this.cluster.service(this.id)!.meta?.version;
+    await this.cluster.call(HistoryService.rollBack, { serviceId: this.id, serviceVersion, revision });
   }
 
   /** Waits until a step runs. */
@@ -319,4 +326,24 @@ test("steps that cannot run are refused, and so are all steps while a manager wo
   await t.throwsAsync(cluster.createService(labelled("migrate")), {
     message: /needs this release of tswarm on all managers/,
   });
+});
+
+test("a rollback to an older revision skips its steps, unless it never passed them", async (t) => {
+  const one = await App.updating(t);
+  await one.end("v2 migrate", TaskState.FAILED);
+  for (const version of ["v3", "v4", "v5"]) {
+    await one.update(app(version, ["migrate"]));
+    await one.end(`${version} migrate`, TaskState.COMPLETE);
+    await one.untilAllRun(version);
+  }
+  const before = one.steps;
+  await one.rollBackTo(3);
+  await one.untilAllRun("v3");
+  t.deepEqual(one.steps, before);
+
+  await one.rollBackTo(2);
+  await one.step("v2 migrate");
+  t.false(one.versions.includes("v2"));
+  await one.end("v2 migrate", TaskState.COMPLETE);
+  await one.untilAllRun("v2");
 });

@@ -44,14 +44,17 @@ async function* linesOf(
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   if (span.since || span.until) {
+    let hasBegun = false;
     try {
       for await (const event of followEvents(manager, { ...span, now: Date.now, signal })) {
+        hasBegun = true;
         if (isWanted(event)) yield eventToLine(event);
       }
       return;
     } catch (error) {
-      // On a worker, and with a manager of an earlier release, the engine's past events are all that there are.
-      if (!(error instanceof ClientError)) throw error;
+      // On a worker, and with a manager of an earlier release, the engine's past events are all that there are. A stream that has begun is
+      // broken off instead, so that its client can ask again from its last event.
+      if (hasBegun || !(error instanceof ClientError)) throw error;
     }
   }
   yield* newLines(manager, span.until ? timestampMs(span.until) - Date.now() : MAX_MS, isWanted, signal);
