@@ -13,8 +13,8 @@ const MAX_LIKE_LINES = 10;
 const MAX_LANE_LINES = 1000;
 /** How long omitted events are counted before their number is logged. */
 const SUMMARY_DELAY_MS = 60_000;
-/** A manager that joins or returns receives old events, which are no news. This allows for clocks that differ. */
-const MAX_AGE_AT_START_MS = 60_000;
+/** A manager that joins or returns receives old events, which are no news. This allows for clocks that differ a little. */
+const MAX_AGE_AT_START_MS = 2000;
 
 export class EventLog {
   readonly #store: Store;

@@ -1,4 +1,5 @@
 /** Reads the kept events from a store. */
+
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { HistoryEvent, HistoryEventsRequest } from "../../api/generated/tswarm/v1/history.js";
 import { compareTimes } from "../../api/time.js";
@@ -6,6 +7,7 @@ import { versionOf } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { LANES, lastSequenceAt } from "./lanes.js";
 import { later } from "./retention.js";
+import { nodeName } from "./wording.js";
 
 /** Returns the events that match, oldest first. */
 export function keptEvents(read: StoreReader, request: Partial<HistoryEventsRequest> = {}): readonly HistoryEvent[] {
@@ -23,7 +25,16 @@ export function keptEvents(read: StoreReader, request: Partial<HistoryEventsRequ
       .filter((resource) => lastSequenceAt(versionOf(resource)) > afterSequence)
       .flatMap((resource) => pages.of(resource).events.filter(matches)),
   ).sort((a, b) => a.sequence - b.sequence);
-  return last ? events.slice(-last) : events;
+  return (last ? events.slice(-last) : events).map((event) => withNodeName(event, read));
+}
+
+/** A node tells its name only when it connects, which is after its first events. */
+function withNodeName(event: HistoryEvent, read: StoreReader): HistoryEvent {
+  const { type, id, attributes, message } = event;
+  const name = type === "node" && attributes.name === "" ? nodeName(read.get("node", id)) : "";
+  return name === ""
+    ? event
+    : { ...event, attributes: { ...attributes, name }, message: message.replace(id, () => name) };
 }
 
 /** Returns the time from which no event was dropped; undefined when the history goes back to the cluster's creation. */

@@ -1,8 +1,9 @@
 import test from "ava";
-import { Cluster, Network, Secret, type Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Cluster, Network, Node, Secret, type Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ClusterSpec, NodeSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   EncryptionKey,
+  NodeDescription,
   NodeStatus_State as NodeState,
   RootCA,
   TaskState,
@@ -237,4 +238,11 @@ test("an event is recorded that changes no object", async (t) => {
     (line) => t.fail(line),
   );
   t.like(world.events, [{ action: "repair", nodeId: "n1", message: "node h1 repaired drift: 2 links", warning: true }]);
+});
+
+test("the first events of a node get its name once that is known", async (t) => {
+  const world = await RecordedStore.start(t);
+  await world.write((tx) => tx.create("node", Node.fromPartial({ id: "n2" })));
+  await world.write((tx) => change(tx, "node", "n2", { description: NodeDescription.fromPartial({ hostname: "h2" }) }));
+  t.like(world.events, [{ message: "node h2 joins as a worker", attributes: { name: "h2" } }]);
 });
