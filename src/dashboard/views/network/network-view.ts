@@ -21,6 +21,8 @@ import { isUnserved } from "./task-boxes.js";
 const LANES = 8;
 const LIMITS: Readonly<Record<"all" | "one", Limits>> = { all: { nodes: 5, tasks: 3 }, one: { nodes: 16, tasks: 12 } };
 const MAX_FINDINGS = 5;
+/** A drawing is kept this many times as long as it took, which matters only on a network with thousands of tasks. */
+const REST_FACTOR = 10;
 
 /** The services of a network, and those that a route draws. */
 export interface Selection {
@@ -30,14 +32,24 @@ export interface Selection {
   readonly limits: Limits;
 }
 
+interface LastDrawing {
+  readonly snapshot: ClusterSnapshot;
+  readonly selection: Selection;
+  readonly answer: TrafficAnswer | ClientError;
+  readonly drawing: NetworkDrawing;
+  readonly restUntilMs: number;
+}
+
 export const networkView: View = () => {
   const read = trafficSource();
+  let last: LastDrawing | undefined;
   return {
     drawing: {
       intervalMs: 1000,
       async compute(context) {
         const snapshot = context.snapshot();
-        const selection = selectServices(snapshot, context.route);
+        if (last && performance.now() < last.restUntilMs) return last.drawing;
+        const selection = last?.snapshot === snapshot ? last.selection : selectServices(snapshot, context.route);
         const serviceIds = selection.drawn.rows.map(({ id }) => id).sort();
         // Without any id, the request would be for all services.
         const request = serviceIds.length > 0 ? { serviceIds, flows: true } : { serviceIds: ["none"] };
@@ -45,7 +57,12 @@ export const networkView: View = () => {
           if (error instanceof ClientError) return error;
           throw error;
         });
-        return drawNetwork(snapshot, selection, answer);
+        if (last?.snapshot === snapshot && last.answer === answer) return last.drawing;
+        const beganMs = performance.now();
+        const drawing = drawNetwork(snapshot, selection, answer);
+        const restUntilMs = beganMs + (performance.now() - beganMs) * REST_FACTOR;
+        last = { snapshot, selection, answer, drawing, restUntilMs };
+        return drawing;
       },
     },
   };
