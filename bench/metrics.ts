@@ -1,5 +1,5 @@
 /** Measures a scrape of a real manager with 1,000 nodes and 10,000 tasks, and of one that is frozen. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createService } from "../scripts/fabric/control-client.js";
@@ -9,6 +9,7 @@ import { ManagerClient } from "../src/daemon/manager/manager-client.js";
 import { serveMetrics } from "../src/daemon/metrics/serve.js";
 import { EndToEnd } from "./end-to-end/cluster.js";
 import { printFigures, spread } from "./table.js";
+import { cpuMs } from "./timing.js";
 
 const NODES = 1000;
 const SERVICES = 1000;
@@ -38,7 +39,10 @@ try {
   if (first.text.match(/^tswarm_service_replicas_running/gm)?.length !== SERVICES)
     throw new Error("services are missing");
   const times: number[] = [];
+  const managerCpuMs = () => Number.parseInt(readFileSync(`/proc/${leader.process.pid}/schedstat`, "utf8"), 10) / 1e6;
+  const cpuBeforeMs = managerCpuMs() + cpuMs();
   for (let run = 0; run < RUNS; run++) times.push((await scrape()).ms);
+  const cpuEachMs = (managerCpuMs() + cpuMs() - cpuBeforeMs) / RUNS;
   leader.process.kill("SIGSTOP");
   const frozen = await scrape().finally(() => leader.process.kill("SIGCONT"));
   await server.close();
@@ -48,6 +52,7 @@ try {
       value: spread(times, 0),
       beside: "target ≤ 100",
     },
+    { what: "CPU of the manager's main thread, the server and the client, ms", value: cpuEachMs.toFixed(0) },
     { what: "the first scrape, ms", value: first.ms.toFixed(0) },
     { what: "series", value: String(first.text.match(/^\w/gm)?.length) },
     { what: "size, kB", value: (first.text.length / 1000).toFixed(0) },
