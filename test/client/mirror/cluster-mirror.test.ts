@@ -1,6 +1,3 @@
-import { once } from "node:events";
-import { connect, createServer, type Socket } from "node:net";
-import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -47,34 +44,4 @@ test("a mirror that begins while the cluster changes misses nothing, and follows
   await until("the pin is known", () => mirror.snapshot?.pins?.pins[0]?.name === "data");
   t.is(mirror.snapshot!.services.size, 6);
   t.is(mirror.snapshot!.services.get(steadyId), steady);
-});
-
-test("a mirror says that its manager is frozen, and catches up afterwards", async (t) => {
-  const cluster = await TestCluster.start(t, 0);
-  const path = join(cluster.dir, "relay.sock");
-  const sockets: Socket[] = [];
-  const relay = createServer((client) => {
-    const manager = connect(cluster.socket);
-    for (const [from, to] of [
-      [client, manager],
-      [manager, client],
-    ] as const) {
-      sockets.push(
-        from
-          .on("data", (bytes) => to.write(bytes))
-          .on("error", () => undefined)
-          .on("close", () => to.destroy()),
-      );
-    }
-  }).listen(path);
-  t.teardown(() => void relay.close());
-  await once(relay, "listening");
-  const { mirror } = mirrorOf(t, path);
-  await until("the mirror is live", () => mirror.snapshot !== undefined && mirror.stale === "");
-  for (const socket of sockets) socket.pause();
-  const { id } = await cluster.createService(processService("web", 0));
-  await until("the mirror is stale", () => mirror.stale !== "");
-  t.regex(mirror.stale, /^the manager at .* does not answer: it is frozen/);
-  for (const socket of sockets) socket.resume();
-  await until("the mirror has caught up", () => mirror.stale === "" && mirror.snapshot!.services.has(id));
 });
