@@ -66,7 +66,7 @@ function flagOf(option: Option): CompletionFlag {
 }
 
 function sourceOf(flag: string, placeholder: string): ValueSource {
-  const words = wordsOf(flag);
+  const words = wordsOf(`${flag} ${placeholder}`) ?? wordsOf(flag);
   if (words) return { kind: "words", words };
   if (placeholder === "path" || placeholder === "dir") return { kind: "files" };
   return isNamed(placeholder) ? { kind: "names", of: [placeholder], suffix: "" } : NOTHING;
@@ -93,6 +93,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--availability": ["active", "pause", "drain"],
   "--type": ["service", "task", "node"],
   "--role": ["manager", "worker"],
+  "--role token-role": ["viewer", "operator"],
   "--autolock": ["true", "false"],
   "--runtime": ["process", "container"],
   "--resolve-image": ["always", "changed", "never"],

@@ -67,7 +67,7 @@ const createToken: Action = async (invocation) => {
 export const TOKEN_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--role <role>", "Role of the token: viewer (reads only) or operator (default: viewer)")
+      .option("--role <token-role>", "Role of the token: viewer (reads only) or operator (default: viewer)")
       .option("--expiry <duration>", "Validity period of the token (default: 90d)")
       .addHelpText("after", "\nExample:\n  tsctl dashboard token create --role operator --expiry 30d alice");
   },
