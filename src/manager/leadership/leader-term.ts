@@ -188,7 +188,8 @@ export class LeaderTerm implements Term {
     const { store, raft, random, nodeId, log } = this.#options;
     const { clock } = store;
     await bootstrapCluster(store, random, nodeId, () => this.#newCluster());
-    await recordEvent(store, (read) => leaderElection(nodeId, raft.leadership.term, read), log);
+    // The term does not wait for this write, which would delay every failover.
+    void recordEvent(store, (read) => leaderElection(nodeId, raft.leadership.term, read), log);
     await addNodeLocalNetworks(store, random, log);
     await adoptCluster(store);
     await markDockerServices(store);
