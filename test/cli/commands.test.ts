@@ -1,4 +1,4 @@
-import { Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeStatus_State as NodeState,
@@ -7,6 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
+import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
@@ -92,6 +93,10 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   t.teardown(() => delete web.spec!.annotations!.labels["com.docker.stack.namespace"]);
   const engine = { labels: { [FEATURES_LABEL]: "image-access" } };
   peer.nodes = peer.nodes.map((node) => Node.fromPartial({ ...node, description: { ...node.description, engine } }));
+  const labels = withToken({}, { name: "ops", hash: "sha256:0", role: "viewer", expiresMs: 0 });
+  peer.clusters = peer.clusters.map((one) =>
+    Cluster.fromPartial({ ...one, spec: { ...one.spec, annotations: { ...one.spec?.annotations, labels } } }),
+  );
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];
