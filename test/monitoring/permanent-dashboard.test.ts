@@ -14,9 +14,10 @@ test("the daemon serves the dashboard while its manager can, and says why when i
   const cluster = await Cluster.start({ tag: `pd${process.pid % 10000}`, hosts: ["host1", "host2"], daemonArguments });
   t.teardown(() => cluster.remove());
   const token = cluster.control(["dashboard", "token", "create", "eve"]).trim();
+  // The certificate lacks the address of a link that was not running yet when the daemon started.
   const curl = (host: string, path: string, ...more: readonly string[]) => [
     ...["curl", "--silent", "--no-buffer", "--noproxy", "*", "--cacert", join(cluster.stateDir(host), "dashboard.pem")],
-    ...["--header", `Authorization: Bearer ${token}`, ...more, `https://${cluster.host(host).address}:${PORT}${path}`],
+    ...["--header", `Authorization: Bearer ${token}`, ...more, `https://localhost:${PORT}${path}`],
   ];
   const logInSays = (host: string, wanted: RegExp) =>
     cluster.until(`${host} answers ${wanted}`, async () => {
