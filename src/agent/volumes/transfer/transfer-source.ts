@@ -24,6 +24,9 @@ import { PURPOSES, type Purpose, type RunReport, readReport, relay, writeHeader 
 import type { Script } from "./script-runner.js";
 import type { TransferContext } from "./transfer-context.js";
 
+/** How often a run of a live pass is tried. Where files change without a pause, about one run in a hundred is given up. */
+const LIVE_ATTEMPTS = 5;
+
 export class TransferSource {
   readonly #context: TransferContext;
   readonly #name: string;
@@ -99,7 +102,7 @@ export class TransferSource {
     await context.rename(this.#name, oldCopyName, { ...ownLabels(volume), [MOVED_OUT_LABEL]: moveId }, signal);
   }
 
-  async #send(volume: Volume, selection: Selection, request: Copy, signal: AbortSignal): Promise<void> {
+  async #send(volume: Volume, selection: Selection, request: Copy, signal: AbortSignal, attempt = 1): Promise<void> {
     const isLast = request.isFinal && typeof selection === "string";
     const messages = new RsyncMessages();
     const socket = await this.#connect(request, isLast ? PURPOSES.lastRun : PURPOSES.otherRun, signal);
@@ -117,6 +120,9 @@ export class TransferSource {
     });
     const report = await this.#askForReport(request, signal);
     messages.add(report?.message ?? "");
+    const mayRepeat = report !== undefined && !request.isFinal && attempt < LIVE_ATTEMPTS;
+    if (mayRepeat && messages.isWorthRepeating(status))
+      return this.#send(volume, selection, request, signal, attempt + 1);
     const failure =
       report === undefined
         ? "lost the connection to the target"
