@@ -77,6 +77,8 @@ docker-registry docker-registry
 cfssl golang-cfssl
 man man-db
 chromium chromium
+haproxy haproxy
+pebble pebble
 fish fish
 setfacl acl
 setfattr attr

@@ -48,6 +48,8 @@ export const FEATURES = [
   "task-sockets",
   "load-balancing",
   "history",
+  "http-routes",
+  "publish-address",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -1,0 +1,20 @@
+/** What a node's HAProxy is to serve. */
+import type { HttpTarget, ProxyChallenge, ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
+
+export interface WantedServer extends HttpTarget {
+  readonly taskId: string;
+  /** The task's IPv4 address on the ingress network. */
+  readonly address: string;
+}
+
+export interface ProxyWanted {
+  readonly trustedProxies: readonly string[];
+  readonly routes: readonly ProxyRoute[];
+  /** The tasks that get new requests, by service id. Any other task finishes the requests that it has, and keeps no idle connection. */
+  readonly servers: ReadonlyMap<string, readonly WantedServer[]>;
+  /** The id of each host's certificate. */
+  readonly hosts: ReadonlyMap<string, string>;
+  /** Chains with their keys in PEM, by id. */
+  readonly certificates: ReadonlyMap<string, Uint8Array>;
+  readonly challenges: readonly ProxyChallenge[];
+}

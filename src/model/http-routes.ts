@@ -1,0 +1,166 @@
+/** Reads the service labels that route HTTP requests to a service. This module is pure. */
+import { isIP } from "node:net";
+import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
+
+export const HTTP_LABEL_PREFIX = "tswarm.http.";
+/** Host names and wildcards, separated by commas. */
+export const HTTP_HOST_LABEL = "tswarm.http.host";
+/** The port on which the tasks listen. */
+export const HTTP_PORT_LABEL = "tswarm.http.port";
+/** Path prefixes, separated by commas; by default "/". */
+export const HTTP_PATH_LABEL = "tswarm.http.path";
+/** What the tasks speak: "http", or "h2c" as gRPC servers do. */
+export const HTTP_PROTOCOL_LABEL = "tswarm.http.protocol";
+/** The service's part of a route's requests, from 0 to 100. Only services with this label can share a route. */
+export const HTTP_WEIGHT_LABEL = "tswarm.http.weight";
+/** Where the certificates come from: "acme", "private", "secret:NAME", or "none" for plain HTTP. */
+export const HTTP_CERTIFICATE_LABEL = "tswarm.http.certificate";
+
+const KNOWN_LABELS: readonly string[] = [
+  ...[HTTP_HOST_LABEL, HTTP_PORT_LABEL, HTTP_PATH_LABEL],
+  ...[HTTP_PROTOCOL_LABEL, HTTP_WEIGHT_LABEL, HTTP_CERTIFICATE_LABEL],
+];
+export const MAX_HOSTS = 100;
+export const MAX_PATHS = 20;
+export const MAX_WEIGHT = 100;
+const MAX_HOST_LENGTH = 253;
+const MAX_PATH_LENGTH = 200;
+const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+/** The unreserved characters of RFC 3986, none of which means anything to HAProxy. */
+const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
+const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]*)$/;
+
+type Labels = Readonly<Record<string, string>>;
+
+export type CertificateSource =
+  | { readonly kind: "acme" | "private" | "none" }
+  | { readonly kind: "secret"; readonly name: string };
+
+/** A service has a route for each of its hosts with each of its paths. */
+export interface HttpRouting {
+  /** In lower case. */
+  readonly hosts: readonly string[];
+  /** Without a final slash, but for "/". */
+  readonly paths: readonly string[];
+  readonly target: HttpTarget;
+  /** Absent for a service that shares no route. */
+  readonly weight?: number;
+  readonly certificate: CertificateSource;
+}
+
+/** The labels cannot be read. The message names the label, and says what to write. */
+export class HttpLabelError extends Error {}
+
+/** @returns undefined when there is none of the labels @throws HttpLabelError */
+export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
+  const present = Object.keys(labels).filter((name) => name.startsWith(HTTP_LABEL_PREFIX));
+  if (present.length === 0) return undefined;
+  const unknown = present.find((name) => !KNOWN_LABELS.includes(name));
+  if (unknown !== undefined) {
+    const known = KNOWN_LABELS.map((name) => name.slice(HTTP_LABEL_PREFIX.length)).join(", ");
+    throw new HttpLabelError(`label ${JSON.stringify(unknown)} is unknown: ${HTTP_LABEL_PREFIX}* has ${known}`);
+  }
+  const hosts = listOf(HTTP_HOST_LABEL, required(labels, HTTP_HOST_LABEL, "shop.example.com"), MAX_HOSTS, parseHost);
+  const port = numberOf(HTTP_PORT_LABEL, required(labels, HTTP_PORT_LABEL, "8000"), 1, 65_535);
+  const weight = labels[HTTP_WEIGHT_LABEL];
+  const certificate = parseCertificateSource(labels[HTTP_CERTIFICATE_LABEL] ?? "acme");
+  const wildcard = hosts.find(isWildcard);
+  if (wildcard !== undefined && certificate.kind === "acme") {
+    const remedy = `set ${HTTP_CERTIFICATE_LABEL} to secret:NAME or private`;
+    throw new HttpLabelError(`label ${HTTP_HOST_LABEL}: ACME cannot prove the wildcard ${wildcard} by HTTP: ${remedy}`);
+  }
+  return {
+    hosts,
+    paths: listOf(HTTP_PATH_LABEL, labels[HTTP_PATH_LABEL] ?? "/", MAX_PATHS, parsePath),
+    target: { port, isH2c: isH2c(labels[HTTP_PROTOCOL_LABEL] ?? "http") },
+    ...(weight !== undefined && { weight: numberOf(HTTP_WEIGHT_LABEL, weight, 0, MAX_WEIGHT) }),
+    certificate,
+  };
+}
+
+const ROUTINGS = new WeakMap<Labels, HttpRouting | undefined>();
+
+/** Returns the routing that a service's labels ask for. Labels that cannot be read, which an earlier release may have stored, route nothing. */
+export function httpRoutingOf(labels: Labels | undefined): HttpRouting | undefined {
+  if (labels?.[HTTP_HOST_LABEL] === undefined) return undefined;
+  if (!ROUTINGS.has(labels)) ROUTINGS.set(labels, parseOrIgnore(labels));
+  return ROUTINGS.get(labels);
+}
+
+export function isWildcard(host: string): boolean {
+  return host.startsWith("*.");
+}
+
+/** Returns the source as the label writes it. */
+export function formatCertificateSource(source: CertificateSource): string {
+  return source.kind === "secret" ? `secret:${source.name}` : source.kind;
+}
+
+function parseOrIgnore(labels: Labels): HttpRouting | undefined {
+  try {
+    return parseHttpRouting(labels);
+  } catch (error) {
+    if (error instanceof HttpLabelError) return undefined;
+    throw error;
+  }
+}
+
+function required(labels: Labels, label: string, example: string): string {
+  const text = labels[label];
+  if (text === undefined) throw new HttpLabelError(`label ${label} is missing: a route needs it, such as ${example}`);
+  return text;
+}
+
+function listOf(label: string, text: string, limit: number, parse: (item: string) => string): readonly string[] {
+  const items = text.split(",");
+  if (items.length > limit)
+    throw new HttpLabelError(`label ${label}: ${items.length} items, but the limit is ${limit}`);
+  return [...new Set(items.map((item) => parse(item.trim())))];
+}
+
+function parseHost(text: string): string {
+  const refuse = (expected: string) => badValue(HTTP_HOST_LABEL, text, expected);
+  if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII: write an international name in Punycode (xn--…)");
+  if (isIP(text) !== 0) throw refuse("a host name: addresses cannot be routed");
+  const host = text.toLowerCase().replace(/\.$/, "");
+  const parts = (isWildcard(host) ? host.slice(2) : host).split(".");
+  if (host.length > MAX_HOST_LENGTH || !parts.every((part) => DNS_LABEL.test(part))) {
+    throw refuse("a host name such as shop.example.com or *.example.com, without scheme, port or path");
+  }
+  return host;
+}
+
+function parsePath(text: string): string {
+  if (text === "/") return text;
+  const path = text.replace(/\/$/, "");
+  const [root, ...segments] = path.split("/");
+  const isSegment = (segment: string) => PATH_SEGMENT.test(segment) && segment !== "." && segment !== "..";
+  if (root !== "" || segments.length === 0 || !segments.every(isSegment) || path.length > MAX_PATH_LENGTH) {
+    const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
+    throw badValue(HTTP_PATH_LABEL, text, `a path prefix such as /api, of ${form}`);
+  }
+  return path;
+}
+
+function numberOf(label: string, text: string, least: number, most: number): number {
+  const value = /^\d{1,5}$/.test(text) ? Number(text) : -1;
+  if (value < least || value > most) throw badValue(label, text, `a number from ${least} to ${most}`);
+  return value;
+}
+
+function isH2c(text: string): boolean {
+  if (text !== "http" && text !== "h2c") throw badValue(HTTP_PROTOCOL_LABEL, text, "http, or h2c for gRPC");
+  return text === "h2c";
+}
+
+function parseCertificateSource(text: string): CertificateSource {
+  if (text === "acme" || text === "private" || text === "none") return { kind: text };
+  const name = SECRET_SOURCE.exec(text)?.[1];
+  if (name === undefined) throw badValue(HTTP_CERTIFICATE_LABEL, text, "acme, private, secret:NAME or none");
+  return { kind: "secret", name };
+}
+
+function badValue(label: string, text: string, expected: string): HttpLabelError {
+  const shown = text.length > 80 ? `${text.slice(0, 79)}…` : text;
+  return new HttpLabelError(`label ${label}: ${JSON.stringify(shown)} is not ${expected}`);
+}
