@@ -1,0 +1,31 @@
+/** Reads the state of the ingress: settings, routes, certificates and proxies. */
+import { IngressService, type IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
+import { type Connection, RpcError } from "../connection.js";
+import { Status } from "../rpc/status.js";
+
+/** @returns undefined while the leader runs Docker, or a manager runs an earlier release @throws ClientError */
+export async function getIngress(connection: Connection): Promise<IngressStatus | undefined> {
+  try {
+    return await connection.call(IngressService.getIngress, {});
+  } catch (error) {
+    if (isOutdated(error) || isDockerLeaderRefusal(error)) return undefined;
+    throw error;
+  }
+}
+
+/** @throws ClientError, also where {@link getIngress} returns undefined */
+export function requireIngress(connection: Connection): Promise<IngressStatus> {
+  return connection.call(IngressService.getIngress, {}).catch(explainOutdated);
+}
+
+/** Throws the error, or a better one for a manager that does not know the ingress. */
+export function explainOutdated(error: unknown): never {
+  if (!isOutdated(error)) throw error;
+  const text = "a manager runs an earlier release of tswarm, which has no ingress: upgrade all managers first";
+  throw new RpcError(text, Status.UNIMPLEMENTED);
+}
+
+function isOutdated(error: unknown): boolean {
+  return error instanceof RpcError && error.code === Status.UNIMPLEMENTED;
+}

@@ -1,0 +1,19 @@
+/** Decides which nodes run the proxy. The module is pure. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
+
+const PARSED = new WeakMap<IngressSettings, readonly Constraint[]>();
+
+/**
+ * Whether the ingress is enabled and a node is chosen for it. Availability does not matter: a drained node keeps its proxy, as it keeps the routing
+ * mesh. A node that has never connected is not chosen, because nothing is known that constraints could exclude it by.
+ */
+export function isProxyNode(settings: IngressSettings, node: Node | undefined): boolean {
+  if (!settings.isEnabled || !node?.description) return false;
+  return nodeMatches(
+    getOrAdd(PARSED, settings, () => parseConstraints(settings.constraints)),
+    node,
+  );
+}
