@@ -20,6 +20,7 @@ const summary = ofType("summary");
 /** Host names need not be unique: a host that joins again leaves a node of the same name behind. */
 const NODE = ["node", "node_id"] as const;
 const TRAFFIC = ["service", "via"] as const;
+const SITE = ["host", "source"] as const;
 
 /** These have the names of a Docker Engine's metrics, so that existing dashboards and alerts keep working. */
 const DOCKER = {
@@ -95,7 +96,28 @@ const HOST = {
   tswarm_dns_forward_duration_seconds: summary("Time until a forwarded DNS query was answered or given up"),
 };
 
-export const METRICS = { ...DOCKER, ...CLUSTER, ...MANAGER, ...HOST };
+/** What the leader says about the ingress, once it has been enabled or a service has a route. */
+const INGRESS = {
+  tswarm_ingress_enabled: gauge("Whether the ingress is enabled"),
+  tswarm_ingress_routes: gauge("Number of routes in which a service has a share", "service"),
+  tswarm_ingress_backends_active: gauge("Number of tasks of a routed service that take requests", "service"),
+  tswarm_ingress_node_failing: gauge("Whether a ready node that is chosen to run the proxy has a problem", ...NODE),
+  tswarm_ingress_certificates: gauge("Number of host names that need a certificate, by its state", "state"),
+  tswarm_ingress_certificate_start_timestamp_seconds: gauge("Start of the validity of a host's certificate", ...SITE),
+  tswarm_ingress_certificate_expiry_timestamp_seconds: gauge("End of the validity of a host's certificate", ...SITE),
+  tswarm_ingress_certificate_missing: gauge("Why a host has no valid certificate", "host", "cause"),
+  tswarm_ingress_certificate_renewal_failing: gauge("Why a host's valid certificate is not renewed", "host", "cause"),
+};
+
+/** What a node that is chosen to run the proxy says about it. */
+const PROXY = {
+  tswarm_ingress_proxy_up: gauge("Whether this node's HAProxy runs and answers"),
+  tswarm_ingress_proxy_current: gauge("Whether this node's HAProxy serves the newest routes that the node has"),
+  tswarm_ingress_requests_total: counter("HTTP requests to a service that this node's proxy has received", "service"),
+  tswarm_ingress_errors_total: counter("Responses of this node's proxy with an error status", "service", "class"),
+};
+
+export const METRICS = { ...DOCKER, ...CLUSTER, ...MANAGER, ...HOST, ...INGRESS, ...PROXY };
 
 export type MetricName = keyof typeof METRICS;
 export type LabelsOf<Name extends MetricName> = Readonly<Record<(typeof METRICS)[Name]["labels"][number], string>>;
