@@ -1,0 +1,58 @@
+/**
+ * Derives each service's requests of the last minute from the proxies' totals. A total says little about the present: it hides a new outage among
+ * old successes, and remembers an old one for ever. This module does no I/O.
+ */
+import type { RequestCounts, ServiceRequests } from "../../api/generated/tswarm/v1/ingress.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+
+/** As often as a proxy reports. */
+const STEP_MS = 5000;
+const STEPS = 12;
+const NONE: RequestCounts = { requests: 0, clientErrors: 0, serverErrors: 0 };
+
+type ByService = ReadonlyMap<string, RequestCounts>;
+
+export class RecentRequests {
+  /** The last totals of each node. */
+  readonly #totals = new Map<string, ByService>();
+  /** What was added in each step, by the step's number. */
+  readonly #steps = new Map<number, Map<string, RequestCounts>>();
+
+  /** Takes a node's report. Its first one adds nothing, because it may cover any time. */
+  add(nodeId: string, services: readonly ServiceRequests[], nowMs: number): void {
+    const before = this.#totals.get(nodeId);
+    const totals: ByService = new Map(services.map(({ serviceId, counts = NONE }) => [serviceId, counts]));
+    // A report without counts, as from an agent that has yet to read them, must not make the next one look like growth.
+    if (totals.size > 0 || !before) this.#totals.set(nodeId, totals);
+    if (!before) return;
+    const number = Math.floor(nowMs / STEP_MS);
+    for (const old of this.#steps.keys()) if (Math.abs(number - old) > STEPS) this.#steps.delete(old);
+    const step = getOrAdd(this.#steps, number, () => new Map<string, RequestCounts>());
+    for (const [id, total] of totals) {
+      const last = before.get(id) ?? NONE;
+      // A proxy that was started again counts from 0.
+      const grown = total.requests < last.requests ? total : combined(total, last, -1);
+      step.set(id, combined(step.get(id) ?? NONE, grown, 1));
+    }
+  }
+
+  /** Forgets the totals of a node whose link has ended. */
+  forget(nodeId: string): void {
+    this.#totals.delete(nodeId);
+  }
+
+  /** Sums the steps that are complete, so that every proxy is in the result equally often. */
+  lastMinute(serviceId: string, nowMs: number): RequestCounts {
+    const current = Math.floor(nowMs / STEP_MS);
+    let sum = NONE;
+    for (let number = current - STEPS; number < current; number++) {
+      sum = combined(sum, this.#steps.get(number)?.get(serviceId) ?? NONE, 1);
+    }
+    return sum;
+  }
+}
+
+function combined(a: RequestCounts, b: RequestCounts, sign: 1 | -1): RequestCounts {
+  const of = (field: keyof RequestCounts) => Math.max(0, a[field] + sign * b[field]);
+  return { requests: of("requests"), clientErrors: of("clientErrors"), serverErrors: of("serverErrors") };
+}

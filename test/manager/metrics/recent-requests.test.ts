@@ -1,0 +1,31 @@
+/** Tests how the proxies' totals become the requests of the last minute. */
+import test from "ava";
+import { RecentRequests } from "../../../src/manager/metrics/recent-requests.js";
+
+/** A report with the total of requests, of which a tenth are server errors; without a total, one that has no counts. */
+type Report = readonly [second: number, node: string, total?: number];
+
+const CASES: Readonly<Record<string, readonly [expected: number, ...Report[]]>> = {
+  "a node's first report is of an unknown time": [0, [90, "a", 1000]],
+  "the growth of all nodes is summed": [50, [60, "a", 100], [60, "b", 500], [70, "a", 120], [90, "b", 530]],
+  "what is older than a minute is left out": [10, [10, "a", 0], [30, "a", 900], [50, "a", 910]],
+  "a proxy that was started again counts from 0": [30, [60, "a", 1000], [70, "a", 30]],
+  "a service's first requests count": [20, [60, "a"], [70, "a", 20]],
+  "a report without counts resets nothing": [10, [60, "a", 1000], [70, "a"], [80, "a", 1010]],
+};
+
+for (const [title, [expected, ...reports]] of Object.entries(CASES)) {
+  test(title, (t) => {
+    const recent = new RecentRequests();
+    for (const [second, node, requests] of reports) {
+      const counts = requests === undefined ? [] : [{ requests, clientErrors: 0, serverErrors: requests / 10 }];
+      const services = counts.map((one) => ({ serviceId: "web", counts: one }));
+      recent.add(node, services, second * 1000);
+    }
+    t.deepEqual(recent.lastMinute("web", 100_000), {
+      requests: expected,
+      clientErrors: 0,
+      serverErrors: expected / 10,
+    });
+  });
+}
