@@ -2,12 +2,14 @@
  * Lists the features of tswarm that Docker's Swarm mode would ignore, fail on, or run less safely. The Control API, the scheduler and the migration all
  * read this one list. The module is pure.
  */
+
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
 import { chosenSocket, isSocketMount, READ_ONLY_SOCKET_LABEL } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
+import { HTTP_HOST_LABEL, serviceRouting } from "./http-routes.js";
 import { clientCertificates } from "./labels/client-labels.js";
 import {
   IMAGE_VOLUME_DRIVER,
@@ -47,6 +49,8 @@ function harmless(lackedBy: DockerLimit["lackedBy"], what: string, effect: strin
   return { what, lackedBy, effect, isHarmless: true };
 }
 
+const HTTP_ROUTES = harmful("node", `the label ${HTTP_HOST_LABEL}`, "Docker routes no HTTP requests to tasks");
+
 /** Lists the limits of a service itself; its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
   return [...ofTask(spec?.task), ...ofLabels(spec), ...ofPlacement(spec)];
@@ -85,7 +89,9 @@ export function nodeLimits(description: NodeDescription | undefined): readonly D
 export function whyNotOnDocker(
   task: TaskSpec | undefined,
   networks: readonly (Network | undefined)[],
+  isRouted = false,
 ): DockerLimit | undefined {
+  if (isRouted) return HTTP_ROUTES;
   const limits = [...ofTask(task), ...networks.flatMap((network) => (network ? networkLimits(network) : []))];
   return limits.find(({ isHarmless }) => !isHarmless);
 }
@@ -113,6 +119,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
 
 function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   const labels = spec?.annotations?.labels ?? {};
+  if (serviceRouting(spec)) yield HTTP_ROUTES;
   if (stepsOf(spec).length > 0) {
     yield harmful("manager", `the label ${PRE_START_LABEL}`, "Docker's managers skip the steps");
   }

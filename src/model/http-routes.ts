@@ -1,6 +1,9 @@
 /** Reads the service labels that route HTTP requests to a service. This module is pure. */
+
 import { isIP } from "node:net";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
+import { isJob } from "./service-spec.js";
 
 export const HTTP_LABEL_PREFIX = "tswarm.http.";
 /** Host names and wildcards, separated by commas. */
@@ -28,7 +31,7 @@ const MAX_PATH_LENGTH = 200;
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 /** The unreserved characters of RFC 3986, none of which means anything to HAProxy. */
 const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
-const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]*)$/;
+const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]{0,63})$/;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -58,7 +61,7 @@ export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
   const unknown = present.find((name) => !KNOWN_LABELS.includes(name));
   if (unknown !== undefined) {
     const known = KNOWN_LABELS.map((name) => name.slice(HTTP_LABEL_PREFIX.length)).join(", ");
-    throw new HttpLabelError(`label ${JSON.stringify(unknown)} is unknown: ${HTTP_LABEL_PREFIX}* has ${known}`);
+    throw new HttpLabelError(`label ${quoted(unknown)} is unknown: ${HTTP_LABEL_PREFIX}* has ${known}`);
   }
   const hosts = listOf(HTTP_HOST_LABEL, required(labels, HTTP_HOST_LABEL, "shop.example.com"), MAX_HOSTS, parseHost);
   const port = numberOf(HTTP_PORT_LABEL, required(labels, HTTP_PORT_LABEL, "8000"), 1, 65_535);
@@ -85,6 +88,16 @@ export function httpRoutingOf(labels: Labels | undefined): HttpRouting | undefin
   if (labels?.[HTTP_HOST_LABEL] === undefined) return undefined;
   if (!ROUTINGS.has(labels)) ROUTINGS.set(labels, parseOrIgnore(labels));
   return ROUTINGS.get(labels);
+}
+
+/** Returns the routing of a service. A job has none, whatever labels an earlier release has stored. */
+export function serviceRouting(spec: ServiceSpec | undefined): HttpRouting | undefined {
+  return isJob(spec) ? undefined : httpRoutingOf(spec?.annotations?.labels);
+}
+
+export function hasSameHttpLabels(a: Labels = {}, b: Labels = {}): boolean {
+  const names = a === b ? [] : [...Object.keys(a), ...Object.keys(b)];
+  return names.every((name) => !name.startsWith(HTTP_LABEL_PREFIX) || a[name] === b[name]);
 }
 
 export function isWildcard(host: string): boolean {
@@ -121,8 +134,8 @@ function listOf(label: string, text: string, limit: number, parse: (item: string
 function parseHost(text: string): string {
   const refuse = (expected: string) => badValue(HTTP_HOST_LABEL, text, expected);
   if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII: write an international name in Punycode (xn--…)");
-  if (isIP(text) !== 0) throw refuse("a host name: addresses cannot be routed");
   const host = text.toLowerCase().replace(/\.$/, "");
+  if (isIP(host) !== 0) throw refuse("a host name: addresses cannot be routed");
   const parts = (isWildcard(host) ? host.slice(2) : host).split(".");
   if (host.length > MAX_HOST_LENGTH || !parts.every((part) => DNS_LABEL.test(part))) {
     throw refuse("a host name such as shop.example.com or *.example.com, without scheme, port or path");
@@ -161,6 +174,9 @@ function parseCertificateSource(text: string): CertificateSource {
 }
 
 function badValue(label: string, text: string, expected: string): HttpLabelError {
-  const shown = text.length > 80 ? `${text.slice(0, 79)}…` : text;
-  return new HttpLabelError(`label ${label}: ${JSON.stringify(shown)} is not ${expected}`);
+  return new HttpLabelError(`label ${label}: ${quoted(text)} is not ${expected}`);
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }

@@ -8,6 +8,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type ServicePort, ServiceResolution, type ServiceRow } from "../api/generated/tswarm/v1/link.js";
 import { bareAddress, canonicalIp } from "./address.js";
+import { serviceRouting } from "./http-routes.js";
 import { algorithmOf } from "./load-balancing.js";
 import { serviceNetworks } from "./service-spec.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "./service-traffic.js";
@@ -16,8 +17,10 @@ type ServiceFacts = Pick<Service, "id" | "spec" | "endpoint">;
 
 /** Returns undefined while the service has not been allocated its virtual address on the network. */
 export function serviceRow(service: ServiceFacts, networkId: string, isIngress: boolean): ServiceRow | undefined {
-  const isVirtual = (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const { four, six } = virtualAddresses(service);
+  // The proxies connect to tasks, so routes need no virtual address.
+  const isForRoutes = isIngress && !four.has(networkId) && serviceRouting(service.spec) !== undefined;
+  const isVirtual = !isForRoutes && (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const timeoutMs = drainTimeoutMs(service.spec);
   const algorithm = algorithmOf(service.spec);
   const virtualAddress = isVirtual ? four.get(networkId) : "";

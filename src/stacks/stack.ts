@@ -1,8 +1,7 @@
 /** A stack as its Compose files describe it, in the cluster's own terms. Names of objects have the stack's prefix already. */
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 
-/** The label that says which stack an object belongs to. */
-export const STACK_LABEL = "com.docker.stack.namespace";
+export { STACK_LABEL } from "../model/labels/stack-labels.js";
 /** The label with the image of a service as the file has it, before its digest was looked up. */
 export const IMAGE_LABEL = "com.docker.stack.image";
 

@@ -154,8 +154,8 @@ export class AgentNetwork implements TaskNetwork {
     await this.#build(local, networks);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
       await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
-    } else if (known.task.hostname !== local.hostname) {
-      // An earlier version has published the template of the hostname.
+    } else if (known.task.hostname !== local.hostname || known.task.http?.port !== local.http?.port) {
+      // An earlier version has published the template of the hostname, or no port for the proxies.
       await this.#publish(local.id, known.state, 0);
     }
     return {

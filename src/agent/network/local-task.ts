@@ -4,8 +4,10 @@ import type { TransportProtocol } from "../../../netns/packet-filter/rules.js";
 import { isIpv6 } from "../../../overlay/ipv6.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol, PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
+import { askedTarget } from "../../model/http-targets.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { readWorkload } from "../../model/workload.js";
@@ -66,6 +68,8 @@ export interface LocalTask {
   readonly attachments: readonly LocalAttachment[];
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
+  /** Where the proxies reach the task, with the id of the ingress network. */
+  readonly http?: HttpTarget & { readonly networkId: string };
   /** The ports that the task's rows report; see port-reports.ts. */
   readonly listening?: ListeningPorts;
   /** Present for a standalone container, whose namespace the agent shares with the engine. */
@@ -113,6 +117,7 @@ export function readTask(
         targetPort: port.targetPort,
         publishedPort: port.publishedPort,
       }));
+  const http = ingressIds.size > 0 ? askedTarget(task) : undefined;
   const { hostname, dns } = readWorkload(task.spec).settings;
   return {
     networks,
@@ -127,8 +132,15 @@ export function readTask(
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),
+      ...(http && { http: { ...http, networkId: attachments[0]!.networkId } }),
     },
   };
+}
+
+/** Returns the ports of a task to which the cluster sends clients from outside. */
+export function servingPorts({ ingressPorts, hostPorts, http }: LocalTask): readonly PublishedPort[] {
+  const routed = http ? [{ protocol: "tcp", targetPort: http.port, publishedPort: 0 } as const] : [];
+  return [...ingressPorts, ...hostPorts, ...routed];
 }
 
 export function protocolName(protocol: PortConfig_Protocol): TransportProtocol {

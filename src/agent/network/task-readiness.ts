@@ -6,7 +6,7 @@ import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { portNoteText } from "../../model/port-notes.js";
 import { type Clock, systemClock } from "../worker/clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
-import type { LocalTask, PublishedPort } from "./local-task.js";
+import { type LocalTask, type PublishedPort, servingPorts } from "./local-task.js";
 import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";
 
 export interface SandboxSockets {
@@ -42,7 +42,7 @@ const LATE_POLL_SHARE = 0.05;
 const MAX_LATE_POLL_MS = 500;
 
 /**
- * Waits until the task listens on its ports: those that it publishes, and those that the other tasks of its service listen on. A process that has
+ * Waits until the task listens on its ports: those that are published or routed, and those that the other tasks of its service listen on. A process that has
  * started does not serve yet, and requests that are sent to it would be refused. A task that never listens is put into rotation all the same, as it
  * would be without this check.
  * @param task returns the task, or undefined when it was removed
@@ -56,7 +56,7 @@ export async function untilListening(
   const local = task();
   if (!local) return;
   const { listening } = peers(local);
-  const ports = [...local.ingressPorts, ...local.hostPorts, ...(listening ? portList(listening) : [])];
+  const ports = [...servingPorts(local), ...(listening ? portList(listening) : [])];
   // Programs that never listen share their images with servers, so what the other tasks do counts for more.
   const needsAnyPort = exposesPorts && listening === undefined && local.attachments.length > 0;
   if (ports.length === 0 && !needsAnyPort) return;
@@ -74,9 +74,10 @@ export async function untilListening(
   });
 }
 
-/** Says on which of a task's published ports nothing listens, and where its programs listen instead; empty when all are served. */
-export function silentPortsNote({ id, ingressPorts, hostPorts }: LocalTask, sockets: SandboxSockets): string {
-  const silent = sockets.silentPorts(id, [...ingressPorts, ...hostPorts]);
+/** Says on which of a task's published or routed ports nothing listens, and where its programs listen instead; empty when all are served. */
+export function silentPortsNote(task: LocalTask, sockets: SandboxSockets): string {
+  const { id } = task;
+  const silent = sockets.silentPorts(id, servingPorts(task));
   if (silent.length === 0) return "";
   return portNoteText({
     silent: portNames(silent),

@@ -1,4 +1,5 @@
 /** The rules for what is allocated to nodes, services and tasks. They are pure, except that they take addresses and ports. */
+
 import type {
   Network,
   NetworkAttachment,
@@ -7,11 +8,12 @@ import type {
   Task,
 } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { askedTarget } from "../../model/http-targets.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
-import type { AllocationRules } from "./address-allocations.js";
+import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
 import type { Allocation } from "./allocation.js";
 import { AllocationError } from "./allocation-error.js";
 import type { HeldAddress } from "./network-pools.js";
@@ -125,11 +127,14 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         const reason = reasonOfService(service.id) ?? "the service has no endpoint yet";
         throw new AllocationError(reason, { kind: "service", id: service.id });
       }
-      const networkIds = service ? taskNetworkIds(service, ingressId()) : ownNetworkIds(task);
+      const networkIds = service ? networkIdsOf(task, service, context) : ownNetworkIds(task);
       const attachments = networkIds.map((networkId) => {
         const network = attached.of(allocatedNetwork(read, networkId));
         const { addresses: chosen = NO_CHOICE, aliases = NO_ALIASES } = configOn(task, networkId) ?? {};
         if (localIds.has(networkId)) return attachmentOf(network, NO_ADDRESSES, aliases);
+        if (networkId === ingressId() && askedTarget(task)) {
+          return attachmentOf(network, takeForRoutes(take, networkId), aliases);
+        }
         // The tasks of a service are alike, so none of them can have a chosen address.
         return attachmentOf(network, take(networkId, service ? {} : { chosen }), aliases);
       });
@@ -149,6 +154,28 @@ const NOTHING: Allocation = [];
 const NO_ALIASES: readonly string[] = [];
 const NO_CHOICE: readonly string[] = [];
 const NO_ADDRESSES: readonly HeldAddress[] = [];
+
+/** Routes bring a task to the ingress network by its own labels, from which its node reads the port too. @throws AllocationError */
+function networkIdsOf(task: Task, service: Service, { ingressId, localIds }: AllocationContext): readonly string[] {
+  const ingress = ingressId();
+  const ids = taskNetworkIds(service, ingress);
+  if (!askedTarget(task) || ids.some((id) => id === ingress || localIds.has(id))) return ids;
+  if (ingress !== undefined) return [ingress, ...ids];
+  const remedy = 'run "tsctl network create --ingress ingress"';
+  throw new AllocationError(`the service has HTTP routes, but there is no ingress network: ${remedy}`, INGRESS);
+}
+
+/** Nobody has named the ingress network for a routed service, so its exhaustion needs an explanation. @throws AllocationError */
+function takeForRoutes(take: TakeAddresses, ingressId: string): readonly HeldAddress[] {
+  try {
+    return take(ingressId);
+  } catch (error) {
+    if (!(error instanceof AllocationError) || error.blocker?.kind !== "address") throw error;
+    const remedy =
+      "run fewer tasks with routes or published ports, or create the ingress network anew with a larger --subnet";
+    throw new AllocationError(`${error.message}; each task with HTTP routes needs one: ${remedy}`, error.blocker);
+  }
+}
 
 function allocated(
   task: Task,

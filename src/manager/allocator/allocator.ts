@@ -240,7 +240,7 @@ export class Allocator implements Reconciler {
     else if (!previous || !isNetworkAllocated(previous)) this.#retry("subnet", network.id);
     if (!network.spec?.ingress || this.#ingressId === network.id) return;
     this.#useIngress(network);
-    this.#services.retry("ingress", "");
+    this.#retry("ingress", "");
   }
 
   /** Sets the ingress network. Every node that supports its encryption gets an address on it. */

@@ -10,7 +10,7 @@ export function publishesOnIngress(service: Service): boolean {
   return (service.spec?.endpoint?.ports ?? []).some(isAllocated);
 }
 
-/** The ids of the networks that the service's tasks are on, the ingress network first. */
+/** The ids of the networks that the service's tasks are on, the ingress network first. HTTP routes add that network to tasks, not to the service. */
 export function taskNetworkIds(service: Service, ingressId: string | undefined): readonly string[] {
   const own = referencedNetworks(service);
   return publishesOnIngress(service) && ingressId !== undefined

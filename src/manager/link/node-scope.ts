@@ -2,16 +2,18 @@
  * A node's scope is what it may receive and publish over its link: rows of the networks that its own tasks are on, and of ingress. The module is
  * pure.
  */
+
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
+import { isSameTarget, taskTarget } from "../../model/http-targets.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
 /** The part of a row that the cluster determines, whatever the node reports. */
-type OwnRow = Pick<Endpoint, "kind" | "networkId" | "taskId" | "serviceId" | "address" | "address6">;
+type OwnRow = Pick<Endpoint, "kind" | "networkId" | "taskId" | "serviceId" | "address" | "address6" | "http">;
 
 export interface NodeScope {
   readonly networkIds: ReadonlySet<string>;
@@ -43,14 +45,17 @@ export function nodeScope(read: StoreReader, nodeId: string, ingressId: string |
   for (const task of read.find("task", "node", nodeId)) {
     if (!mayRun(task)) continue;
     const row = { kind: EndpointKind.ENDPOINT_TASK, taskId: task.id, serviceId: task.serviceId };
-    for (const attachment of task.networks) attach(task.id, attachment, row);
+    for (const attachment of task.networks) {
+      const http = attachment.network?.spec?.ingress ? taskTarget(task) : undefined;
+      attach(task.id, attachment, http ? { ...row, http } : row);
+    }
   }
   return { networkIds, rows };
 }
 
 /**
  * Returns whether a row belongs to a task of the node or to its ingress sandbox, and names the same service and addresses as the cluster does. An
- * agent that does not know IPv6 leaves that address out.
+ * agent that does not know IPv6, or routes, leaves that part out.
  */
 export function isOwnRow({ rows }: NodeScope, row: Endpoint): boolean {
   const own = rows.get(row.id);
@@ -63,6 +68,7 @@ export function isOwnRow({ rows }: NodeScope, row: Endpoint): boolean {
     row.serviceId === own.serviceId &&
     row.address === own.address &&
     (row.address6 === "" || row.address6 === own.address6) &&
+    (row.http === undefined || isSameTarget(row.http, own.http)) &&
     row.mac === macFromAddress(own.address)
   );
 }

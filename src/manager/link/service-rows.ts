@@ -2,10 +2,13 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceRow } from "../../api/generated/tswarm/v1/link.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { serviceRow } from "../../model/service-row.js";
 import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */
 export function serviceRows(service: Service, ingressId: string | undefined): readonly ServiceRow[] {
-  return taskNetworkIds(service, ingressId).flatMap((id) => serviceRow(service, id, id === ingressId) ?? []);
+  const ofRoutes = ingressId !== undefined && serviceRouting(service.spec) ? [ingressId] : [];
+  const networkIds = new Set([...ofRoutes, ...taskNetworkIds(service, ingressId)]);
+  return [...networkIds].flatMap((id) => serviceRow(service, id, id === ingressId) ?? []);
 }

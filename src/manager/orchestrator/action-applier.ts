@@ -5,6 +5,7 @@ import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmki
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
+import { queueClaims } from "../ingress/route-claims.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
@@ -115,6 +116,7 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
+  queueClaims(tx, { id: serviceId, spec: service.previousSpec }, service);
   tx.update("service", {
     ...service,
     spec: withCredentialsOf(service.previousSpec, service.spec),

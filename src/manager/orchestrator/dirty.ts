@@ -6,6 +6,8 @@ import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { serviceRouting } from "../../model/http-routes.js";
+import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { stateOf } from "../task-life.js";
@@ -36,6 +38,7 @@ export class DirtyCheck {
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
+    if (lacksTarget(task, serviceRouting(this.#service.spec)?.target)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.
     const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;
@@ -75,7 +78,11 @@ export function withoutPull(spec: TaskSpec): TaskSpec {
 /** Whether both tasks were created from the same specification. */
 export function haveSameSpec(a: Task, b: Task): boolean {
   if (a.specVersion !== undefined && a.specVersion.index === b.specVersion?.index) return true;
-  return isSameTask(a.spec, b.spec) && isSameEndpoint(a.endpoint?.spec, b.endpoint?.spec);
+  return (
+    isSameTask(a.spec, b.spec) &&
+    isSameEndpoint(a.endpoint?.spec, b.endpoint?.spec) &&
+    isSameTarget(askedTarget(a), askedTarget(b))
+  );
 }
 
 /** Whether both versions of a service ask for the same tasks, whatever else of the service differs. */
@@ -84,6 +91,7 @@ export function sameTasks(a: Service, b: Service): boolean {
   return (
     isSameTask(specOf(a), specOf(b)) &&
     isSameEndpoint(a.spec?.endpoint, b.spec?.endpoint) &&
+    isSameTarget(serviceRouting(a.spec)?.target, serviceRouting(b.spec)?.target) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );
 }

@@ -4,6 +4,7 @@ import type { Network, Node, Service, Task } from "../../api/generated/docker/sw
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker-limits.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
@@ -64,6 +65,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
       whyNotOnDocker(
         spec,
         spec.networks.map(({ target }) => this.#networkOf(target)),
+        serviceRouting(this.service.spec) !== undefined,
       ) !== undefined;
     return !this.#avoidsDocker;
   }

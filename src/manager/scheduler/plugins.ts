@@ -9,6 +9,7 @@ import {
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
+import { taskTarget } from "../../model/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
@@ -54,6 +55,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   }
   // An agent of an earlier release would write the word itself into the hosts file.
   if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });
+  // It would neither open the port to the proxies, nor tell them of the task.
+  if (taskTarget(task)) needed.push({ type: "Feature", name: "http-routes" satisfies Feature });
   // If the service names no log driver, the cluster's default applies.
   const log = (task.logDriver ?? task.spec?.logDriver)?.name ?? "";
   // The agent keeps the output of a process, whatever its node's engine can do.

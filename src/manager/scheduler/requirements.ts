@@ -5,6 +5,7 @@ import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, ConstraintError, parseConstraints } from "../../model/constraint.js";
 import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { hostAccessOf } from "../../model/host-access.js";
+import { taskTarget } from "../../model/http-targets.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
@@ -53,6 +54,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
   const notOnDocker = whyNotOnDocker(
     task.spec,
     task.networks.map(({ network }) => network),
+    taskTarget(task) !== undefined,
   )?.what;
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);

@@ -2,8 +2,10 @@
  * Secrets and configs cannot be changed in a cluster. When the content in the file has changed, another object is made under another name, services
  * refer to that one, and their tasks see it under the same file name as before. The module is pure.
  */
+
 import type { Config, Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
 import { readWorkload } from "../../model/workload.js";
 import { STACK_LABEL } from "../stack.js";
 
@@ -11,8 +13,8 @@ export type PayloadKind = "secret" | "config";
 export type Payload = Secret | Config;
 export type PayloadSpec = SecretSpec | ConfigSpec;
 
-/** The label of an object that was made because the content had changed: the name in the file. */
-export const VERSION_LABEL = "tswarm.stack.version-of";
+export { VERSION_LABEL };
+
 /** The longest name that a manager accepts. */
 const MAX_NAME = 64;
 
@@ -40,12 +42,7 @@ export function versionsOf<T extends Payload>(spec: PayloadSpec, payloads: reado
       const { name: liveName, labels = {} } = live?.annotations ?? {};
       return labels[STACK_LABEL] === stack && (labels[VERSION_LABEL] ?? liveName) === name;
     })
-    .sort((a, b) => numberOf(a) - numberOf(b));
-}
-
-function numberOf({ spec }: Payload): number {
-  const { name = "", labels = {} } = spec?.annotations ?? {};
-  return labels[VERSION_LABEL] === undefined ? 1 : Number(/\.(\d+)$/.exec(name)?.[1] ?? 1);
+    .sort((a, b) => versionNumber(a) - versionNumber(b));
 }
 
 /**
@@ -84,7 +81,7 @@ export function planPayload(
 function nextName(fileName: string, versions: readonly Payload[]): string {
   const newest = versions.at(-1);
   if (newest === undefined) return fileName;
-  const suffix = `.${numberOf(newest) + 1}`;
+  const suffix = `.${versionNumber(newest) + 1}`;
   return fileName.slice(0, MAX_NAME - suffix.length) + suffix;
 }
 

@@ -55,6 +55,7 @@ export function taskEndpoints(
       networkKey: owner.networkKey,
       wireguardKey: owner.wireguardKey ?? NO_KEY,
       ...(task.listening && { listening: task.listening }),
+      ...(task.http?.networkId === attachment.networkId && { http: { port: task.http.port, isH2c: task.http.isH2c } }),
     };
   });
 }

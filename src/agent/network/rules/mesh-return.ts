@@ -64,11 +64,14 @@ export function forwardedReplyRule(overlayInterface: string): PacketRule {
   };
 }
 
+/** Matches the connections that have a return mark. On the ingress network, those are the ones from an ingress sandbox. */
+export const HAS_RETURN_MARK = { connectionMark: { value: RETURN_FLAG, mask: RETURN_FLAG } } as const;
+
 /** Copies the connection's mark to answers. This rule must follow the rules that set the marks. */
 export const RESTORE_MARK: PacketRule = {
   key: "return/restore",
   hook: "output",
-  match: { connectionMark: { value: RETURN_FLAG, mask: RETURN_FLAG } },
+  match: HAS_RETURN_MARK,
   action: { kind: "restore-mark" },
 };
 
@@ -83,10 +86,12 @@ export function returnRoutes(
   });
 }
 
+/** @param limit how many ingress sandboxes get a mark. Those beyond {@link RETURN_NODES_MAX} have no return route, and need none. */
 export function returnMarkRules(
   gateways: readonly Endpoint[],
   ingressSubnet: string,
   interfaceName: string,
+  limit = RETURN_NODES_MAX,
 ): readonly PacketRule[] {
   if (gateways.length === 0) return [];
   // A load balancer in front of the nodes may send requests to two of them from the same port at once, and both may pick the same task.
@@ -96,7 +101,7 @@ export function returnMarkRules(
     match: { inInterface: interfaceName },
     action: { kind: "zone" },
   };
-  const markRules: PacketRule[] = gateways.slice(0, RETURN_NODES_MAX).map((gateway) => ({
+  const markRules: PacketRule[] = gateways.slice(0, limit).map((gateway) => ({
     key: `return/note/${gateway.address}`,
     hook: "prerouting",
     match: { inInterface: interfaceName, sourceMac: gateway.mac, connectionState: ["new"] },

@@ -1,21 +1,25 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
-import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { PacketMatch, PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
 import type { PublishedPort } from "../local-task.js";
-import { gatewayMarkRule, RESTORE_MARK, returnMarkRules } from "./mesh-return.js";
+import { gatewayMarkRule, HAS_RETURN_MARK, RESTORE_MARK, RETURN_NODES_MAX, returnMarkRules } from "./mesh-return.js";
 
 const RESOLVER = "127.0.0.11/32";
 
 export interface SandboxRulesInput {
-  /** The interface and bare address on the ingress network; absent for a task that publishes nothing there. */
+  /** The interface and bare address on the ingress network; absent for a task that has neither published ports nor routes. */
   readonly ingress?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
   /** The interface and bare address on the gateway bridge, and the bridge's subnet. */
   readonly gateway?: { readonly interfaceName: string; readonly address: string; readonly subnet?: string };
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
+  /** The port of a routed task to which the proxies connect. */
+  readonly httpPort?: number;
   readonly gateways: readonly Endpoint[];
 }
+
+type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
 
 export function sandboxRules(input: SandboxRulesInput): PacketRules {
   const { ingress, gateway } = input;
@@ -23,7 +27,8 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
   if (ingress) rules.push(...portTranslation(ingress.interfaceName, ingress.address, input.ingressPorts));
   rules.push(...returnPathRules(input));
   if (!ingress) return rules;
-  rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input.ingressPorts));
+  rules.push(...onlyPublished(ingress.interfaceName, ingress.address, input));
+  if (input.httpPort !== undefined) rules.push(...isolation(ingress.interfaceName));
   if (gateway) {
     rules.push(...hostPortsToIngressAddress(gateway, ingress.address, input.hostPorts));
     // The default route prefers the ingress address, so that UDP answers have it as their source; what leaves through the gateway
@@ -39,9 +44,12 @@ export function sandboxRules(input: SandboxRulesInput): PacketRules {
 }
 
 /** Returns the rules that route replies back along the path of their requests. */
-function returnPathRules({ ingress, gateway, gateways, hostPorts }: SandboxRulesInput): readonly PacketRule[] {
+function returnPathRules(input: SandboxRulesInput): readonly PacketRule[] {
+  const { ingress, gateway, gateways, hostPorts } = input;
+  // The marks also admit connections to guarded ports, so every node needs one then.
+  const limit = guardedPorts(input).length > 0 ? gateways.length : RETURN_NODES_MAX;
   const markRules = [
-    ...(ingress ? returnMarkRules(gateways, ingress.subnet, ingress.interfaceName) : []),
+    ...(ingress ? returnMarkRules(gateways, ingress.subnet, ingress.interfaceName, limit) : []),
     ...(gateway && hostPorts.length > 0 ? [gatewayMarkRule(gateway.interfaceName)] : []),
   ];
   return markRules.length === 0 ? [] : [...markRules, RESTORE_MARK];
@@ -73,8 +81,13 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
     }));
 }
 
-/** Restricts access from the ingress network to the task's published ports. */
-function onlyPublished(interfaceName: string, address: string, ports: readonly PublishedPort[]): PacketRule[] {
+/** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
+function guardedPorts({ httpPort }: SandboxRulesInput): readonly TargetPort[] {
+  return httpPort === undefined ? [] : [{ protocol: "tcp", targetPort: httpPort }];
+}
+
+/** Restricts access from the ingress network to the task's published and guarded ports. */
+function onlyPublished(interfaceName: string, address: string, input: SandboxRulesInput): PacketRule[] {
   const destination = `${address}/32`;
   const rules: PacketRule[] = [
     {
@@ -85,14 +98,21 @@ function onlyPublished(interfaceName: string, address: string, ports: readonly P
     },
   ];
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
-    const targets = [...new Set(ports.filter((port) => port.protocol === protocol).map((port) => port.targetPort))];
-    if (targets.length === 0) continue;
-    rules.push({
-      key: `ingress/allow/${protocol}`,
-      hook: "input",
-      match: { inInterface: interfaceName, destination, protocol, destinationPorts: targets.sort((a, b) => a - b) },
-      action: { kind: "accept" },
-    });
+    const add = (name: string, ports: readonly TargetPort[], match: PacketMatch, kind: "accept" | "drop") => {
+      const targets = new Set(ports.filter((port) => port.protocol === protocol).map((port) => port.targetPort));
+      if (targets.size === 0) return;
+      const destinationPorts = [...targets].sort((a, b) => a - b);
+      rules.push({
+        key: `ingress/${name}/${protocol}`,
+        hook: "input",
+        match: { inInterface: interfaceName, destination, protocol, destinationPorts, ...match },
+        action: { kind },
+      });
+    };
+    add("allow", input.ingressPorts, {}, "accept");
+    add("guarded", guardedPorts(input), HAS_RETURN_MARK, "accept");
+    // A segment outside of the window has no connection, and so no mark. A reset for it would end a sound connection.
+    add("stray", guardedPorts(input), { connectionState: ["invalid"] }, "drop");
   }
   for (const protocol of ["tcp", "udp"] as const) {
     rules.push({
@@ -103,6 +123,19 @@ function onlyPublished(interfaceName: string, address: string, ports: readonly P
     });
   }
   return rules;
+}
+
+/** A routed task is on the ingress network for the proxies alone: nothing else reaches it there, and it only answers. */
+function isolation(interfaceName: string): PacketRule[] {
+  return [
+    { key: "ingress/closed", hook: "input", match: { inInterface: interfaceName }, action: { kind: "drop" } },
+    {
+      key: "ingress/answers-only",
+      hook: "output",
+      match: { outInterface: interfaceName, connectionState: ["new"] },
+      action: { kind: "reject" },
+    },
+  ];
 }
 
 /**

@@ -177,7 +177,10 @@ export function interfaceNamesOf({ attachments, shared }: LocalTask, hasGateway:
 /** Returns whether a task reaches the outside through the gateway bridge. One whose networks are all internal does not. */
 export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
   if (task.shared?.hasGateway) return false;
-  return task.attachments.length === 0 || task.attachments.some((one) => !networks.get(one.networkId)?.internal);
+  // Routes bring a task to the ingress network, but give it no way out.
+  const forRoutes = task.ingressPorts.length === 0 ? task.http?.networkId : undefined;
+  const own = task.attachments.filter(({ networkId }) => networkId !== forRoutes);
+  return own.length === 0 || own.some((one) => !networks.get(one.networkId)?.internal);
 }
 
 /** Returns the task's attachment to the ingress network, with the network. */

@@ -198,6 +198,7 @@ export class WantedState {
           }),
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
+      ...(task.http && { httpPort: task.http.port }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
   }

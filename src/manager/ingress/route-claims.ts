@@ -1,0 +1,93 @@
+/**
+ * Records in which order services came to a route or a host that several of them claim. A rollback is never refused, so it can claim a route that another
+ * service has taken meanwhile, and the versions of the two do not tell which came first.
+ */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { timestampMs } from "../../api/time.js";
+import { formatCertificateSource, type HttpRouting, serviceRouting } from "../../model/http-routes.js";
+import type { StoreReader } from "../../store/tables.js";
+import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
+
+interface LaterClaims {
+  readonly serviceId: string;
+  /** The service's place in the queue of each claim in which it was not the first, from 1. */
+  readonly places: readonly (readonly [claim: string, place: number])[];
+}
+
+const AS_JSON: Codec<LaterClaims> = {
+  encode: (value) => ({ finish: () => Buffer.from(JSON.stringify(value)) }),
+  decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as LaterClaims,
+};
+
+const LATER_CLAIMS = new Records("tswarm.route-claims", "tswarm.v1.LaterClaims", AS_JSON, (one) => one.serviceId);
+
+export interface RoutedService {
+  readonly service: Service;
+  readonly routing: HttpRouting;
+  /** Returns the place in the queue of a route ("example.com/api"), or of the choice of a host's certificate ("example.com"). */
+  placeOf(claim: string): number;
+}
+
+/** Lists the routed services, oldest first. That order decides between claims which an earlier release has stored. */
+export function routedServices(read: StoreReader): readonly RoutedService[] {
+  const routed: RoutedService[] = [];
+  for (const service of read.all("service")) {
+    const routing = serviceRouting(service.spec);
+    if (!routing) continue;
+    const record = LATER_CLAIMS.get(read, service.id);
+    const places = record && new Map(record.places);
+    routed.push({ service, routing, placeOf: (claim) => places?.get(claim) ?? 0 });
+  }
+  const createdMs = ({ service }: RoutedService) => timestampMs(service.meta?.createdAt);
+  return routed.sort((a, b) => createdMs(a) - createdMs(b) || (a.service.id < b.service.id ? -1 : 1));
+}
+
+/** Lists each host with each path, as in "example.com/api". */
+export function routeNames(routing: HttpRouting | undefined): readonly string[] {
+  return routing?.hosts.flatMap((host) => routing.paths.map((path) => host + path)) ?? [];
+}
+
+/**
+ * Puts the new claims of a service behind those of other services. It belongs in every transaction that writes a service's specification.
+ * @param before the service as it was; undefined for a new one
+ */
+export function queueClaims(
+  tx: RecordWriter,
+  service: Pick<Service, "id" | "spec">,
+  before: Service | undefined,
+): void {
+  const [routing, earlier] = [serviceRouting(service.spec), serviceRouting(before?.spec)];
+  if (!routing && !earlier) return;
+  const kept = new Set(routeNames(earlier));
+  if (
+    routing &&
+    earlier &&
+    formatCertificateSource(routing.certificate) === formatCertificateSource(earlier.certificate)
+  ) {
+    for (const host of earlier.hosts) kept.add(host);
+  }
+  const claims = new Set(claimsOf(routing));
+  const known = LATER_CLAIMS.get(tx, service.id)?.places ?? [];
+  const places = new Map(known.filter(([claim]) => claims.has(claim) && kept.has(claim)));
+  const added = new Set([...claims].filter((claim) => !kept.has(claim)));
+  for (const other of added.size > 0 ? routedServices(tx) : []) {
+    if (other.service.id === service.id) continue;
+    for (const claim of claimsOf(other.routing).filter((one) => added.has(one))) {
+      places.set(claim, Math.max(places.get(claim) ?? 0, other.placeOf(claim) + 1));
+    }
+  }
+  if (places.size === 0) {
+    forgetClaims(tx, service.id);
+    return;
+  }
+  addExtension(tx, LATER_CLAIMS.kind);
+  LATER_CLAIMS.put(tx, { serviceId: service.id, places: [...places] });
+}
+
+export function forgetClaims(tx: RecordWriter, serviceId: string): void {
+  LATER_CLAIMS.remove(tx, serviceId);
+}
+
+function claimsOf(routing: HttpRouting | undefined): readonly string[] {
+  return [...(routing?.hosts ?? []), ...routeNames(routing)];
+}

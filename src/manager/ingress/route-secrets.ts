@@ -1,0 +1,34 @@
+/** Finds the secret that the label `tswarm.http.certificate=secret:NAME` means. The module is pure. */
+import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { CertificateSource } from "../../model/http-routes.js";
+import { STACK_LABEL, VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+
+/** The newest version of each secret that a deployment has replaced, by its first name, for one list of secrets. */
+const NEWEST = new WeakMap<readonly Secret[], ReadonlyMap<string, Secret>>();
+
+/** Returns a source with the full name of its secret: the stack's own, or else the one of that name. The name stays as it is when there is neither. */
+export function resolvedSource(
+  read: StoreReader,
+  spec: ServiceSpec | undefined,
+  source: CertificateSource,
+): CertificateSource {
+  if (source.kind !== "secret") return source;
+  const stack = spec?.annotations?.labels[STACK_LABEL];
+  const secret = (stack ? newestOf(read, `${stack}_${source.name}`) : undefined) ?? newestOf(read, source.name);
+  return { kind: "secret", name: secret?.spec?.annotations?.name ?? source.name };
+}
+
+/** `tsctl stack deploy` stores a renewed certificate under another name, and leaves the label as it is. */
+function newestOf(read: StoreReader, name: string): Secret | undefined {
+  const secrets = read.all("secret");
+  if (!NEWEST.has(secrets)) NEWEST.set(secrets, newestVersions(secrets));
+  return NEWEST.get(secrets)!.get(nameKey(name)) ?? read.find("secret", "name", nameKey(name))[0];
+}
+
+function newestVersions(secrets: readonly Secret[]): ReadonlyMap<string, Secret> {
+  const firstName = ({ spec }: Secret) => spec?.annotations?.labels[VERSION_LABEL];
+  const versions = secrets.filter(firstName).sort((a, b) => versionNumber(a) - versionNumber(b));
+  return new Map(versions.map((secret) => [nameKey(firstName(secret)!), secret]));
+}
