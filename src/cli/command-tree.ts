@@ -18,6 +18,7 @@ import { CONTEXT_GROUP } from "./context/commands.js";
 import { DASHBOARD_ENTRY } from "./dashboard/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
 import { IMAGE_GROUP } from "./image/commands.js";
+import { INGRESS_GROUP } from "./ingress/commands.js";
 import { MIGRATE_GROUP } from "./migrate/commands.js";
 import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
@@ -39,6 +40,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     TASK_GROUP,
     EXEC_ENTRY,
     NETWORK_GROUP,
+    INGRESS_GROUP,
     VOLUME_GROUP,
     IMAGE_GROUP,
     SECRET_GROUP,

@@ -5,9 +5,9 @@ import { type Connection, RpcError } from "../connection.js";
 import { Status } from "../rpc/status.js";
 
 /** @returns undefined while the leader runs Docker, or a manager runs an earlier release @throws ClientError */
-export async function getIngress(connection: Connection): Promise<IngressStatus | undefined> {
+export async function getIngress(connection: Connection, timeoutMs?: number): Promise<IngressStatus | undefined> {
   try {
-    return await connection.call(IngressService.getIngress, {});
+    return await connection.call(IngressService.getIngress, {}, timeoutMs);
   } catch (error) {
     if (isOutdated(error) || isDockerLeaderRefusal(error)) return undefined;
     throw error;

@@ -30,6 +30,7 @@ import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { checkServiceUnderDocker, dockerManagers } from "../docker-support.js";
 import type { ImageWrite, Resolution } from "../images/image-resolver.js";
 import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
+import { checkProxyPorts } from "../ingress/proxy-ports.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
 import { holdForSteps } from "../pre-start/pending-runs.js";
@@ -230,6 +231,7 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
   checkNamedTemplates(spec, read);
   checkPortConflicts(serviceId, spec.endpoint, read);
   checkWireguardPort(spec.endpoint, read);
+  checkProxyPorts(spec, read.get("service", serviceId)?.spec, read);
   checkEffect(spec, read.get("service", serviceId), read);
   checkRemoteLogin(spec, read.get("service", serviceId)?.spec, read);
   const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);

@@ -9,10 +9,12 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { SETTINGS } from "../ingress/settings.js";
 import { addExtension } from "../resource-records.js";
 import { MOVES, PINS } from "../volumes/records.js";
 import { isTermOver } from "../write-error.js";
 import { clusterCreation, clusterUpdate } from "./cluster-events.js";
+import { ingressEvent } from "./ingress-events.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
 import { nodeCreation, nodeRemoval, nodeUpdate } from "./node-events.js";
 import { objectEvent } from "./object-events.js";
@@ -97,6 +99,9 @@ function eventsOf(
       const { action, object, previous } = change;
       if (object.kind === MOVES.kind && action !== "remove") {
         return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
+      }
+      if (object.kind === SETTINGS.kind) {
+        return listed(ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)));
       }
       // The events of a move tell what it does to pins.
       if (object.kind !== PINS.kind || all.some(isMove)) return [];

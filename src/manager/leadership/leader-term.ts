@@ -4,6 +4,7 @@
  */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { CheckChangesRequest, CompareSecretRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
@@ -31,6 +32,7 @@ import { driftRepair, leaderElection } from "../history/node-events.js";
 import { recordEvent } from "../history/recorder.js";
 import { imageNeedsService } from "../images/image-needs.js";
 import { ImageResolver } from "../images/image-resolver.js";
+import { LeaderIngress } from "../ingress/leader-ingress.js";
 import { KeyManager } from "../keymanager/key-manager.js";
 import { networkKeysService } from "../keymanager/network-keys-service.js";
 import { Inspector } from "../link/inspector.js";
@@ -91,6 +93,8 @@ export interface LeaderServices {
   readonly imageNeeds: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NetworkKeys. */
   readonly networkKeys: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.Ingress. */
+  readonly ingress: UntypedServiceImplementation;
   readonly membership: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NodeIdentity. */
   readonly nodeIdentity: UntypedServiceImplementation;
@@ -116,6 +120,7 @@ export class LeaderTerm implements Term {
   readonly volumeChecks: ServiceChecks;
   readonly images: ImageResolver;
   readonly #volumes: LeaderVolumes;
+  readonly #ingress: LeaderIngress;
   readonly #relay: RelayService;
   readonly #links: LinkService;
   readonly #paths: PathWatch;
@@ -135,7 +140,9 @@ export class LeaderTerm implements Term {
     const ping = (id: string) => this.#links.ping(id);
     this.#paths = new PathWatch({ store, clock, registrar: this.registrar, ping, log });
     const onDrift = (id: string, what: string) => void recordEvent(store, (read) => driftRepair(id, what, read), log);
-    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, onDrift, log });
+    this.#ingress = new LeaderIngress({ store, nodeId, causeOf, log });
+    const proxies = this.#ingress.feed;
+    this.#links = new LinkService({ store, clock, identity, paths: this.#paths, proxies, onDrift, log });
     this.#authority = new LeaderAuthority({
       store,
       clock: options.clock,
@@ -172,6 +179,7 @@ export class LeaderTerm implements Term {
         ),
       },
       networkKeys: networkKeysService({ store, clock, random, causeOf, log }),
+      ingress: this.#ingress.service(),
       membership: new MembershipService({ store, raft, identity, log }).service(),
       nodeIdentity: this.#authority.nodeIdentity,
       nodeCa: this.#authority.nodeCa,
@@ -196,6 +204,7 @@ export class LeaderTerm implements Term {
     if (this.#ended) return;
     this.registrar.start();
     this.#relay.start();
+    this.#ingress.start();
     this.#links.start();
     this.#paths.start();
     const loop = (...reconcilers: ConstructorParameters<typeof ControlLoop>[2]) =>
@@ -235,7 +244,11 @@ export class LeaderTerm implements Term {
     this.services.nodeCalls.stop(reason);
     this.#logs.stop(reason);
     this.#authority.stop();
-    await Promise.all([...this.#loops.map((loop) => loop.stop()), this.#volumes.mover.stop()]);
+    await Promise.all([...this.#loops.map((loop) => loop.stop()), this.#volumes.mover.stop(), this.#ingress.stop()]);
+  }
+
+  ingressStatus(): IngressStatus {
+    return this.#ingress.status();
   }
 
   #newCluster(): NewCluster {

@@ -24,6 +24,8 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { ProxyFeed } from "../ingress/proxy-feed.js";
+import { Coalescer } from "./coalescer.js";
 import { DockerNodeList } from "./docker-nodes.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
 import { changesScope, nodeScope } from "./node-scope.js";
@@ -37,6 +39,8 @@ export interface LinkServiceOptions {
   readonly identity: CallerIdentity;
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget">;
+  /** Feeds the ingress proxies. */
+  readonly proxies?: Pick<ProxyFeed, "linked" | "drained" | "reported" | "unlinked">;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
   readonly log: Log;
@@ -54,31 +58,6 @@ const DRIFT_INTERVAL_MS = 2000;
 const PING: ManagerMessage = {
   message: { $case: "observe", value: { requestId: 0, networkId: "none", serviceId: "" } },
 };
-
-/** Combines what happens within a few milliseconds into one action. It only paces I/O: no decision depends on it. */
-export class Coalescer {
-  readonly #delayMs: number;
-  readonly #action: () => void;
-  #timer: NodeJS.Timeout | undefined;
-
-  constructor(delayMs: number, action: () => void) {
-    this.#delayMs = delayMs;
-    this.#action = action;
-  }
-
-  /** Runs the action `delayMs` after the first call since it last ran. */
-  trigger(): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      this.#action();
-    }, this.#delayMs);
-  }
-
-  stop(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-  }
-}
 
 type Answer = Extract<AgentMessage["message"], { readonly $case: "observed" | "traffic" }>;
 
@@ -305,6 +284,7 @@ export class LinkService {
     stream.onDrain(() => {
       if (!isCurrent()) return;
       this.#machine.blocked(nodeId, false);
+      this.#options.proxies?.drained(nodeId);
       this.#flush.trigger();
     });
     return {
@@ -326,6 +306,7 @@ export class LinkService {
         }
         link.takesCalls = message.value.takesCalls;
         link.countsTraffic = message.value.countsTraffic;
+        if (message.value.runsProxy) this.#options.proxies?.linked(nodeId, link.stream);
         for (const notify of [...(this.#helloListeners.get(nodeId) ?? [])]) notify();
         return;
       case "subscription":
@@ -346,6 +327,9 @@ export class LinkService {
         return;
       case "paths":
         this.#options.paths?.reported(nodeId, message.value);
+        return;
+      case "proxy":
+        this.#options.proxies?.reported(nodeId, message.value);
         return;
       default:
       // Any other message comes from a newer agent, and is ignored.
@@ -399,6 +383,7 @@ export class LinkService {
     this.#links.delete(nodeId);
     this.#staleScopes.delete(nodeId);
     this.#gate.linkDown(nodeId);
+    this.#options.proxies?.unlinked(nodeId);
     for (const answer of [...link.answers.values()]) answer(new Error("the connection to the node's agent was lost"));
     this.#flush.trigger();
   }

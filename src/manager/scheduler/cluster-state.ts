@@ -103,10 +103,11 @@ export class ClusterState {
    * Adds or updates a node.
    * @returns whether anything has changed that the filters look at
    */
-  setNode(node: Node): boolean {
+  setNode(node: Node, runsProxy = false): boolean {
     const entry = this.#entryFor(node.id);
-    const isSame = sameFacts(entry.node, node);
+    const isSame = sameFacts(entry.node, node) && entry.runsProxy === runsProxy;
     entry.setNode(node);
+    entry.runsProxy = runsProxy;
     if (!isSame) this.#touchFacts(entry);
     return !isSame;
   }

@@ -7,6 +7,7 @@ import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
+import { PROXY_PORT_KEYS } from "../ingress/proxy-ports.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
@@ -102,6 +103,13 @@ export const FILTERS: readonly Filter[] = [
     accepts: ({ node }, { platforms }) =>
       platforms.some((platform) => fitsPlatform(platform, node!.description?.platform)),
     explain: (count) => `unsupported platform on ${nodes(count)}`,
+  },
+  {
+    name: "ingress proxy",
+    looksAt: "facts",
+    concerns: ({ demand }) => demand.hostPorts.some((port) => PROXY_PORT_KEYS.includes(port)),
+    accepts: (entry) => !entry.runsProxy,
+    explain: (count) => `ports 80 and 443 used by the ingress proxy on ${nodes(count)}`,
   },
   {
     name: "host ports",

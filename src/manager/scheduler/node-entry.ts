@@ -22,6 +22,8 @@ export class NodeEntry {
   isOpen = false;
   /** Whether the node's agent reports a full disk, so that tasks would fail to start there. */
   isDiskFull = false;
+  /** Whether the node is chosen for the ingress proxy, which takes ports 80 and 443. */
+  runsProxy = false;
   /** The number of tasks that are meant to run here. */
   tasks = 0;
   /** The CPUs and the memory that are reserved by all tasks that have not ended. */

@@ -2,6 +2,8 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isProxyNode } from "../ingress/proxy-nodes.js";
+import { ingressSettings, SETTINGS } from "../ingress/settings.js";
 import { isOnNode, isSchedulable, isWanted } from "../task-life.js";
 import { isStaying } from "../task-succession.js";
 import { ClusterState } from "./cluster-state.js";
@@ -41,6 +43,8 @@ export class Observer {
       const { object: task, previous } = event;
       if (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task)))
         this.#taskIds.add(task.id);
+    } else if (event.kind === "resource" && event.object.kind === SETTINGS.kind) {
+      for (const { id } of this.state.entries()) this.#nodeIds.add(id);
     } else {
       this.pending.withVolumes.retry(event.object.id);
     }
@@ -110,7 +114,7 @@ export class Observer {
   #resyncNode(id: string, read: StoreReader): void {
     const node = read.get("node", id);
     if (!node) this.state.removeNode(id);
-    else if (!this.state.setNode(node)) return;
+    else if (!this.state.setNode(node, isProxyNode(ingressSettings(read), node))) return;
     this.#hasNewCapacity = true;
     this.pending.retryNode(id);
   }

@@ -3,6 +3,8 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isProxyNode } from "../ingress/proxy-nodes.js";
+import { ingressSettings } from "../ingress/settings.js";
 import { newTask } from "../orchestrator/new-task.js";
 import { adviceFor } from "./advice.js";
 import { ClusterState, type TaskReservation } from "./cluster-state.js";
@@ -56,7 +58,7 @@ export const MAX_PLANNED_TASKS = 10_000;
 /** Creates a view from the store, which takes some microseconds for each node and task. A running scheduler has a view already. */
 export function placementView(read: StoreReader, nowMs: number): PlacementView {
   const state = new ClusterState();
-  for (const node of read.all("node")) state.setNode(node);
+  for (const node of read.all("node")) state.setNode(node, isProxyNode(ingressSettings(read), node));
   for (const task of read.all("task")) {
     state.seePast(task, nowMs);
     state.see(task, nowMs);

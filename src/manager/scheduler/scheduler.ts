@@ -11,6 +11,7 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
+import { SETTINGS } from "../ingress/settings.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
@@ -56,6 +57,7 @@ export class Scheduler implements Reconciler {
     { kind: "cluster" },
     { kind: "service" },
     { kind: "resource", index: "kind", key: PINS.kind },
+    { kind: "resource", index: "kind", key: SETTINGS.kind },
   ];
   readonly #store: Store;
   readonly #clock: Clock;

@@ -29,7 +29,7 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
 
 /**
  * The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, what an update would do,
- * and what a node knows of the others.
+ * what a node knows of the others, and the state of the ingress.
  */
 const READS: ReadonlySet<string> = new Set([
   "usage",
@@ -40,6 +40,7 @@ const READS: ReadonlySet<string> = new Set([
   "getMove",
   "checkService",
   "view",
+  "getIngress",
 ]);
 
 /**

@@ -19,6 +19,7 @@ import { NodeSessionService, SessionRelayService } from "../../api/generated/tsw
 import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
 import { ImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
+import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
 import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
@@ -114,6 +115,7 @@ export class Services {
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
     add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
     add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
+    add(server, waiting(this.#service(IngressService, ({ leading }) => leading?.ingress, this.#own)));
     add(
       server,
       waiting(this.#service(ClientCertificatesService, ({ leading }) => leading?.clientCertificates, this.#own)),
@@ -154,6 +156,9 @@ export class Services {
     );
     waiting(VolumePinsService, ({ leading }) =>
       isReader ? readerCalls(VolumePinsService, leading?.volumePins) : leading?.volumePins,
+    );
+    waiting(IngressService, ({ leading }) =>
+      isReader ? readerCalls(IngressService, leading?.ingress) : leading?.ingress,
     );
     waiting(NetworkKeysService, ({ leading }) =>
       isReader ? refusedToReaders(NetworkKeysService) : leading?.networkKeys,
@@ -202,6 +207,10 @@ export class Services {
     add(
       server,
       atLeader(VolumePinsService, ({ leading }) => leading?.volumePins),
+    );
+    add(
+      server,
+      atLeader(IngressService, ({ leading }) => leading?.ingress),
     );
     add(
       server,

@@ -10,6 +10,7 @@ import { ContainerNetworksService } from "../../../api/generated/tswarm/v1/attac
 import { ClientCertificatesService } from "../../../api/generated/tswarm/v1/client.js";
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { ImageNeedsService } from "../../../api/generated/tswarm/v1/images.js";
+import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { NetworkKeysService } from "../../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
 import {
@@ -84,6 +85,7 @@ export class StandIns {
     this.#add(PlannerService, this.#planner(), "a dry run of an update");
     this.#add(HistoryService, {}, "rolling back to a revision");
     this.#add(InspectorService, {}, "inspecting the data plane");
+    this.#add(IngressService, {}, "managing the ingress");
     this.#add(NetworkKeysService, {}, "rotating the network keys");
     this.#add(ClientCertificatesService, {}, "issuing a client certificate");
     this.#add(ContainerNetworksService, {}, "starting a container on several overlay networks");

@@ -1,0 +1,38 @@
+import type { GroupEntry } from "../command-maker.js";
+
+/** The subcommands of `tsctl ingress`. */
+export const INGRESS_GROUP: GroupEntry = {
+  name: "ingress",
+  summary: "Manage the HTTPS proxy, its routes and certificates",
+  commands: [
+    {
+      usage: "enable",
+      summary: "Run the proxy on ports 80 and 443, or change its settings",
+      details:
+        "Settings that are not named stay as they are. A list replaces the stored one, and an empty value clears a setting",
+      load: async () => (await import("./enable.js")).INGRESS_ENABLE_COMMAND,
+    },
+    {
+      usage: "disable",
+      summary: "Stop the proxy on all nodes",
+      details: "The settings and the certificates are kept",
+      load: async () => (await import("./disable.js")).INGRESS_DISABLE_COMMAND,
+    },
+    {
+      usage: "ls",
+      aliases: ["list"],
+      summary: "List routes with their requests and certificates",
+      load: async () => (await import("./list.js")).INGRESS_LS_COMMAND,
+    },
+    {
+      usage: "inspect",
+      summary: "Display the settings, and the state of each proxy",
+      load: async () => (await import("./inspect.js")).INGRESS_INSPECT_COMMAND,
+    },
+    {
+      usage: "ca",
+      summary: "Print the root certificate of the private CA",
+      load: async () => (await import("./private-root.js")).INGRESS_CA_COMMAND,
+    },
+  ],
+};

@@ -1,0 +1,42 @@
+import { changeIngress } from "../../client/ingress/configure.js";
+import { requireIngress } from "../../client/ingress/status.js";
+import { nameList } from "../../client/name-list.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError } from "../failure.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { printOutcome } from "./inspect.js";
+import { printLaggards, waitForProxies } from "./wait.js";
+
+/** Implements `tsctl ingress disable`. */
+const disableIngress: Action = async (invocation) => {
+  const flags = new FlagReader(invocation.flags);
+  const connection = await invocation.connect();
+  await changeIngress(connection, (settings, { routes }) => {
+    if (settings.isEnabled && routes.length > 0 && !flags.isSet("--force")) {
+      const hosts = nameList([...new Set(routes.map(({ route }) => route?.host ?? ""))]);
+      throw new CommandError(`${hosts} would no longer be served: use --force to disable the ingress anyway`);
+    }
+    return { ...settings, isEnabled: false };
+  });
+  const isDetached = flags.isSet("--detach");
+  const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);
+  if (status.settings?.isEnabled) throw new CommandError("another client has enabled the ingress meanwhile");
+  if (!isDetached && status.stopping.length > 0) {
+    printLaggards(invocation, status);
+    throw new CommandError('the ingress is disabled, but a proxy may still run: see "tsctl ingress inspect"');
+  }
+  printOutcome(invocation, status, "Ingress disabled. Its settings and certificates are kept.");
+  return undefined;
+};
+
+/** Defines `tsctl ingress disable` and its flags. */
+export const INGRESS_DISABLE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("-f, --force", "Disable the ingress even though services are routed")
+      .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
+      .option("-q, --quiet", "Suppress progress output");
+  },
+  run: disableIngress,
+};

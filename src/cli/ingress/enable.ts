@@ -1,0 +1,137 @@
+import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { changeIngress, type SettingsChange } from "../../client/ingress/configure.js";
+import { requireIngress } from "../../client/ingress/status.js";
+import { nameList } from "../../client/name-list.js";
+import { addSwitch, type CommandDefinition, repeated } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
+import { readPem } from "../values/bounded-file.js";
+import { parseConstraint } from "../values/text.js";
+import { printOutcome } from "./inspect.js";
+import { laggards, printLaggards, waitForProxies } from "./wait.js";
+
+/** A node reports these about itself, so a compromised one can claim any value. */
+const SELF_REPORTED = /^\s*(node\.hostname|engine\.labels\.)/i;
+
+/** Implements `tsctl ingress enable`. */
+const enableIngress: Action = async (invocation) => {
+  const { terminal } = invocation;
+  const flags = new FlagReader(invocation.flags);
+  const named = readNamedSettings(flags);
+  const connection = await invocation.connect();
+  const change = await changeIngress(connection, (stored) => {
+    const settings = { ...stored, ...named, isEnabled: true };
+    if (settings.email !== "") return settings;
+    throw new UsageError("--email is required the first time: it is the contact of the cluster's ACME account");
+  });
+  printWarnings(terminal, warningsOf(change, named));
+  if (!flags.isSet("--quiet") && isNewAuthority(change)) {
+    const authority = change.after.acmeDirectory ? new URL(change.after.acmeDirectory).host : "Let's Encrypt";
+    terminal.writeError(`Enabling accepts the terms of service of ${authority}.\n`);
+  }
+  if (flags.isSet("--detach")) {
+    printOutcome(invocation, await requireIngress(connection), "Ingress enabled.");
+    return undefined;
+  }
+  const status = await waitForProxies(invocation);
+  const { settings, proxies } = status;
+  if (!settings?.isEnabled) throw new CommandError("another client has disabled the ingress meanwhile");
+  if (proxies.length === 0) {
+    const wanted = settings.constraints.join(" and ") || "its constraints";
+    throw new CommandError(
+      `the ingress is enabled, but no node matches ${wanted}: label a node with "tsctl node update --label-add", or change --constraint`,
+    );
+  }
+  if (laggards(status).length > 0) {
+    printLaggards(invocation, status);
+    const serving = proxies.filter(({ isCurrent }) => isCurrent).length;
+    const state =
+      serving < proxies.length ? `${serving} of ${proxies.length} nodes serve` : "a former proxy has not stopped";
+    throw new CommandError(`the ingress is enabled, but ${state}: nodes keep trying; see "tsctl ingress inspect"`);
+  }
+  printOutcome(invocation, status, `Ingress enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
+  return undefined;
+};
+
+/** Reads the settings that the command line names. The manager validates them. @throws UsageError */
+function readNamedSettings(flags: FlagReader): Partial<IngressSettings> {
+  const list = (flag: string, parse: (text: string, flag: string) => readonly string[]) =>
+    flags.valuesIfGiven(flag, (text) => (text === "" ? [] : parse(text, flag)))?.flat();
+  const named = {
+    email: flags.value("--email", nonEmpty),
+    constraints: list("--constraint", (text, flag) => [parseConstraint(text, flag)]),
+    acmeDirectory: flags.value("--acme-directory", (text) => text),
+    acmeRoots: flags.value("--acme-roots", (path, flag) => path && readCertificates(path, flag)),
+    skipsUrlTest: flags.switched("--skip-url-test"),
+    trustedProxies: list("--trusted-proxy", (text) => text.trim().split(/[\s,]+/)),
+  };
+  return Object.fromEntries(Object.entries(named).filter(([, value]) => value !== undefined));
+}
+
+/** Reads the certificates of a PEM file, so that a key beside them stays on this host. @throws UsageError */
+function readCertificates(path: string, flag: string): string {
+  const blocks = readPem(path, flag).match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
+  if (!blocks) throw new UsageError(`${flag}: ${path} contains no certificate`);
+  return blocks.join("\n");
+}
+
+function isNewAuthority({ before, after }: SettingsChange): boolean {
+  return !before.isEnabled || before.acmeDirectory !== after.acmeDirectory;
+}
+
+function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSettings>): readonly string[] {
+  const warnings: string[] = [];
+  if (before.acmeDirectory !== after.acmeDirectory && after.acmeRoots !== "" && named.acmeRoots === undefined) {
+    warnings.push('the roots of the former directory are still the only ones trusted: --acme-roots "" clears them');
+  }
+  const dropped = [
+    ...before.constraints.filter((one) => !after.constraints.includes(one)),
+    ...before.trustedProxies.filter((one) => !after.trustedProxies.includes(one)),
+  ];
+  if (dropped.length > 0) warnings.push(`the new settings replace ${nameList(dropped)}`);
+  if (named.constraints?.every((one) => SELF_REPORTED.test(one)) && named.constraints.length > 0) {
+    warnings.push(
+      "nodes report their own host names and engine labels: use node.labels.* to keep the keys from untrusted nodes",
+    );
+  }
+  if (named.trustedProxies?.some((one) => one.endsWith("/0"))) {
+    warnings.push("--trusted-proxy: with a prefix of length 0, every client can forge its address");
+  }
+  return warnings;
+}
+
+/** Defines `tsctl ingress enable` and its flags. */
+export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--email <address>", "Contact of the ACME account; required the first time")
+      .option("--constraint <constraint>", "Run the proxy only on nodes that match (repeatable)", repeated)
+      .option("--acme-directory <url>", "ACME directory, whose terms of service you accept (default: Let's Encrypt)")
+      .option("--acme-roots <path>", "PEM file with the roots to trust for the directory's own TLS")
+      .option(
+        "--trusted-proxy <cidr>",
+        "Believe the X-Forwarded-* headers of a proxy at this address or prefix (repeatable)",
+        repeated,
+      );
+    addSwitch(
+      command,
+      "update",
+      "skip-url-test",
+      "Ask the CA without testing the URL, for routers without hairpin NAT",
+    );
+    command
+      .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
+      .option("-q, --quiet", "Suppress progress output")
+      .addHelpText(
+        "after",
+        `
+Examples:
+  tsctl ingress enable --email admin@example.com
+  tsctl ingress enable --constraint node.labels.edge==true
+  tsctl ingress enable --constraint "" --trusted-proxy 10.1.0.0/16`,
+      );
+  },
+  run: enableIngress,
+};

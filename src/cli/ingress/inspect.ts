@@ -1,0 +1,97 @@
+import { X509Certificate } from "node:crypto";
+import type { IngressStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { requireIngress } from "../../client/ingress/status.js";
+import type { Struct } from "../../model/template/values.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { addPretty, inspectEach } from "../inspect.js";
+import type { Action, Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { renderSections } from "../render/sections.js";
+import { renderTable, visible } from "../render/table.js";
+import { capital } from "../render/words.js";
+import { wrap } from "../render/wrap.js";
+import { problemLines } from "./wait.js";
+
+type ProxyState = "serving" | "updating" | "failing" | "stopping";
+type Proxy = Omit<ProxyStatus, "isCurrent"> & { readonly state: ProxyState };
+
+/** Implements `tsctl ingress inspect`. */
+const inspectIngress: Action = async (invocation) => {
+  const connection = await invocation.connect();
+  return inspectEach<IngressStatus>(
+    { ...invocation, args: [""] },
+    {
+      find: () => requireIngress(connection),
+      toJson: ingressJson,
+      shape: ingressShape,
+      describe: async (status) => describe(status, invocation.terminal.outputColumns()),
+    },
+  );
+};
+
+/** Defines `tsctl ingress inspect` and its flags. */
+export const INGRESS_INSPECT_COMMAND: CommandDefinition = { configure: addPretty, run: inspectIngress };
+
+/** Prints the result of a change: a line, or with `--format json` the object of `ingress inspect`. */
+export function printOutcome(invocation: Invocation, status: IngressStatus, line: string): void {
+  if (invocation.settings.format === "json") printJson(invocation, ingressJson(status));
+  else invocation.terminal.write(`${visible(line)}\n`);
+}
+
+function ingressJson(status: IngressStatus) {
+  const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
+  return {
+    ...{ enabled: isEnabled, email, constraints, acmeDirectory, acmeRoots, skipUrlTest: skipsUrlTest, trustedProxies },
+    proxies: proxiesOf(status),
+  };
+}
+
+/** Returns the JSON with capitals, as templates name fields. */
+function ingressShape(status: IngressStatus): Struct {
+  const capitalized = (object: object): Struct =>
+    Object.fromEntries(Object.entries(object).map(([key, value]) => [capital(key).replace(/Id$/, "ID"), value]));
+  const json = ingressJson(status);
+  return capitalized({ ...json, proxies: json.proxies.map(capitalized) });
+}
+
+function proxiesOf({ proxies, stopping }: IngressStatus): readonly Proxy[] {
+  const withState = ({ nodeId, hostname, version, problem }: ProxyStatus, state: ProxyState): Proxy => {
+    return { nodeId, hostname, state, version, problem };
+  };
+  const stateOf = ({ isCurrent, problem }: ProxyStatus) => (isCurrent ? "serving" : problem ? "failing" : "updating");
+  return [...proxies.map((one) => withState(one, stateOf(one))), ...stopping.map((one) => withState(one, "stopping"))];
+}
+
+function describe(status: IngressStatus, columns: number | undefined): string {
+  const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
+  if (!isEnabled && email === "") return renderSections([["Ingress", "disabled"]]);
+  const settings = renderSections([
+    ["Ingress", isEnabled ? "enabled" : "disabled"],
+    ["Email", email],
+    ["ACME directory", acmeDirectory || "Let's Encrypt"],
+    ["URL test", skipsUrlTest ? "skipped" : "on"],
+    ["ACME roots", subjectsOf(acmeRoots)],
+    ["Constraints", constraints],
+    ["Trusted proxies", trustedProxies],
+  ]);
+  const proxies = proxiesOf(status);
+  if (proxies.length === 0) return isEnabled ? `${settings}\nNo node matches the constraints.\n` : settings;
+  const table = renderTable<Proxy>(
+    [
+      { title: "NODE", value: ({ hostname }) => hostname },
+      { title: "STATE", value: ({ state }) => capital(state) },
+      { title: "HAPROXY", value: ({ version }) => version },
+    ],
+    proxies,
+    { columns },
+  );
+  const problems = problemLines([...status.proxies, ...status.stopping]).flatMap((line) =>
+    wrap(visible(line), columns ?? Number.POSITIVE_INFINITY),
+  );
+  return [settings, table, ...(problems.length > 0 ? [`${problems.join("\n")}\n`] : [])].join("\n");
+}
+
+function subjectsOf(pem: string): readonly string[] {
+  const blocks = pem.split(/(?=-----BEGIN )/).filter((block) => block !== "");
+  return blocks.map((block) => new X509Certificate(block).subject?.replaceAll("\n", ", ") ?? "(no subject)");
+}

@@ -1,0 +1,44 @@
+import { requireIngress } from "../../client/ingress/status.js";
+import type { CommandDefinition } from "../command-maker.js";
+import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
+import { printList, printRemarks } from "../render/list.js";
+import { timestampText } from "../render/time-ago.js";
+import { certificateText, remarkLines, routeJson, routeRows, routeText, serviceText } from "./route-rows.js";
+
+/** Implements `tsctl ingress ls`. */
+const listRoutes: Action = async (invocation) => {
+  const status = await requireIngress(await invocation.connect());
+  const nowMs = invocation.terminal.now();
+  const rows = routeRows(status);
+  await printList(invocation, {
+    rows: invocation.flags.quiet ? rows.filter(({ route }, at) => route !== rows[at - 1]?.route) : rows,
+    id: ({ route }) => routeText(route),
+    columns: [
+      { title: "ROUTE", value: ({ route }) => routeText(route) },
+      { title: "SERVICE", value: serviceText },
+      { title: "BACKENDS", value: ({ backend }) => String(backend.activeTasks), align: "right" },
+      { title: "REQUESTS", value: ({ backend }) => String(backend.counts?.requests ?? 0), align: "right" },
+      { title: "ERRORS", value: ({ backend }) => String(backend.counts?.serverErrors ?? 0), align: "right" },
+      { title: "CERTIFICATE", value: (row) => certificateText(row, nowMs) },
+    ],
+    fields: {
+      Host: ({ route }) => route.host,
+      Path: ({ route }) => route.path,
+      Service: ({ backend }) => backend.serviceName,
+      Weight: ({ weight }) => String(weight),
+      Expires: ({ certificate }) => timestampText(certificate?.notAfter),
+    },
+    json: routeJson,
+  });
+  printRemarks(invocation, remarkLines(status, nowMs), "tsctl ingress ls");
+  return undefined;
+};
+
+/** Defines `tsctl ingress ls` and its flags. */
+export const INGRESS_LS_COMMAND: CommandDefinition = {
+  configure(command) {
+    withTemplates(command).option("-q, --quiet", "Only display routes").option("--no-trunc", "Do not truncate output");
+  },
+  run: listRoutes,
+};

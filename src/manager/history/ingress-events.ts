@@ -1,0 +1,30 @@
+/** Derives the events of the ingress from the changes of its settings. The module is pure. */
+import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { Fields } from "../../model/field-changes.js";
+import type { NewEvent } from "../../store/cause.js";
+import { changesText, clippedChanges } from "./wording.js";
+
+/** @returns undefined when nothing has changed */
+export function ingressEvent(before: IngressSettings | undefined, settings: IngressSettings): NewEvent | undefined {
+  const changes = clippedChanges(fieldsOf(settings).since(before && fieldsOf(before)));
+  const event = (action: string, done: string): NewEvent => ({
+    ...{ type: "ingress", id: "ingress", action, attributes: { name: "ingress" } },
+    ...{ message: `ingress ${done}${changesText(changes)}`, changes },
+  });
+  if (settings.isEnabled !== (before?.isEnabled ?? false)) {
+    return settings.isEnabled ? event("enable", "enabled") : event("disable", "disabled");
+  }
+  return changes.length > 0 ? event("update", "updated") : undefined;
+}
+
+function fieldsOf(settings: IngressSettings): Fields {
+  const fields = new Fields();
+  fields.set("email", settings.email);
+  fields.setList("constraint", settings.constraints);
+  fields.set("acme-directory", settings.acmeDirectory);
+  // Roots are public, but say nothing to a reader.
+  if (settings.acmeRoots) fields.hide("acme-roots", settings.acmeRoots);
+  fields.set("skip-url-test", settings.skipsUrlTest);
+  fields.setList("trusted-proxy", settings.trustedProxies);
+  return fields;
+}

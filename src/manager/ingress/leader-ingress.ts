@@ -1,0 +1,98 @@
+/** The leader's part of the ingress, for one term: it joins the certificates to the feed, and serves tswarm.v1.Ingress. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import {
+  type ConfigureIngressRequest,
+  IngressSettings,
+  type IngressStatus,
+} from "../../api/generated/tswarm/v1/ingress.js";
+import type { Log } from "../../log/log.js";
+import { unary } from "../../rpc/server-call.js";
+import { invalidArgument } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
+import { StoreError } from "../../store/errors.js";
+import type { Store } from "../../store/store.js";
+import type { CauseOf } from "../history/authors.js";
+import { addExtension } from "../resource-records.js";
+import { writing } from "../write-error.js";
+import type { Certificates } from "./contract.js";
+import { ProxyFeed } from "./proxy-feed.js";
+import { nameOf, routeStatuses } from "./route-status.js";
+import { ingressSettings, SETTINGS } from "./settings.js";
+import { checkAgainstCluster, checkedSettings } from "./settings-checks.js";
+
+export interface LeaderIngressOptions {
+  readonly store: Store;
+  /** The id of this manager's node. */
+  readonly nodeId: string;
+  readonly causeOf?: CauseOf | undefined;
+  readonly log: Log;
+}
+
+export class LeaderIngress {
+  readonly feed: ProxyFeed;
+  readonly #options: LeaderIngressOptions;
+  readonly #certificates: Certificates;
+
+  constructor(options: LeaderIngressOptions) {
+    this.#options = options;
+    this.feed = new ProxyFeed(options.store);
+    this.#certificates = {
+      served: () => new Map(),
+      challenges: () => [],
+      statuses: () => [],
+      privateRoot: () => "",
+      onChange: () => {},
+    };
+  }
+
+  start(): void {
+    this.feed.start(this.#certificates);
+  }
+
+  async stop(): Promise<void> {
+    this.feed.stop();
+  }
+
+  /** Creates the handlers of tswarm.v1.Ingress. */
+  service(): UntypedServiceImplementation {
+    const { causeOf, log } = this.#options;
+    return {
+      configure: unary(async (request: ConfigureIngressRequest, call) => {
+        await writing(() => this.#configure(request, causeOf?.(call)));
+        return {};
+      }, log),
+      getIngress: unary(() => this.status(), log),
+    };
+  }
+
+  async #configure({ settings: asked, previous }: ConfigureIngressRequest, cause: Cause | undefined): Promise<void> {
+    const { store, nodeId } = this.#options;
+    if (!asked) throw invalidArgument("invalid argument: the ingress settings are missing");
+    const settings = checkedSettings(asked);
+    await store.update((tx) => {
+      if (previous && !isSame(previous, ingressSettings(tx)))
+        throw new StoreError("out-of-sequence", "resource", SETTINGS.kind);
+      checkAgainstCluster(tx, settings, nodeId);
+      addExtension(tx, SETTINGS.kind);
+      SETTINGS.put(tx, settings);
+    }, cause);
+  }
+
+  /** Returns the answer of GetIngress. */
+  status(): IngressStatus {
+    const { store } = this.#options;
+    const { routes, unmet } = this.feed.table();
+    return {
+      settings: store.view(ingressSettings),
+      routes: store.view((read) => routeStatuses(read, routes, (id) => this.feed.requests(id))),
+      unmet: store.view((read) => unmet.map((one) => ({ ...one, serviceName: nameOf(read, one.serviceId) }))),
+      certificates: this.#certificates.statuses(),
+      privateRoot: this.#certificates.privateRoot(),
+      ...this.feed.statuses(),
+    };
+  }
+}
+
+function isSame(a: IngressSettings, b: IngressSettings): boolean {
+  return Buffer.compare(IngressSettings.encode(a).finish(), IngressSettings.encode(b).finish()) === 0;
+}

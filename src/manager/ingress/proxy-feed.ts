@@ -1,0 +1,225 @@
+/** Feeds the proxies over the agents' links: it wraps the feed machine, and owns the watch on the store and the pace of sending. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
+import type { StoreEvent } from "../../store/change.js";
+import type { Store } from "../../store/store.js";
+import { Coalescer } from "../link/coalescer.js";
+import type { Certificates, Proxies } from "./contract.js";
+import { FeedMachine, type Requests } from "./feed-machine.js";
+import { isProxyNode } from "./proxy-nodes.js";
+import { isDown, proxyStatuses, stoppingStatus } from "./proxy-status.js";
+import { changesRoutes, type RouteTable, routeTable } from "./route-table.js";
+import { ingressSettings, SETTINGS } from "./settings.js";
+
+/** How long changes are collected, so that the services of a stack or a batch of certificates lead to few configs. */
+const FLUSH_DELAY_MS = 30;
+/** How long a challenge waits for a proxy. Agents are back at a new leader well within this time. */
+export const CHALLENGE_TIMEOUT_MS = 5000;
+
+export type FeedStream = Pick<ResponseStream<ManagerMessage>, "send" | "blocked">;
+type CertificateFeed = Pick<Certificates, "served" | "challenges" | "onChange">;
+
+export class ProxyFeed implements Proxies {
+  readonly #store: Store;
+  readonly #machine = new FeedMachine();
+  readonly #streams = new Map<string, FeedStream>();
+  readonly #flush = new Coalescer(FLUSH_DELAY_MS, () => this.#feedAll());
+  /** The nodes that are chosen and have a release that can run a proxy. */
+  readonly #running = new Set<string>();
+  /** The nodes that were among those, and have not confirmed that their proxy has stopped. */
+  readonly #stopping = new Set<string>();
+  /** Each checks whether its challenge is answered. */
+  readonly #waiters = new Set<() => void>();
+  /** Undefined unless the feed runs. */
+  #certificates: CertificateFeed | undefined;
+  /** Undefined while it must be read again. */
+  #table: Pick<RouteTable, "routes" | "unmet"> | undefined;
+  #isStale = true;
+  #endWatch: () => void = () => {};
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** @param certificates must have read the store, because a config without a certificate makes the proxies drop it */
+  start(certificates: CertificateFeed): void {
+    this.#certificates = certificates;
+    certificates.onChange(() => this.#contentChanged());
+    this.#endWatch = this.#store.watch(
+      [{ kind: "service" }, { kind: "node" }, { kind: "resource", index: "kind", key: SETTINGS.kind }],
+      (events) => {
+        for (const event of events) this.#handleEvent(event);
+      },
+    );
+    this.#chooseAll();
+    this.#feedAll();
+  }
+
+  /** Sends nothing from now on. The proxies keep what they have. */
+  stop(): void {
+    this.#certificates = undefined;
+    this.#endWatch();
+    this.#flush.stop();
+    this.#running.clear();
+    this.#checkWaiters();
+  }
+
+  /** Begins to feed a link whose agent can run a proxy. */
+  linked(nodeId: string, stream: FeedStream): void {
+    if (this.#streams.get(nodeId) === stream) return;
+    this.#streams.set(nodeId, stream);
+    this.#machine.linkUp(nodeId);
+    this.#feed(nodeId);
+  }
+
+  drained(nodeId: string): void {
+    this.#feed(nodeId);
+  }
+
+  reported(nodeId: string, report: ProxyReport): void {
+    this.#machine.reported(nodeId, report, this.#store.clock.now());
+    if (this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.delete(nodeId);
+    this.#checkWaiters();
+  }
+
+  /** Ends the feed of a link, which may still take a last message. */
+  unlinked(nodeId: string): void {
+    // A removed node cannot link again, so this is the last chance to make it drop the keys.
+    const isRemoved = this.#certificates !== undefined && !this.#node(nodeId);
+    const farewell = isRemoved && this.#machine.next(nodeId, false, this.#store.clock.now());
+    if (farewell) this.#streams.get(nodeId)?.send(farewell);
+    this.#streams.delete(nodeId);
+    this.#machine.linkDown(nodeId);
+  }
+
+  untilAnswered(token: string, signal: AbortSignal): Promise<number> {
+    this.#contentChanged();
+    const answers = (nodeId: string) => this.#machine.answers(nodeId, token);
+    // A node with a problem, such as one without HAProxy, must not delay every order.
+    const isSettled = (nodeId: string) =>
+      answers(nodeId) || isDown(this.#node(nodeId)) || Boolean(this.#machine.progress(nodeId, true)?.problem);
+    return new Promise((resolve, reject) => {
+      const finish = () => {
+        cancelTimeout();
+        signal.removeEventListener("abort", finish);
+        this.#waiters.delete(check);
+        if (signal.aborted) reject(signal.reason);
+        else resolve([...this.#running].filter(answers).length);
+      };
+      const check = () => {
+        if (signal.aborted || [...this.#running].every(isSettled)) finish();
+      };
+      const cancelTimeout = this.#store.clock.after(CHALLENGE_TIMEOUT_MS, finish);
+      signal.addEventListener("abort", finish);
+      this.#waiters.add(check);
+      check();
+    });
+  }
+
+  addresses(): readonly string[] {
+    return [...this.#running].flatMap((nodeId) => this.#node(nodeId)?.status?.addr || []).sort();
+  }
+
+  table(): Pick<RouteTable, "routes" | "unmet"> {
+    this.#table ??= this.#store.view(routeTable);
+    return this.#table;
+  }
+
+  requests(serviceId: string): Requests {
+    return this.#machine.requests(serviceId, this.#store.clock.now());
+  }
+
+  /** Returns the state of the chosen nodes, and of those that still have to stop their proxy. */
+  statuses(): { readonly proxies: readonly ProxyStatus[]; readonly stopping: readonly ProxyStatus[] } {
+    // A node is not current while a change is only waiting for the flush.
+    this.#refresh();
+    const nowMs = this.#store.clock.now();
+    return {
+      proxies: this.#store.view((read) => proxyStatuses(read, (id) => this.#machine.progress(id, true), nowMs)),
+      stopping: [...this.#stopping].flatMap((nodeId) => {
+        const node = this.#node(nodeId);
+        return node ? [stoppingStatus(node, this.#machine.progress(nodeId, false), nowMs)] : [];
+      }),
+    };
+  }
+
+  #handleEvent(event: StoreEvent): void {
+    if (event.kind === "service") {
+      if (!changesRoutes(event.object, event.action === "update" ? event.previous : undefined)) return;
+      this.#table = undefined;
+      this.#contentChanged();
+    } else if (event.kind === "node") {
+      if (this.#choose(event.object.id)) this.#flush.trigger();
+      this.#checkWaiters();
+    } else {
+      this.#isStale = true;
+      this.#chooseAll();
+      this.#flush.trigger();
+    }
+  }
+
+  #contentChanged(): void {
+    this.#isStale = true;
+    if (this.#running.size > 0) this.#flush.trigger();
+  }
+
+  #chooseAll(): void {
+    for (const { id } of this.#store.view((read) => read.all("node"))) this.#choose(id);
+  }
+
+  /** @returns whether the node has begun or ceased to run a proxy */
+  #choose(nodeId: string): boolean {
+    const node = this.#node(nodeId);
+    const runs = this.#runsProxy(node);
+    const isChanged = runs !== this.#running.has(nodeId);
+    if (runs) {
+      this.#running.add(nodeId);
+    } else if (this.#running.delete(nodeId)) {
+      this.#machine.forgetCounts(nodeId);
+      if (!this.#machine.progress(nodeId, false)?.isCurrent) this.#stopping.add(nodeId);
+    }
+    if (runs || !hasFeature(node?.description, "http-routes")) this.#stopping.delete(nodeId);
+    return isChanged;
+  }
+
+  #feedAll(): void {
+    for (const nodeId of this.#streams.keys()) this.#feed(nodeId);
+  }
+
+  #feed(nodeId: string): void {
+    const stream = this.#streams.get(nodeId);
+    if (!stream || !this.#certificates) return;
+    this.#refresh();
+    // The store decides who gets keys, at the moment of sending.
+    const isChosen = this.#runsProxy(this.#node(nodeId));
+    while (!stream.blocked) {
+      const message = this.#machine.next(nodeId, isChosen, this.#store.clock.now());
+      if (!message) return;
+      stream.send(message);
+    }
+  }
+
+  #refresh(): void {
+    if (!this.#isStale || !this.#certificates) return;
+    const { isEnabled, trustedProxies } = this.#store.view(ingressSettings);
+    if (!isEnabled) return;
+    this.#isStale = false;
+    const [certificates, challenges] = [this.#certificates.served(), this.#certificates.challenges()];
+    this.#machine.serve({ trustedProxies, routes: this.table().routes, certificates, challenges });
+  }
+
+  #checkWaiters(): void {
+    for (const check of [...this.#waiters]) check();
+  }
+
+  #runsProxy(node: Node | undefined): boolean {
+    return isProxyNode(this.#store.view(ingressSettings), node) && hasFeature(node?.description, "http-routes");
+  }
+
+  #node(nodeId: string): Node | undefined {
+    return this.#store.view((read) => read.get("node", nodeId));
+  }
+}

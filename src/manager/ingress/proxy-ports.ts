@@ -1,0 +1,69 @@
+/**
+ * Keeps the proxy and published ports from both taking port 80 or 443. Where they do all the same, the published port gets the connections, because
+ * the kernel forwards them before any socket sees them. The module is pure.
+ */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  type PortConfig,
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
+import { portKey, type StoreReader } from "../../store/tables.js";
+import { demandOf } from "../scheduler/demand.js";
+import { isNodeLost, isOnNode, isWanted } from "../task-life.js";
+import { ingressSettings } from "./settings.js";
+
+const PORTS: readonly number[] = [80, 443];
+const keyOf = (publishedPort: number) => portKey({ publishedPort, protocol: Protocol.TCP });
+/** The proxy's ports as the scheduler names them. */
+export const PROXY_PORT_KEYS: readonly string[] = PORTS.map(keyOf);
+
+export interface PortClash {
+  readonly serviceName: string;
+  readonly port: number;
+  /** The node of a task with a host-mode port; absent for a port of the routing mesh. */
+  readonly nodeId?: string;
+}
+
+/** Lists the uses of the proxy's ports, on any node and whether or not the ingress is enabled. */
+export function portClashes(read: StoreReader): readonly PortClash[] {
+  // The tasks of a lost node are replaced, and their state there is not known.
+  const holdsPorts = (task: Task) => isOnNode(task) && (isWanted(task) || !isNodeLost(read.get("node", task.nodeId)));
+  const publishers = PORTS.flatMap((port) => read.find("service", "publishedPort", keyOf(port)));
+  return [...new Set(publishers)].flatMap((service) => {
+    const serviceName = service.spec?.annotations?.name ?? service.id;
+    const tasks = read.find("task", "service", service.id).filter(holdsPorts);
+    return PORTS.flatMap((port): readonly PortClash[] => {
+      if (isInMesh(port, portsOf(service))) return [{ serviceName, port }];
+      const holders = tasks.filter((task) => demandOf(task).hostPorts.includes(keyOf(port)));
+      return holders.map(({ nodeId }) => ({ serviceName, port, nodeId }));
+    });
+  });
+}
+
+export function clashText({ serviceName, port, nodeId }: PortClash): string {
+  return `service ${serviceName} publishes port ${port} ${nodeId === undefined ? "in the routing mesh" : "in host mode"}`;
+}
+
+/**
+ * Refuses to newly publish one of the proxy's ports in the routing mesh while the ingress is enabled.
+ * @param known the service's present specification, whose ports are not checked again
+ * @throws StatusError (FAILED_PRECONDITION)
+ */
+export function checkProxyPorts({ endpoint }: ServiceSpec, known: ServiceSpec | undefined, read: StoreReader): void {
+  const taken = PORTS.find((port) => isInMesh(port, endpoint?.ports) && !isInMesh(port, known?.endpoint?.ports));
+  if (taken === undefined || !ingressSettings(read).isEnabled) return;
+  throw failedPrecondition(
+    `port ${taken} is used by the ingress proxy: route the service with the labels tswarm.http.host and tswarm.http.port, publish another port, or run "tsctl ingress disable"`,
+  );
+}
+
+function isInMesh(port: number, ports: readonly PortConfig[] = []): boolean {
+  return ports.some((one) => one.publishMode === PublishMode.INGRESS && portKey(one) === keyOf(port));
+}
+
+function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
+  return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])];
+}

@@ -1,0 +1,38 @@
+/** Adds to each route what its services are called, how many of their tasks take requests, and what the proxies have counted. The module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { taskTarget } from "../../model/http-targets.js";
+import type { StoreReader } from "../../store/tables.js";
+import { isWanted, stateOf } from "../task-life.js";
+import type { Requests } from "./feed-machine.js";
+import { isDown } from "./proxy-status.js";
+
+export function routeStatuses(
+  read: StoreReader,
+  routes: readonly ProxyRoute[],
+  requestsOf: (serviceId: string) => Requests,
+): readonly RouteStatus[] {
+  const backends = new Map<string, BackendStatus>();
+  const backendOf = (serviceId: string): BackendStatus => ({
+    serviceId,
+    serviceName: nameOf(read, serviceId),
+    activeTasks: read.find("task", "service", serviceId).filter((task) => takesRequests(task, read)).length,
+    ...requestsOf(serviceId),
+  });
+  return routes.map((route) => ({
+    route,
+    backends: route.shares.map(({ serviceId }) => getOrAdd(backends, serviceId, () => backendOf(serviceId))),
+  }));
+}
+
+export function nameOf(read: StoreReader, serviceId: string): string {
+  return read.get("service", serviceId)?.spec?.annotations?.name ?? serviceId;
+}
+
+/** A task from before its service was routed takes none. */
+function takesRequests(task: Task, read: StoreReader): boolean {
+  const isRouted = taskTarget(task) !== undefined;
+  return isRouted && stateOf(task) === TaskState.RUNNING && isWanted(task) && !isDown(read.get("node", task.nodeId));
+}

@@ -1,0 +1,130 @@
+/** Validates the settings of the ingress: by themselves, and against the cluster. The module is pure. */
+import { X509Certificate } from "node:crypto";
+import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { formatIp, formatRange, parseAddress, rangeOf } from "../../model/address.js";
+import { ConstraintError, parseConstraints } from "../../model/constraint.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { checkManagers } from "../manager-support.js";
+import { hostnameOf } from "../volumes/records.js";
+import { isProxyNode } from "./proxy-nodes.js";
+import { clashText, portClashes } from "./proxy-ports.js";
+import { ingressSettings } from "./settings.js";
+
+const MAX_EMAIL_LENGTH = 254;
+const MAX_CONSTRAINTS = 32;
+const MAX_TEXT_LENGTH = 1000;
+const MAX_ROOTS_BYTES = 64 * 1024;
+/** The largest CDNs list some hundred prefixes. */
+const MAX_TRUSTED_PROXIES = 1000;
+/** It has no character that a mailto: URL would have to escape. */
+const EMAIL = /^[\w.!$'*+~-]+@[a-z0-9-]+(\.[a-z0-9-]+)+$/i;
+const CONSTRAINT_KEY = /^(node\.(id|hostname|ip|role|platform\.(os|arch))|(node|engine)\.labels\..+)$/i;
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+
+/** Returns the settings as they are stored. @throws StatusError (INVALID_ARGUMENT) */
+export function checkedSettings(settings: IngressSettings): IngressSettings {
+  const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = settings;
+  if (isEnabled && email === "") throw invalidArgument("the ingress needs an email address for its ACME account");
+  if (email !== "" && (email.length > MAX_EMAIL_LENGTH || !EMAIL.test(email))) {
+    throw invalidArgument(`email ${quoted(email)} is not an address such as admin@example.com`);
+  }
+  return {
+    ...{ isEnabled, email, skipsUrlTest },
+    constraints: listOf("constraints", constraints, MAX_CONSTRAINTS, checkedConstraint),
+    acmeDirectory: acmeDirectory && checkedDirectory(acmeDirectory),
+    acmeRoots: acmeRoots && checkedRoots(acmeRoots),
+    trustedProxies: listOf("trusted proxies", trustedProxies, MAX_TRUSTED_PROXIES, checkedPrefix),
+  };
+}
+
+/**
+ * Refuses what the new settings would break. What is wrong already is no reason, so that settings can always be corrected.
+ * @param selfId this manager's node
+ * @throws StatusError (FAILED_PRECONDITION)
+ */
+export function checkAgainstCluster(read: StoreReader, settings: IngressSettings, selfId: string): void {
+  if (!settings.isEnabled) return;
+  const before = ingressSettings(read);
+  if (!before.isEnabled) {
+    checkManagers(read, selfId, "http-routes", "the ingress");
+    if (!read.all("network").some(({ spec }) => spec?.ingress)) {
+      throw failedPrecondition('the ingress needs the ingress network: run "tsctl network create --ingress ingress"');
+    }
+  }
+  const hasProxies = (one: IngressSettings) => read.all("node").some((node) => isProxyNode(one, node));
+  if (hasProxies(before) && !hasProxies(settings)) {
+    throw failedPrecondition(
+      `no node matches ${settings.constraints.join(" and ")}, so every proxy would stop: correct the constraints, or label a node first`,
+    );
+  }
+  for (const clash of portClashes(read)) {
+    const node = read.get("node", clash.nodeId ?? "");
+    if (clash.nodeId === undefined && !before.isEnabled) {
+      throw failedPrecondition(`${clashText(clash)}, but the proxy needs it: remove that port from the service first`);
+    }
+    if (isProxyNode(settings, node) && !isProxyNode(before, node)) {
+      throw failedPrecondition(
+        `${clashText(clash)} on ${hostnameOf(node)}, but the proxy needs it: move the service, or exclude the node by a constraint`,
+      );
+    }
+  }
+}
+
+function listOf(what: string, items: readonly string[], limit: number, check: (item: string) => string): string[] {
+  if (items.length > limit) throw invalidArgument(`${items.length} ${what} are too many: the limit is ${limit}`);
+  return [...new Set(items.map(check))];
+}
+
+function checkedConstraint(text: string): string {
+  const refusal = (reason: string) => invalidArgument(`constraint ${quoted(text)} is invalid: ${reason}`);
+  if (text.length > MAX_TEXT_LENGTH || /\p{Cc}/u.test(text)) {
+    throw refusal(`write one line of up to ${MAX_TEXT_LENGTH} characters`);
+  }
+  try {
+    const { key } = parseConstraints([text])[0]!;
+    if (CONSTRAINT_KEY.test(key)) return text.trim();
+    throw refusal("use node.labels.*, node.role, node.id, node.hostname, node.ip, node.platform.* or engine.labels.*");
+  } catch (error) {
+    throw error instanceof ConstraintError ? refusal(error.message) : error;
+  }
+}
+
+function checkedDirectory(text: string): string {
+  const url = text.length <= MAX_TEXT_LENGTH && URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.username || url?.password) throw invalidArgument("the ACME directory's URL must have no user or password");
+  if (url?.protocol !== "https:") {
+    throw invalidArgument(`ACME directory ${quoted(text)} is not a URL such as https://ca.example.com/acme/directory`);
+  }
+  return url.href;
+}
+
+/** Keeps only the certificates, because everybody who may read the settings sees them, and a file may also have a key. */
+function checkedRoots(text: string): string {
+  if (text.length > MAX_ROOTS_BYTES) {
+    throw invalidArgument(`the ACME roots take more than ${MAX_ROOTS_BYTES / 1024} KiB: name only the directory's own`);
+  }
+  const blocks = text.match(PEM_CERTIFICATE) ?? [];
+  if (blocks.length === 0) throw invalidArgument("the ACME roots contain no certificate in PEM");
+  const certificates = blocks.map((block, index) => {
+    try {
+      return new X509Certificate(block).toString();
+    } catch {
+      throw invalidArgument(`certificate ${index + 1} of the ACME roots is damaged`);
+    }
+  });
+  return certificates.join("");
+}
+
+function checkedPrefix(text: string): string {
+  const range = /^[0-9a-f.:/]{1,50}$/i.test(text) ? rangeOf(text) : undefined;
+  if (!range) throw invalidArgument(`trusted proxy ${quoted(text)} is not an address, or a prefix such as 10.1.0.0/16`);
+  if (range.first !== parseAddress(text)?.value) {
+    throw invalidArgument(`trusted proxy ${text} has host bits: write the address alone, or ${formatRange(range)}`);
+  }
+  return range.first === range.last ? formatIp(range.family, range.first) : formatRange(range);
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
+}
