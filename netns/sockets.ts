@@ -14,6 +14,7 @@ import {
   close,
   encodeSocketAddress,
   IPV6_V6ONLY,
+  SO_BINDTOIFINDEX,
   SO_REUSEADDR,
   SOCK_CLOEXEC,
   SOCK_DGRAM,
@@ -99,20 +100,28 @@ export function portOf(listener: UdpSocket | Server): number {
 }
 
 function boundSocket(namespace: Namespace | number, type: number, local: LocalAddress): number {
+  return inNamespace(namespace, () => boundDescriptor(type === SOCK_STREAM ? "tcp" : "udp", local));
+}
+
+/**
+ * Creates a bound socket in the thread's namespace.
+ * @param interfaceIndex limits it to what arrives on this interface; needs Linux 5.0
+ * @throws SystemCallError
+ */
+export function boundDescriptor(protocol: "tcp" | "udp", local: LocalAddress, interfaceIndex?: number): number {
   const address = encodeSocketAddress(ipToBytes(local.address), local.port);
-  return inNamespace(namespace, () => {
-    const ipv6 = address.length > 16;
-    const fd = openSocket(ipv6 ? AF_INET6 : AF_INET, type);
-    try {
-      if (ipv6) setsockoptInt(fd, SOL_IPV6, IPV6_V6ONLY, 1);
-      if (type === SOCK_STREAM) setsockoptInt(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-      bind(fd, address);
-      return fd;
-    } catch (error) {
-      close(fd);
-      throw error;
-    }
-  });
+  const ipv6 = address.length > 16;
+  const fd = openSocket(ipv6 ? AF_INET6 : AF_INET, protocol === "tcp" ? SOCK_STREAM : SOCK_DGRAM);
+  try {
+    if (ipv6) setsockoptInt(fd, SOL_IPV6, IPV6_V6ONLY, 1);
+    if (protocol === "tcp") setsockoptInt(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    if (interfaceIndex !== undefined) setsockoptInt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, interfaceIndex);
+    bind(fd, address);
+    return fd;
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
 }
 
 function openSocket(family: number, type: number): number {

@@ -10,6 +10,7 @@ import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js"
 import { type Feature, hasFeature, isDockerNode } from "../model/labels/node-labels.js";
 import { ALGORITHM_LABEL, algorithmOf, driverChoiceOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
+import { PUBLISH_LABEL, restrictsPorts } from "../model/publish-label.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
 import { failedPrecondition } from "../rpc/status-error.js";
@@ -62,6 +63,7 @@ export function checkPromotion(read: StoreReader, node: Node): void {
   const what =
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
+    (hasFeature(node.description, "publish-address") ? undefined : useOfPublishLabel(read)) ??
     (hasFeature(node.description, "task-sockets") ? undefined : useOfReadOnlySocket(read)) ??
     (hasFeature(node.description, "load-balancing") ? undefined : useOfLoadBalancing(read));
   if (what === undefined) return;
@@ -80,6 +82,11 @@ function useOfPins(read: StoreReader): string | undefined {
 function useOfSteps(read: StoreReader): string | undefined {
   const service = read.all("service").find(({ spec }) => stepsOf(spec).length > 0);
   return service && `the label ${PRE_START_LABEL} of service ${serviceName(service)}`;
+}
+
+function useOfPublishLabel(read: StoreReader): string | undefined {
+  const service = read.all("service").find(({ spec }) => restrictsPorts(spec));
+  return service && `the label ${PUBLISH_LABEL} of service ${serviceName(service)}`;
 }
 
 function useOfReadOnlySocket(read: StoreReader): string | undefined {

@@ -21,6 +21,7 @@ import {
 import { algorithmOf, driverChoiceOf } from "./load-balancing.js";
 import { encryptionOf } from "./network-encryption.js";
 import { PRE_START_LABEL, stepsOf } from "./pre-start.js";
+import { PUBLISH_LABEL, restrictsPorts } from "./publish-label.js";
 import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "./service-traffic.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, slotUser, volumeBinding, volumeUses } from "./volume-use.js";
 import { containerOf, runtimeName } from "./workload.js";
@@ -50,6 +51,7 @@ function harmless(lackedBy: DockerLimit["lackedBy"], what: string, effect: strin
 }
 
 const HTTP_ROUTES = harmful("node", `the label ${HTTP_HOST_LABEL}`, "Docker routes no HTTP requests to tasks");
+const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
 
 /** Lists the limits of a service itself; its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
@@ -90,8 +92,10 @@ export function whyNotOnDocker(
   task: TaskSpec | undefined,
   networks: readonly (Network | undefined)[],
   isRouted = false,
+  isRestricted = false,
 ): DockerLimit | undefined {
   if (isRouted) return HTTP_ROUTES;
+  if (isRestricted) return RESTRICTED_PORTS;
   const limits = [...ofTask(task), ...networks.flatMap((network) => (network ? networkLimits(network) : []))];
   return limits.find(({ isHarmless }) => !isHarmless);
 }
@@ -126,6 +130,7 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (atMostOneSetting(spec) === true) {
     yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");
   }
+  if (restrictsPorts(spec)) yield RESTRICTED_PORTS;
   if (algorithmOf(spec) !== "round-robin") {
     yield harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin");
   }

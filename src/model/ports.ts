@@ -4,7 +4,7 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../api/generated/docker/swarmkit/v1/types.js";
-import { hostAddressProblem } from "./host-address.js";
+import { parseHostAddress } from "./host-address.js";
 
 export const PROTOCOLS = { tcp: Protocol.TCP, udp: Protocol.UDP, sctp: Protocol.SCTP } as const;
 export const PUBLISH_MODES = { ingress: PublishMode.INGRESS, host: PublishMode.HOST } as const;
@@ -14,6 +14,16 @@ export const MAX_PORT = 65_535;
 const SHORT =
   /^(?:(?:\[([^\]]*)\]|([^:[\]]*|[\da-f:]*::[\da-f:]*)):(?=[^:]*:[^:]*$))?(?:([^:/]*):)?([^:/]+)(?:\/(\w+))?$/;
 
+/** A port as a user writes it. */
+export interface AskedPort extends PortConfig {
+  /** The address, prefix or interface before it, which goes to the service's label. */
+  readonly address?: string;
+}
+
+export function withoutAddress({ address: _, ...port }: AskedPort): PortConfig {
+  return port;
+}
+
 /** Creates errors that say where a text comes from. */
 export interface PortErrors {
   /** @param reason follows the quoted text */
@@ -22,20 +32,21 @@ export interface PortErrors {
 }
 
 /**
- * Parses the short syntax: `8080:80`, `80` (the cluster chooses the published port) or `8080-8082:80-82`, each with an optional `/udp` or `/sctp`.
+ * Parses the short syntax: `8080:80`, `80` (the cluster chooses the published port) or `8080-8082:80-82`, each with an optional `/udp` or `/sctp`,
+ * and after an optional address: `127.0.0.1:8080:80`, `[::1]::80`.
  * @param isStrict rejects what only Compose files may say: `:80`, `0:80`, and several published ports for one target
  */
-export function parseShortPorts(text: string, errors: PortErrors, isStrict = false): PortConfig[] {
+export function parseShortPorts(text: string, errors: PortErrors, isStrict = false): AskedPort[] {
   const [, ipv6, ipv4, publishedText, targetText = "", name = "tcp"] = SHORT.exec(text) ?? [];
   const targets = portRange(targetText);
-  const isChosen = publishedText === undefined || (publishedText === "" && !isStrict);
+  const addressText = ipv6 ?? ipv4 ?? "";
+  const isChosen = publishedText === undefined || (publishedText === "" && (!isStrict || addressText !== ""));
   const published = isChosen ? [0] : portRange(publishedText, isStrict ? 1 : 0);
   if (!targets || !published)
     throw errors.wrong(`is not a port from 1 to ${MAX_PORT} or a port mapping such as 8080:80`);
   const protocol = PROTOCOLS[name.toLowerCase() as keyof typeof PROTOCOLS];
   if (typeof protocol !== "number") throw errors.wrong("has an unknown protocol: use tcp, udp or sctp");
-  const problem = hostAddressProblem(ipv6 ?? ipv4 ?? "");
-  if (problem !== undefined) throw errors.error(problem);
+  const address = addressText === "" ? undefined : parseHostAddress(addressText, errors);
   const isPaired = published[0] !== 0 && (isStrict || targets.length > 1);
   if (isPaired && published.length !== targets.length) {
     throw errors.wrong(
@@ -49,6 +60,7 @@ export function parseShortPorts(text: string, errors: PortErrors, isStrict = fal
       targetPort,
       publishedPort,
       publishMode: PublishMode.INGRESS,
+      ...(address !== undefined && { address }),
     })),
   );
 }

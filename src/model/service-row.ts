@@ -2,14 +2,11 @@
 
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  PortConfig_Protocol as Protocol,
-  PortConfig_PublishMode as PublishMode,
-} from "../api/generated/docker/swarmkit/v1/types.js";
-import { type ServicePort, ServiceResolution, type ServiceRow } from "../api/generated/tswarm/v1/link.js";
+import { ServiceResolution, type ServiceRow } from "../api/generated/tswarm/v1/link.js";
 import { bareAddress, canonicalIp } from "./address.js";
 import { serviceRouting } from "./http-routes.js";
 import { algorithmOf } from "./load-balancing.js";
+import { meshPortFields } from "./publish-rows.js";
 import { serviceNetworks } from "./service-spec.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "./service-traffic.js";
 
@@ -32,7 +29,7 @@ export function serviceRow(service: ServiceFacts, networkId: string, isIngress: 
     resolution: isVirtual ? ServiceResolution.SERVICE_VIP : ServiceResolution.SERVICE_DNSRR,
     virtualAddress,
     aliases: aliasesOn(service, networkId),
-    ports: isIngress ? publishedPorts(service) : [],
+    ...(isIngress ? meshPortFields(service) : { ports: [] }),
     virtualAddress6: isVirtual ? (six.get(networkId) ?? "") : "",
     ...(publishesStartingTasks(service.spec) && { publishesStartingTasks: true }),
     ...(timeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && { drainTimeoutMs: timeoutMs }),
@@ -48,7 +45,7 @@ export function serviceRowOfTask(task: Task, networkId: string): ServiceRow | un
   const spec = ServiceSpec.create({
     annotations: task.serviceAnnotations,
     networks: [{ target: networkId, aliases: attachment.aliases }],
-    endpoint: { mode: isVirtual ? Mode.VIP : Mode.DNSRR },
+    endpoint: { mode: isVirtual ? Mode.VIP : Mode.DNSRR, ports: task.endpoint?.spec?.ports },
   });
   const isIngress = attachment.network?.spec?.ingress ?? false;
   return serviceRow({ id: task.serviceId, spec, endpoint: task.endpoint }, networkId, isIngress);
@@ -64,17 +61,6 @@ function virtualAddresses({ endpoint }: ServiceFacts) {
     } else if (!four.has(networkId)) four.set(networkId, bareAddress(addr));
   }
   return { four, six };
-}
-
-function publishedPorts(service: ServiceFacts): readonly ServicePort[] {
-  return (service.endpoint?.ports ?? [])
-    .filter((port) => port.publishMode === PublishMode.INGRESS && port.publishedPort > 0)
-    .map(({ protocol, targetPort, publishedPort, name }) => ({
-      protocol: Protocol[protocol]?.toLowerCase() ?? "",
-      targetPort,
-      publishedPort,
-      name,
-    }));
 }
 
 function aliasesOn(service: ServiceFacts, networkId: string): readonly string[] {

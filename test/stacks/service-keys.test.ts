@@ -92,13 +92,34 @@ test("pre_start becomes the label of the steps", (t) => {
   t.is(preStartLabel(loadKeys("pre_start: []").services[0]!.spec), undefined);
 });
 
-const ALONE = "(host_ip) is not supported: without the address it is open on all addresses";
+test("the addresses of ports become a label, also beside one that the file has", (t) => {
+  const cases = [
+    ["ports: ['127.0.0.1:80:80', '[::1]:80:80', '81:81']", "127.0.0.1:80/tcp,[::1]:80/tcp", 2],
+    ["ports: ['10.0.0.0/24::80', '::1:53:53/udp']", "[::1]:53/udp,10.0.0.0/24::80/tcp", 2],
+    ["ports: ['0.0.0.0:80-82:80-82', '[::1]:80-82:80-82']", "0.0.0.0/0:80-82/tcp,[::1]:80-82/tcp", 3],
+    ["ports: [{target: 80, published: 8080, host_ip: wg0, mode: host}]", "wg0:8080/tcp", 1],
+    [
+      "ports: ['127.0.0.1:80:80', '81:81']\ndeploy: {labels: [tswarm.publish-on=wg0:81]}",
+      "127.0.0.1:80/tcp,wg0:81/tcp",
+      2,
+    ],
+    ["ports: ['80:80']\ndeploy: {labels: [tswarm.publish-on=wg0:80]}", "wg0:80", 1],
+    ["ports: ['0.0.0.0:80:80', '80:80']", undefined, 1],
+  ] as const;
+  for (const [keys, label, count] of cases) {
+    const { annotations, endpoint } = loadKeys(keys).services[0]!.spec;
+    t.deepEqual([annotations?.labels["tswarm.publish-on"], endpoint?.ports.length], [label, count], keys);
+  }
+});
+
 const REFUSED: readonly (readonly [keys: string, beginning: string])[] = [
-  ["ports: ['127.0.0.1:80:80']", `ports[0]: publishing a port only on "127.0.0.1" ${ALONE}`],
-  ["ports: ['10.0.0.1::80']", `ports[0]: publishing a port only on "10.0.0.1" ${ALONE}`],
-  ["ports: ['[::1]:80:80/udp']", `ports[0]: publishing a port only on "::1" ${ALONE}`],
-  ["ports: ['::1:80:80']", `ports[0]: publishing a port only on "::1" ${ALONE}`],
-  ["ports: [{target: 80, host_ip: 127.0.0.1}]", `ports[0].host_ip: publishing a port only on "127.0.0.1" ${ALONE}`],
+  ["ports: ['localhost:80:80']", 'ports[0]: "localhost" is not an address: use 127.0.0.1'],
+  ["ports: [{target: 80, host_ip: 127.0.1}]", 'ports[0].host_ip: "127.0.1" is not an IP address'],
+  ["ports: ['80:80', '127.0.0.1:80:80']", "ports[1]: port 80/tcp is published both with and without an address"],
+  [
+    "deploy: {labels: {tswarm.publish-on: '127.0.0.1:81'}}",
+    'deploy.labels: label tswarm.publish-on: "127.0.0.1:81" names a port that the service does not publish',
+  ],
   ["devices: [nvidia.com/gpu]", 'devices[0]: "nvidia.com/gpu" is not a device: use /dev/fuse'],
   ["devices: [{source: a.com/b=c, target: /dev/a}]", "devices[0]: a CDI device takes no target or permissions"],
   ["gpus: [{driver: cdi, count: 1}]", "gpus[0]: the cdi driver takes device names"],

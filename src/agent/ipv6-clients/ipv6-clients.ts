@@ -1,13 +1,15 @@
 /** Keeps the userland proxy for IPv6 clients in sync with the published ports, while this host has an address that such clients can reach. */
+
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { bundlePath } from "../../host/installation.js";
+import { readIfExists } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
 import type { ClusterView } from "../cluster-view.js";
 import type { LocalTask } from "../network/local-task.js";
 import type { ProxiedPorts } from "./port-proxy.js";
+import { GLOBAL_SCOPE, parseIpv6Addresses, restrictedListeners } from "./restricted-listeners.js";
 
 export interface Ipv6ClientsOptions {
   readonly view: () => ClusterView;
@@ -19,8 +21,6 @@ export interface Ipv6ClientsOptions {
 /** The interval for polling the published ports and the host's addresses. A poll is cheap, and IPv6 clients reach a new port at most this late. */
 const POLL_INTERVAL_MS = 1000;
 const ADDRESSES = "/proc/net/if_inet6";
-/** The scope of an address that is valid beyond its link, see IPV6_ADDR_SCOPE_MASK of include/net/ipv6.h. */
-const GLOBAL_SCOPE = "00";
 /** The size of the proxy thread's young generation (1 MB for each semi-space). It is small to save memory: forwarding streams leaves little garbage. */
 const YOUNG_HEAP_MB = 3;
 const NONE: ProxiedPorts = { tcp: [], udp: [] };
@@ -61,7 +61,7 @@ export class Ipv6Clients {
 
   #poll(): void {
     const { view, tasks } = this.#options;
-    const ports = hasGlobalAddress() ? publishedPorts(view(), tasks()) : NONE;
+    const ports = proxiedPorts(view(), tasks(), readIfExists(ADDRESSES) ?? "");
     if (JSON.stringify(ports) === JSON.stringify(this.#ports)) return;
     this.#ports = ports;
     this.#worker ??= this.#startWorker();
@@ -89,11 +89,11 @@ export class Ipv6Clients {
   }
 }
 
-/** Returns all published ports. SCTP is left out, because Node.js has no such sockets. Pure. */
+/** Returns the ports that are published on all addresses. SCTP is left out, because Node.js has no such sockets. Pure. */
 export function publishedPorts({ services }: ClusterView, tasks: readonly LocalTask[]): ProxiedPorts {
   const published = [
     ...[...services.values()].flatMap((row) => row.ports),
-    ...tasks.flatMap(({ hostPorts }) => hostPorts.filter(({ hostAddress }) => hostAddress === undefined)),
+    ...tasks.flatMap(({ hostPorts }) => hostPorts.filter((port) => port.hostAddress === undefined && !port.addresses)),
   ];
   const of = (wanted: string) => {
     const ports = published.filter(({ protocol }) => protocol.toLowerCase() === wanted);
@@ -102,14 +102,17 @@ export function publishedPorts({ services }: ClusterView, tasks: readonly LocalT
   return { tcp: of("tcp"), udp: of("udp") };
 }
 
-/** Reads `address index prefix-length scope flags name`, in hexadecimal; without IPv6 there is no such file. */
-function hasGlobalAddress(): boolean {
-  try {
-    return readFileSync(ADDRESSES, "utf8")
-      .split("\n")
-      .some((line) => line.split(/\s+/)[3] === GLOBAL_SCOPE);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return false;
-    throw error;
-  }
+/** Returns what the proxy listens on. Pure. @param table the text of {@link ADDRESSES}, which a kernel without IPv6 lacks */
+export function proxiedPorts(view: ClusterView, tasks: readonly LocalTask[], table: string): ProxiedPorts {
+  const open = hasGlobalAddress(table) ? publishedPorts(view, tasks) : NONE;
+  const restricted = [
+    ...[...view.services.values()].flatMap((row) => row.restricted?.ports ?? []),
+    ...tasks.flatMap(({ hostPorts }) => hostPorts.filter(({ addresses }) => addresses)),
+  ];
+  const bound = restricted.length === 0 ? [] : restrictedListeners(restricted, parseIpv6Addresses(table));
+  return bound.length === 0 ? open : { ...open, bound };
+}
+
+function hasGlobalAddress(table: string): boolean {
+  return table.split("\n").some((line) => line.split(/\s+/)[3] === GLOBAL_SCOPE);
 }

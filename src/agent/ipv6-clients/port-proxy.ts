@@ -2,13 +2,25 @@
  * Answers IPv6 clients on published ports, which the cluster itself balances over IPv4: each connection, and each client's
  * datagrams, are forwarded to this host's own port. Tasks see the host's address.
  */
+
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { PROXY_ADDRESS } from "../network/rules/host-restricted-ports.js";
 
 export interface ProxiedPorts {
   readonly tcp: readonly number[];
   readonly udp: readonly number[];
+  /** The ports that are published on some addresses only. */
+  readonly bound?: readonly BoundPort[];
+}
+
+export interface BoundPort {
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+  readonly address: string;
+  /** Admits only what arrives on this interface. */
+  readonly interfaceIndex?: number;
 }
 
 const HOST = "127.0.0.1";
@@ -31,6 +43,11 @@ export class PortProxy {
     const wanted = new Map<string, () => Promise<Listener>>([
       ...ports.tcp.map((port) => [`tcp/${port}`, () => listenTcp(port)] as const),
       ...ports.udp.map((port) => [`udp/${port}`, () => listenUdp(port)] as const),
+      ...(ports.bound ?? []).map((one) => {
+        const listen = one.protocol === "tcp" ? listenTcp : listenUdp;
+        const zone = one.interfaceIndex === undefined ? "" : `%${one.interfaceIndex}`;
+        return [`${one.protocol}/[${one.address}${zone}]:${one.port}`, () => listen(one.port, one)] as const;
+      }),
     ]);
     for (const [key, listener] of this.#listeners) {
       if (wanted.has(key)) continue;
@@ -43,8 +60,10 @@ export class PortProxy {
       try {
         this.#listeners.set(key, await listen());
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
-        taken.push(key);
+        const { code } = error as NodeJS.ErrnoException;
+        if (code === "EADDRINUSE") taken.push(key);
+        // The address or its interface has just gone, which the next update says too.
+        else if (code !== "EADDRNOTAVAIL" && code !== "ENODEV") throw error;
       }
     }
     return taken;
@@ -56,13 +75,20 @@ export class PortProxy {
   }
 }
 
-async function listenTcp(port: number): Promise<Listener> {
+/** Binds a socket to an address and an interface, which Node.js cannot. The bindings are loaded only for that, since they cost the thread memory. */
+async function descriptorOf({ protocol, address, port, interfaceIndex }: BoundPort): Promise<number> {
+  const { boundDescriptor } = await import("../../../netns/sockets.js");
+  return boundDescriptor(protocol, { address, port }, interfaceIndex);
+}
+
+async function listenTcp(port: number, bound?: BoundPort): Promise<Listener> {
   const connections = new Set<Socket>();
   const server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (client) =>
-    join(client, port, connections),
+    join(client, bound ? PROXY_ADDRESS : HOST, port, connections),
   );
   server.maxConnections = MAX_CONNECTIONS;
-  server.listen({ port, host: "::", ipv6Only: true });
+  if (bound?.interfaceIndex === undefined) server.listen({ port, host: bound?.address ?? "::", ipv6Only: true });
+  else server.listen({ fd: await descriptorOf(bound) });
   await once(server, "listening");
   return {
     close() {
@@ -73,8 +99,8 @@ async function listenTcp(port: number): Promise<Listener> {
 }
 
 /** Connects a client with the host's own port. Either side may close its half before the other. */
-function join(client: Socket, port: number, connections: Set<Socket>): void {
-  const target = connect({ host: HOST, port, allowHalfOpen: true, noDelay: true });
+function join(client: Socket, host: string, port: number, connections: Set<Socket>): void {
+  const target = connect({ host, port, allowHalfOpen: true, noDelay: true });
   const pair = [client, target] as const;
   for (const [one, other] of [pair, [target, client] as const]) {
     connections.add(one);
@@ -85,7 +111,9 @@ function join(client: Socket, port: number, connections: Set<Socket>): void {
   }
 }
 
-async function listenUdp(port: number): Promise<Listener> {
+async function listenUdp(port: number, bound?: BoundPort): Promise<Listener> {
+  const host = bound ? PROXY_ADDRESS : HOST;
+  const fd = bound?.interfaceIndex === undefined ? undefined : await descriptorOf(bound);
   const server = createSocket({ type: "udp6", ipv6Only: true });
   const clients = new Map<string, { readonly socket: UdpSocket; timer: NodeJS.Timeout }>();
   const forget = (key: string) => {
@@ -110,9 +138,11 @@ async function listenUdp(port: number): Promise<Listener> {
     clients.set(key, { socket, timer: setTimeout(() => forget(key), CLIENT_IDLE_MS) });
     return socket;
   };
-  server.on("message", (message, from) => socketOf(`${from.address} ${from.port}`, from).send(message, port, HOST));
-  server.bind({ port, address: "::" });
-  await once(server, "listening");
+  server.on("message", (message, from) => socketOf(`${from.address} ${from.port}`, from).send(message, port, host));
+  // With a descriptor, the event comes within bind().
+  const listening = once(server, "listening");
+  server.bind(fd === undefined ? { port, address: bound?.address ?? "::" } : { fd });
+  await listening;
   server.on("error", () => undefined);
   return {
     close() {

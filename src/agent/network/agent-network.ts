@@ -2,12 +2,14 @@
  * The network of a node's tasks: sandboxes, rows and names. The agent's worker says how far each task has come; this module
  * brings the kernel, the other nodes and the resolver to the same point, in an order in which no packet meets a half-built path.
  */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
+import { assignedPorts } from "../../model/publish-rows.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
@@ -98,12 +100,12 @@ export class AgentNetwork implements TaskNetwork {
     const { directory, dataPlane } = this.#options;
     this.#unsubscribe = directory.onChange((update) => {
       const { revision } = update;
+      this.#checkpoint.rowsChanged(update);
       this.#change({ kind: "rows", update }, (problems) => {
         // The data plane retries a row that the kernel refused; a drain must not wait for it for ever.
         this.#report(problems);
         if (revision > 0) directory.applied(revision);
       });
-      this.#checkpoint.rowsChanged();
       this.#reportPorts(update);
     });
     const local = this.#checkpoint.restore();
@@ -274,7 +276,7 @@ export class AgentNetwork implements TaskNetwork {
   portStatus(task: Task): PortStatus | undefined {
     // Such a task uses the host's ports directly, so none is published for it.
     if (networkOfNode(task) === "host") return undefined;
-    const ports = (task.endpoint?.ports ?? []).filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
+    const ports = assignedPorts(task).filter((port) => port.publishMode === PortConfig_PublishMode.HOST);
     return ports.length === 0 ? undefined : { ports };
   }
 

@@ -10,6 +10,8 @@ import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
 import { askedTarget } from "../../model/http-targets.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
+import { publishingOf, restrictionOf } from "../../model/publish-label.js";
+import { assignedPorts } from "../../model/publish-rows.js";
 import { readWorkload } from "../../model/workload.js";
 import { TaskError } from "../runtime/contract.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
@@ -20,6 +22,8 @@ export interface PublishedPort {
   readonly publishedPort: number;
   /** The only address of the node at which a container that a user started publishes the port; all of them when absent. */
   readonly hostAddress?: string;
+  /** The only addresses, prefixes and interfaces on which a service publishes the port; all of them when absent. */
+  readonly addresses?: readonly string[];
 }
 
 export interface LocalAttachment {
@@ -108,7 +112,8 @@ export function readTask(
   }
   const ingressIds = new Set(networks.filter((facts) => facts.ingress).map((facts) => facts.id));
   attachments.sort((a, b) => Number(ingressIds.has(b.networkId)) - Number(ingressIds.has(a.networkId)));
-  const published = networkOfNode(task) ? [] : (task.endpoint?.ports ?? []);
+  const published = networkOfNode(task) ? [] : assignedPorts(task);
+  const { addressesOf } = restrictionOf(publishingOf(task));
   const ports = (mode: PortConfig_PublishMode) =>
     published
       .filter((port) => port.publishMode === mode && port.publishedPort > 0)
@@ -116,6 +121,7 @@ export function readTask(
         protocol: protocolName(port.protocol),
         targetPort: port.targetPort,
         publishedPort: port.publishedPort,
+        ...(addressesOf(port) && { addresses: addressesOf(port) }),
       }));
   const http = ingressIds.size > 0 ? askedTarget(task) : undefined;
   const { hostname, dns } = readWorkload(task.spec).settings;

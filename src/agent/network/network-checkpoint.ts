@@ -1,4 +1,5 @@
 /** Decides when the state of this node's networks is written to its files, from which the agent continues after a restart. */
+import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { WriteCoalescer } from "../concurrency.js";
@@ -50,7 +51,9 @@ export class NetworkCheckpoint {
   }
 
   /** Must be called when rows of other nodes have changed. They are written a little later, as they change often. */
-  rowsChanged(): void {
+  rowsChanged(update?: RowUpdate): void {
+    // A crash must not bring back the row from before a port was restricted.
+    if (update?.services.some(({ restricted }) => restricted)) this.#writeRowsNow();
     this.#rowsTimer ??= setTimeout(() => {
       this.#rowsTimer = undefined;
       this.#writeRows();
@@ -62,6 +65,14 @@ export class NetworkCheckpoint {
     clearTimeout(this.#rowsTimer);
     this.#writeRows();
     await this.record();
+  }
+
+  #writeRowsNow(): void {
+    try {
+      this.#writeRows();
+    } catch (error) {
+      this.#log(`cannot save the rows of the cluster: ${(error as Error).message}`, "warning");
+    }
   }
 
   #writeRows(): void {

@@ -24,6 +24,24 @@ export interface LocalNetworkState {
   readonly revision?: number;
 }
 
+/** Restricted ports are saved apart, because an earlier release would open those in `hostPorts` on all addresses. */
+type SavedTask = StoredTask & { readonly restrictedHostPorts?: LocalTask["hostPorts"] };
+
+function toSaved(stored: StoredTask): SavedTask {
+  const { task } = stored;
+  const restrictedHostPorts = task.hostPorts.filter(({ addresses }) => addresses);
+  if (restrictedHostPorts.length === 0) return stored;
+  const hostPorts = task.hostPorts.filter(({ addresses }) => !addresses);
+  return { ...stored, task: { ...task, hostPorts }, restrictedHostPorts };
+}
+
+function fromSaved({ restrictedHostPorts, ...stored }: SavedTask): StoredTask {
+  const { task } = stored;
+  return restrictedHostPorts
+    ? { ...stored, task: { ...task, hostPorts: [...task.hostPorts, ...restrictedHostPorts] } }
+    : stored;
+}
+
 const EMPTY: LocalNetworkState = { tasks: [], networks: [] };
 
 export class NetworkStateFile {
@@ -37,7 +55,8 @@ export class NetworkStateFile {
   }
 
   readLocal(): LocalNetworkState {
-    return readStateFile(this.#localFile, (text) => JSON.parse(text.toString()) as LocalNetworkState) ?? EMPTY;
+    const saved = readStateFile(this.#localFile, (text) => JSON.parse(text.toString()) as LocalNetworkState);
+    return saved ? { ...saved, tasks: saved.tasks.map(fromSaved) } : EMPTY;
   }
 
   readRows(): RowUpdate | undefined {
@@ -46,7 +65,7 @@ export class NetworkStateFile {
 
   /** Writes the local state. Only one call may be in progress at a time. */
   writeLocal(state: LocalNetworkState): Promise<void> {
-    return replaceStateFile(this.#localFile, `${JSON.stringify(state)}\n`);
+    return replaceStateFile(this.#localFile, `${JSON.stringify({ ...state, tasks: state.tasks.map(toSaved) })}\n`);
   }
 
   writeRows(rows: RowUpdate): void {

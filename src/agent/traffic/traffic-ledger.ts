@@ -65,7 +65,7 @@ export class TrafficLedger {
       const service = known ?? { seenMs: this.#stepBeganMs, accounts: new Map() };
       this.#services.set(serviceId, service);
       const account = getOrAdd<string, Account>(service.accounts, networkId, () => ({
-        ...{ serviceId, networkId, via: row?.ports.length ? "published-port" : "virtual-ip" },
+        ...{ serviceId, networkId, via: row?.ports.length || row?.restricted ? "published-port" : "virtual-ip" },
         ...{ total: NO_AMOUNTS, step: new Map(), flows: new Map(), rates: [] },
       }));
       account.total = addAmounts(account.total, backend);

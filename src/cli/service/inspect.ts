@@ -4,6 +4,7 @@ import { findService, listTasks, serviceMode, serviceName } from "../../client/o
 import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
+import { restrictionOf } from "../../model/publish-label.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";
@@ -14,7 +15,7 @@ import { timestampText } from "../render/time-ago.js";
 import { formatEnum, labelLines, updateState } from "../render/words.js";
 import { renderTasks } from "../task/columns.js";
 import { nodesOf } from "../task/nodes.js";
-import { formatPort, publishModeName } from "../values/port.js";
+import { formatPorts, publishModeName } from "../values/port.js";
 import { PAYLOADS, runtimeSections, taskSpecSections, updateText } from "./describe.js";
 import { servicePorts } from "./list.js";
 
@@ -63,7 +64,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
-    ["Ports", servicePorts(service).map((port) => `${formatPort(port)} ${publishModeName(port.publishMode)}`)],
+    ["Ports", portLines(service)],
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],
     ...taskSpecSections(spec?.task, networkOf),
@@ -95,4 +96,11 @@ function counted(count: number, what: string): string {
 function jobRunText({ jobStatus }: Service): string {
   if (!jobStatus) return "";
   return `${jobStatus.jobIteration?.index ?? 0}, started ${timestampText(jobStatus.lastExecution)}`;
+}
+
+function portLines(service: Service): readonly string[] {
+  const { addressesOf } = restrictionOf(service.spec);
+  return servicePorts(service).flatMap((port) =>
+    formatPorts([port], addressesOf).map((text) => `${text} ${publishModeName(port.publishMode)}`),
+  );
 }

@@ -8,6 +8,7 @@ import type { Connection } from "../../client/connection.js";
 import { SERVICE_FILTERS } from "../../client/filters.js";
 import { byName, listNodes, listServices, serviceMode, serviceName } from "../../client/objects.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
+import { restrictionOf } from "../../model/publish-label.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
@@ -16,7 +17,7 @@ import { addListFlags, printList, printRemarks, shortId } from "../render/list.j
 import { updateState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
-import { takenPorts } from "./port-warnings.js";
+import { portWarnings } from "./port-warnings.js";
 import { runtimeCell, runtimeText } from "./runtime-text.js";
 
 interface Row {
@@ -64,7 +65,7 @@ export async function printServices(
   const rows = invocation.flags.quiet === true ? services.map(withoutCounts) : await countTasks(connection, services);
   const isList = invocation.flags.quiet !== true;
   const nodes = isList && services.some(publishes) ? await listNodes(connection) : [];
-  const portProblems = (service: Service) => takenPorts(servicePorts(service), nodes);
+  const portProblems = (service: Service) => portWarnings(servicePorts(service), service.spec, nodes);
   await printList(invocation, {
     rows,
     id: ({ service }) => service.id,
@@ -78,7 +79,10 @@ export async function printServices(
         value: ({ service }) => runsCell(invocation, service),
         narrow: ({ service }, cells) => runtimeCell(service.spec?.task, cells),
       },
-      { title: "PORTS", value: ({ service }) => formatPorts(servicePorts(service)).join(", ") },
+      {
+        title: "PORTS",
+        value: ({ service }) => formatPorts(servicePorts(service), restrictionOf(service.spec).addressesOf).join(", "),
+      },
     ],
     fields: {
       Image: ({ service }) => {
@@ -95,12 +99,7 @@ export async function printServices(
       completed: counts.completedTasks,
       runtime: runtimeName(service.spec?.task),
       runs: runtimeText(service.spec?.task),
-      ports: servicePorts(service).map((port) => ({
-        published: port.publishedPort,
-        target: port.targetPort,
-        protocol: protocolName(port.protocol),
-        mode: publishModeName(port.publishMode),
-      })),
+      ports: portsJson(service),
       virtualIps: (service.endpoint?.virtualIps ?? []).map(({ networkId, addr }) => ({ networkId, address: addr })),
       update: updateState(service),
       labels: service.spec?.annotations?.labels ?? {},
@@ -113,6 +112,17 @@ export async function printServices(
       .map((line) => `${serviceName(service)}: ${line}`),
   );
   printRemarks(invocation, remarks, "tsctl service ls");
+}
+
+function portsJson(service: Service): readonly object[] {
+  const { addressesOf } = restrictionOf(service.spec);
+  return servicePorts(service).map((port) => ({
+    published: port.publishedPort,
+    target: port.targetPort,
+    protocol: protocolName(port.protocol),
+    mode: publishModeName(port.publishMode),
+    ...(addressesOf(port) && { addresses: addressesOf(port) }),
+  }));
 }
 
 function publishes(service: Service): boolean {

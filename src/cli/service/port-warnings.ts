@@ -1,7 +1,8 @@
 /**
  * Finds published ports that do not do what people may expect: those that programs on the nodes' hosts also listen at, which no longer get
- * connections there and are not told; and those in host mode that lead to no task.
+ * connections there and are not told; those on an address that no node has; and those in host mode that lead to no task.
  */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -10,8 +11,11 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import { listNetworks, listNodes, nodeName } from "../../client/objects.js";
+import { isInterface } from "../../model/host-address.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
 import { LISTENERS_LABEL } from "../../model/labels/node-labels.js";
+import { portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { openAddresses } from "../../model/publish-nodes.js";
 import { isInternalOnly } from "../../model/service-spec.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
@@ -27,6 +31,28 @@ export function takenPorts(ports: readonly PortConfig[], nodes: readonly Node[])
     listeners: node.description?.engine?.labels[LISTENERS_LABEL],
   }));
   return [...shadowedPorts(published, hosts)].map(([port, names]) => describeShadowedPort(port, names));
+}
+
+/** Returns the lines about some ports of a service that follow from what the nodes report. */
+export function portWarnings(
+  ports: readonly PortConfig[],
+  spec: ServiceSpec | undefined,
+  nodes: readonly Node[],
+): readonly string[] {
+  const { addressesOf, problem } = restrictionOf(spec);
+  if (problem !== undefined) return ports.length === 0 ? [] : [`all ports are closed: ${problem}`];
+  const named = new Set(nodes.length === 0 ? [] : ports.flatMap((port) => addressesOf(port) ?? []));
+  const absent = [...named].filter((address) => nodes.every((node) => openAddresses(node, [address])?.length === 0));
+  return [
+    ...takenPorts(
+      ports.filter((port) => !addressesOf(port)),
+      nodes,
+    ),
+    ...absent.map((address) => {
+      const what = isInterface(address) ? "the interface" : address.includes("/") ? "an address in" : "the address";
+      return `no node has ${what} ${address}: ports open there once one does`;
+    }),
+  ];
 }
 
 /** Returns a line for each port in host mode when the service is only on internal networks, whose tasks have no route to or from the host. */
@@ -50,10 +76,16 @@ export async function warnOfPorts(
   spec: ServiceSpec | undefined,
   before?: ServiceSpec,
 ): Promise<void> {
-  const key = ({ protocol, publishedPort }: PortConfig) => `${publishedPort}/${protocol}`;
-  const known = new Set(before?.endpoint?.ports.map(key));
-  const fresh = (spec?.endpoint?.ports ?? []).filter((port) => port.publishedPort > 0 && !known.has(key(port)));
+  const keyIn = (one: ServiceSpec | undefined) => {
+    const { addressesOf } = restrictionOf(one);
+    return (port: PortConfig) => `${portKey(port)} ${addressesOf(port)}`;
+  };
+  const [known, key] = [new Set(before?.endpoint?.ports.map(keyIn(before))), keyIn(spec)];
+  const isRestricted = restrictsPorts(spec);
+  const fresh = (spec?.endpoint?.ports ?? []).filter(
+    (port) => (port.publishedPort > 0 || isRestricted) && !known.has(key(port)),
+  );
   if (fresh.length === 0) return;
   const [nodes, closed] = await Promise.all([listNodes(connection), closedPorts(connection, fresh, spec)]);
-  for (const line of [...takenPorts(fresh, nodes), ...closed]) terminal.writeError(`${visible(line)}\n`);
+  for (const line of [...portWarnings(fresh, spec, nodes), ...closed]) terminal.writeError(`${visible(line)}\n`);
 }

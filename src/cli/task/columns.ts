@@ -13,7 +13,7 @@ import { type Column, cutMiddle, renderTable } from "../render/table.js";
 import { timestampText } from "../render/time-ago.js";
 import { capital, currentState, taskState } from "../render/words.js";
 import { runtimeText } from "../service/runtime-text.js";
-import { formatPort } from "../values/port.js";
+import { formatTaskPorts } from "../values/port.js";
 
 /** A task in a list; a task that was replaced by a newer one of its slot is listed below that one. */
 export interface TaskRow {
@@ -144,7 +144,10 @@ export function displayName(task: Task, nodeOf: NameOf): string {
 /** Returns the ports of this one task on its node; ports on the ingress network belong to the service. */
 function taskPorts(task: Task): string[] {
   const ports = task.status?.portStatus?.ports ?? [];
-  return ports.filter(({ publishMode }) => publishMode === PublishMode.HOST).map(formatPort);
+  return formatTaskPorts(
+    task,
+    ports.filter(({ publishMode }) => publishMode === PublishMode.HOST),
+  );
 }
 
 /** Status messages that add nothing to the state. */

@@ -10,7 +10,7 @@ import { renderSections, type Section } from "../render/sections.js";
 import { timestampText } from "../render/time-ago.js";
 import { currentState, labelLines, taskState } from "../render/words.js";
 import { PAYLOADS, runtimeSections, taskSpecSections } from "../service/describe.js";
-import { formatPort } from "../values/port.js";
+import { formatTaskPorts } from "../values/port.js";
 
 /** Implements `tsctl task inspect TASK…`. */
 export const inspectTasks: Action = async (invocation) => {
@@ -51,7 +51,7 @@ function describe(task: Task, nodeOf: NameOf, networkOf: NameOf, nowMs: number):
     ["Container", container?.containerId ?? ""],
     ["Process", container && container.pid > 0 ? String(container.pid) : ""],
     ["Exit status", container && container.exitCode !== 0 ? String(container.exitCode) : ""],
-    ["Ports", (status?.portStatus?.ports ?? []).map(formatPort)],
+    ["Ports", formatTaskPorts(task, status?.portStatus?.ports ?? [])],
     [
       "Networks",
       task.networks.map(({ network, addresses, aliases }) =>

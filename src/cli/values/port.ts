@@ -1,35 +1,53 @@
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type PortConfig,
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hostAddressProblem } from "../../model/host-address.js";
-import { MAX_PORT, type PortErrors, PROTOCOLS, PUBLISH_MODES, parseShortPorts, portRange } from "../../model/ports.js";
+import { bracketed, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
+import {
+  type AskedPort,
+  MAX_PORT,
+  type PortErrors,
+  PROTOCOLS,
+  PUBLISH_MODES,
+  parseShortPorts,
+  portRange,
+  withoutAddress,
+} from "../../model/ports.js";
+import { type AddressesOf, publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { UsageError } from "../failure.js";
 import { splitPair } from "./pair.js";
 
 /**
  * Reads what to publish: `8080:80`, `80` (the cluster chooses the published port), `8080-8082:80-82`, each with an optional
- * `/udp` or `/sctp`; or `published=8080,target=80,protocol=tcp,mode=host`.
+ * `/udp` or `/sctp`; or `published=8080,target=80,protocol=tcp,mode=host`. An address, a prefix or an interface comes first in the one
+ * form, and is `host_ip` in the other.
  * @throws UsageError
  */
-export function parsePublish(text: string, flag: string): PortConfig[] {
+export function parseAskedPorts(text: string, flag: string): AskedPort[] {
   const error = (message: string) => new UsageError(`${flag}: ${message}`);
   const errors: PortErrors = { error, wrong: (reason) => error(`"${text}" ${reason}`) };
   return text.includes("=") ? parseLong(text, errors) : parseShortPorts(text, errors, true);
 }
 
-function parseLong(text: string, { error, wrong }: PortErrors): PortConfig[] {
+/** @deprecated Use {@link parseAskedPorts}: this result has no place for an address, so one is refused. @throws UsageError */
+export function parsePublish(text: string, flag: string): PortConfig[] {
+  const ports = parseAskedPorts(text, flag);
+  if (ports.every(({ address = "" }) => isEveryAddress(address))) return ports.map(withoutAddress);
+  throw new UsageError(`${flag}: "${text}" has an address, which is not supported here`);
+}
+
+function parseLong(text: string, errors: PortErrors): AskedPort[] {
+  const { wrong } = errors;
   const values = new Map<string, string>();
-  for (const [key, value] of text.split(",").map(splitPair)) {
-    if (/^host[-_]?ip$/i.test(key)) {
-      const problem = hostAddressProblem(value ?? "");
-      if (problem !== undefined) throw error(problem);
-    } else if (value === undefined || !["published", "target", "protocol", "mode", "name"].includes(key)) {
-      throw wrong(`has an invalid field "${key}": use published=, target=, protocol=, mode= or name=`);
+  for (const [given, value] of text.split(",").map(splitPair)) {
+    const key = /^host[-_]?ip$/i.test(given) ? "host_ip" : given;
+    if (value === undefined || !["published", "target", "protocol", "mode", "name", "host_ip"].includes(key)) {
+      throw wrong(`has an invalid field "${key}": use published=, target=, protocol=, mode=, host_ip= or name=`);
     }
     if (values.has(key)) throw wrong(`sets ${key} twice`);
-    values.set(key, value ?? "");
+    values.set(key, value);
   }
   if (!values.has("target")) throw wrong("has no target=PORT");
   const protocol = PROTOCOLS[(values.get("protocol") ?? "tcp").toLowerCase() as keyof typeof PROTOCOLS];
@@ -42,9 +60,15 @@ function parseLong(text: string, { error, wrong }: PortErrors): PortConfig[] {
   if (target?.length !== 1 || published?.length !== 1) {
     throw wrong(`has an invalid port: use a number from 1 to ${MAX_PORT}`);
   }
-  return [
-    { name: values.get("name") ?? "", protocol, targetPort: target[0]!, publishedPort: published[0]!, publishMode },
-  ];
+  const port = {
+    name: values.get("name") ?? "",
+    protocol,
+    targetPort: target[0]!,
+    publishedPort: published[0]!,
+    publishMode,
+  };
+  const address = values.get("host_ip");
+  return [address ? { ...port, address: parseHostAddress(address, errors) } : port];
 }
 
 /** Selects the ports that `--publish-rm` removes: a target port, or a published and a target port, of one protocol. */
@@ -53,13 +77,18 @@ export interface PortSelector {
   /** The published port; any port when absent. */
   readonly publishedPort?: number;
   readonly protocol: Protocol;
+  /** The one address to remove from a restricted port; the whole port when absent. */
+  readonly address?: string;
 }
 
-/** Reads `80`, `80/udp` or `8080:80`. @throws UsageError */
+/** Reads `80`, `80/udp`, `8080:80` or `127.0.0.1:8080:80`. @throws UsageError */
 export function parsePortSelector(text: string, flag: string): PortSelector[] {
-  return parsePublish(text, flag).map(({ targetPort, publishedPort, protocol }) =>
-    publishedPort === 0 ? { targetPort, protocol } : { targetPort, publishedPort, protocol },
-  );
+  return parseAskedPorts(text, flag).map(({ targetPort, publishedPort, protocol, address = "" }) => ({
+    targetPort,
+    ...(publishedPort !== 0 && { publishedPort }),
+    protocol,
+    ...(!isEveryAddress(address) && { address }),
+  }));
 }
 
 /** Tells whether the selector selects a port. */
@@ -92,8 +121,8 @@ export function publishModeName(mode: PublishMode): string {
   return PublishMode[mode]?.toLowerCase() ?? String(mode);
 }
 
-/** Writes ports, and those that are consecutive on both sides as one range: `*:8080-8082->80-82/tcp`. */
-export function formatPorts(ports: readonly PortConfig[]): string[] {
+/** Writes ports, and those that are consecutive on both sides as one range: `*:8080-8082->80-82/tcp`. A restricted port is written for each of its addresses. */
+export function formatPorts(ports: readonly PortConfig[], addressesOf?: AddressesOf): string[] {
   const sorted = [...ports].sort(
     (a, b) => a.protocol - b.protocol || a.publishedPort - b.publishedPort || a.targetPort - b.targetPort,
   );
@@ -104,18 +133,30 @@ export function formatPorts(ports: readonly PortConfig[]): string[] {
       last !== undefined &&
       last.protocol === port.protocol &&
       last.publishMode === port.publishMode &&
+      addressesOf?.(last)?.join() === addressesOf?.(port)?.join() &&
       last.publishedPort > 0 &&
       last.publishedPort + 1 === port.publishedPort &&
       last.targetPort + 1 === port.targetPort;
     if (follows) runs.at(-1)!.push(port);
     else runs.push([port]);
   }
-  return runs.map((run) => {
+  return runs.flatMap((run) => {
     const [first, last] = [run[0]!, run.at(-1)!];
-    if (first === last) return formatPort(first);
-    const protocol = protocolName(first.protocol);
-    return `*:${first.publishedPort}-${last.publishedPort}->${first.targetPort}-${last.targetPort}/${protocol}`;
+    const addresses = addressesOf?.(first);
+    if (first === last && !addresses) return formatPort(first);
+    const range = (key: "publishedPort" | "targetPort") =>
+      `${first[key] || ""}${first === last ? "" : `-${last[key]}`}`;
+    const hosts = addresses?.length === 0 ? ["closed"] : (addresses?.map(bracketed) ?? ["*"]);
+    return hosts.map(
+      (host) => `${host}:${range("publishedPort")}->${range("targetPort")}/${protocolName(first.protocol)}`,
+    );
   });
+}
+
+/** Writes ports of a task one by one, with the addresses that it publishes them on. */
+export function formatTaskPorts(task: Task, ports: readonly PortConfig[]): string[] {
+  const { addressesOf } = restrictionOf(publishingOf(task));
+  return ports.flatMap((port) => formatPorts([port], addressesOf));
 }
 
 /** Writes a port as docker does, `*:8080->80/tcp`. */

@@ -1,4 +1,5 @@
 /** Explains why tasks end, do not start on their nodes, or run without serving. This module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
@@ -12,6 +13,7 @@ import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { restrictsPorts } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
@@ -172,6 +174,8 @@ export function silentPortCause({ service }: ServiceCase, task: Task): Cause & {
   const text = `${start}: they listen on ${listening.join(", ")}`;
   const [port] = dead;
   const spare = listening.filter((one) => one.endsWith(`/${port?.protocol}`) && ports.every((p) => p.target !== one));
+  // The command below names no addresses.
+  if (restrictsPorts(service.spec)) return { text, command: logs, isTotal };
   if (!port?.publishedPort || dead.length > 1 || spare.length !== 1) return { text, command: logs, isTotal };
   const target = Number.parseInt(spare[0]!, 10);
   const suffix = port.protocol === "tcp" ? "" : `/${port.protocol}`;

@@ -1,4 +1,5 @@
 /** Lists what each part of the cluster has recorded about a service, a task or a node. This module is pure. */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -10,11 +11,13 @@ import {
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { bareAddress } from "../../model/address.js";
 import { withoutValues } from "../../model/hidden-values.js";
+import { addressesPrefix } from "../../model/host-address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { restrictionOf } from "../../model/publish-label.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -52,9 +55,10 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     const network = snapshot.networks.get(networkId);
     return network && !network.spec?.ingress ? `virtual IP ${bareAddress(addr)} on ${networkName(network)}` : [];
   });
+  const { addressesOf } = restrictionOf(service.spec);
   const ports = (service.endpoint?.ports ?? []).map(
-    ({ publishedPort, targetPort, protocol }) =>
-      `${publishedPort || "*"}:${targetPort}/${formatEnum(Protocol, protocol)}`,
+    (port) =>
+      `${addressesPrefix(addressesOf(port))}${port.publishedPort || "*"}:${port.targetPort}/${formatEnum(Protocol, port.protocol)}`,
   );
   const allocated = [...addresses, ...(ports.length > 0 ? [`publishes ${nameList(ports)}`] : [])];
   const unwell = slots.flatMap(({ symptom, state, tasks }) => {

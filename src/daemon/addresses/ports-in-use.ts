@@ -1,16 +1,19 @@
 /** Says which ports of this node are in use: by services, by tasks, and by the host's own programs. */
+
 import type { TakenPorts } from "../../agent/attachments/node-ports.js";
 import type { ClusterView } from "../../agent/cluster-view.js";
+import type { ProxiedPorts } from "../../agent/ipv6-clients/port-proxy.js";
 import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel/listening-ports.js";
 import type { LocalTask } from "../../agent/network/local-task.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
 import { formatListeners } from "../../model/host-listeners.js";
+import { rowPorts } from "../../model/publish-rows.js";
 
 export interface PortSources {
   readonly view: () => ClusterView;
   readonly tasks: () => readonly LocalTask[];
   /** Returns the ports of the proxy for IPv6 clients, which is not one of the host's own programs. */
-  readonly proxied: () => Readonly<Record<"tcp" | "udp", readonly number[]>>;
+  readonly proxied: () => ProxiedPorts;
   readonly dataPathPort: number;
 }
 
@@ -24,7 +27,7 @@ export class PortsInUse {
   /** The ports that tasks and services have published. */
   get published(): TakenPorts["published"] {
     const { view, tasks } = this.#sources;
-    const services = [...view().services.values()].flatMap(({ ports }) => ports);
+    const services = [...view().services.values()].flatMap(rowPorts);
     const mesh = services.map(({ protocol, publishedPort }) => ({
       protocol: transportProtocol(protocol),
       publishedPort,
@@ -58,7 +61,8 @@ export class PortsInUse {
   }
 
   #withoutProxied(protocol: "tcp" | "udp", ports: Iterable<number>): number[] {
-    const proxied = this.#sources.proxied()[protocol];
+    const { [protocol]: open, bound = [] } = this.#sources.proxied();
+    const proxied = [...open, ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port)];
     return [...ports].filter((port) => !proxied.includes(port));
   }
 }

@@ -1,4 +1,5 @@
 /** Builds the description with which an agent registers its node. */
+
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { hostRoutes } from "../../../overlay/underlay.js";
 import type { DataPlaneFacts } from "../../agent/network/data-plane/data-plane-protocol.js";
@@ -8,6 +9,7 @@ import { describeNode } from "../../agent/session/node-description.js";
 import type { NodeDescription, NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NO_HOST_ACCESS } from "../../model/host-access.js";
 import {
+  ADDRESSES_LABEL,
   ALGORITHMS_LABEL,
   CLUSTER_CHOICE_LABEL,
   DISK_PRESSURE_LABEL,
@@ -24,7 +26,9 @@ import {
   SSH_PORTS_LABEL,
   TUNNEL_ADDRESS_LABEL,
 } from "../../model/labels/node-labels.js";
+import { formatAddresses } from "../../model/publish-nodes.js";
 import { formatRoutes } from "../../model/subnet-clash.js";
+import { interfaceAddresses } from "../addresses/interface-addresses.js";
 import { sshPorts } from "../addresses/ssh-ports.js";
 
 export interface AgentFacts {
@@ -63,6 +67,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
         : { [ENCRYPTION_PROBLEM_LABEL]: facts.encryptionReasons.join("; ") }),
       [TUNNEL_ADDRESS_LABEL]: tunnelAddress,
       [LISTENERS_LABEL]: listeners,
+      [ADDRESSES_LABEL]: formatAddresses(interfaceAddresses()),
       [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),
       ...(diskPressure === undefined ? {} : { [DISK_PRESSURE_LABEL]: diskPressure }),
       ...(ports.length === 0 ? {} : { [SSH_PORTS_LABEL]: ports.join() }),

@@ -1,4 +1,5 @@
 /** Describes how a service is doing. These functions are pure. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
@@ -12,7 +13,9 @@ import { slotKey } from "../../client/convergence/view.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { addressesPrefix } from "../../model/host-address.js";
 import { awaitedStep } from "../../model/pre-start.js";
+import { restrictionOf } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { formatEnum } from "../../model/text/format.js";
@@ -150,9 +153,11 @@ export function outdatedTest({
 
 function portTexts({ endpoint, spec }: Service): readonly string[] {
   const ports = endpoint?.ports.length ? endpoint.ports : (spec?.endpoint?.ports ?? []);
-  const texts = ports.slice(0, MAX_PORTS).map(({ publishedPort, targetPort, protocol, publishMode }) => {
+  const { addressesOf } = restrictionOf(spec);
+  const texts = ports.slice(0, MAX_PORTS).map((port) => {
+    const { publishedPort, targetPort, protocol, publishMode } = port;
     const kind = protocol === Protocol.TCP ? "" : `/${formatEnum(Protocol, protocol)}`;
-    return `${publishedPort || "any"} → ${targetPort}${kind}${publishMode === PublishMode.HOST ? " (host)" : ""}`;
+    return `${addressesPrefix(addressesOf(port))}${publishedPort || "any"} → ${targetPort}${kind}${publishMode === PublishMode.HOST ? " (host)" : ""}`;
   });
   return ports.length > MAX_PORTS ? [...texts, `${ports.length - MAX_PORTS} more`] : texts;
 }

@@ -11,6 +11,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { askedTarget } from "../../model/http-targets.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { canEncrypt } from "../../model/node-encryption.js";
+import { withPublishLabel } from "../../model/publish-rows.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
 import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
@@ -187,6 +188,7 @@ function allocated(
     ...task,
     networks,
     endpoint: service ? service.endpoint : task.endpoint,
+    serviceAnnotations: withPublishLabel(task, service),
     status: statusAt(task.status, { state: TaskState.PENDING, message: "waits for a node" }, nowMs),
   };
 }

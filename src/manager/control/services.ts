@@ -52,6 +52,7 @@ import { checkFilesExist } from "./validation/file-references.js";
 import { checkAlgorithm } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
 import { checkNodeLocalUse } from "./validation/network-use.js";
+import { checkPublishAddresses } from "./validation/publish-addresses.js";
 import { checkServiceSpec, hasSameRuntime } from "./validation/service-spec.js";
 import { checkNamedTemplates } from "./validation/templates.js";
 import { checkWireguardPort } from "./validation/wireguard-port.js";
@@ -99,6 +100,7 @@ export async function createService(
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
   store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
   store.view((read) => checkAlgorithm(read, "", asked, context.nodeId));
+  store.view((read) => checkPublishAddresses(read, "", asked, context.nodeId));
   await context.checkVolumes?.("", asked);
   const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
   const id = newObjectId(random);
@@ -144,6 +146,7 @@ export async function updateService(
     store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
     store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
     store.view((read) => checkAlgorithm(read, serviceId, written, context.nodeId));
+    store.view((read) => checkPublishAddresses(read, serviceId, written, context.nodeId));
     await context.checkVolumes?.(serviceId, written);
     // A write with another version fails below.
     if (stored && stored.meta?.version?.index === serviceVersion?.index) {
@@ -163,6 +166,7 @@ export async function updateService(
     if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
     const checked = checkReferences(serviceId, withCredentials(asked, request, service), tx);
     if (isRollback) checkServiceUnderDocker(tx, serviceId, checked);
+    if (isRollback) checkPublishAddresses(tx, serviceId, checked, context.nodeId);
     const spec = !isRollback && dockerManagers(tx).length > 0 ? withStoredForm(checked, service.spec) : checked;
     const nowMs = store.clock.now();
     const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;

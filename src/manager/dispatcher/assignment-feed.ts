@@ -12,6 +12,7 @@ import {
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
+import { withoutRestrictedHostPorts } from "../../model/publish-rows.js";
 import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";
 import type { TaskDependency } from "../task-references.js";
@@ -182,8 +183,8 @@ export class AssignmentFeed {
   }
 }
 
-function taskUpdate(object: Task): FeedChange {
-  return { action: Action.UPDATE, item: { kind: "task", object } };
+function taskUpdate(task: Task): FeedChange {
+  return { action: Action.UPDATE, item: { kind: "task", object: withoutRestrictedHostPorts(task) } };
 }
 
 /**

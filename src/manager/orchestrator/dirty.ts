@@ -9,6 +9,7 @@ import { type Constraint, nodeMatches, parseConstraints } from "../../model/cons
 import { serviceRouting } from "../../model/http-routes.js";
 import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
+import { publishesAlike, publishingOf } from "../../model/publish-label.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
@@ -39,6 +40,7 @@ export class DirtyCheck {
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (lacksTarget(task, serviceRouting(this.#service.spec)?.target)) return true;
+    if (!publishesAlike(publishingOf(task), this.#service.spec)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.
     const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;
@@ -81,6 +83,7 @@ export function haveSameSpec(a: Task, b: Task): boolean {
   return (
     isSameTask(a.spec, b.spec) &&
     isSameEndpoint(a.endpoint?.spec, b.endpoint?.spec) &&
+    publishesAlike(publishingOf(a), publishingOf(b)) &&
     isSameTarget(askedTarget(a), askedTarget(b))
   );
 }
@@ -91,6 +94,7 @@ export function sameTasks(a: Service, b: Service): boolean {
   return (
     isSameTask(specOf(a), specOf(b)) &&
     isSameEndpoint(a.spec?.endpoint, b.spec?.endpoint) &&
+    publishesAlike(a.spec, b.spec) &&
     isSameTarget(serviceRouting(a.spec)?.target, serviceRouting(b.spec)?.target) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );

@@ -13,6 +13,7 @@ import { taskTarget } from "../../model/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
@@ -57,6 +58,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });
   // It would neither open the port to the proxies, nor tell them of the task.
   if (taskTarget(task)) needed.push({ type: "Feature", name: "http-routes" satisfies Feature });
+  // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.
+  if (restrictsPorts(publishingOf(task))) needed.push({ type: "Feature", name: "publish-address" satisfies Feature });
   // If the service names no log driver, the cluster's default applies.
   const log = (task.logDriver ?? task.spec?.logDriver)?.name ?? "";
   // The agent keeps the output of a process, whatever its node's engine can do.

@@ -7,6 +7,7 @@ import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { hostAccessOf } from "../../model/host-access.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
+import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
 import { type SpreadLabel, spreadLabels } from "./label-tree.js";
@@ -55,6 +56,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     task.spec,
     task.networks.map(({ network }) => network),
     taskTarget(task) !== undefined,
+    restrictsPorts(publishingOf(task)),
   )?.what;
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);

@@ -36,6 +36,8 @@ export const SSH_PORTS_LABEL = "tswarm.ssh-ports";
 export const LISTENERS_LABEL = "tswarm.listeners";
 /** The destinations of the host's routes, "10.0.0.0/16,192.168.1.0/24". No network should have such addresses. */
 export const ROUTES_LABEL = "tswarm.routes";
+/** The host's addresses by their interfaces, "eth0=192.0.2.7,lo=127.0.0.1". A port that is published on none of them is closed there. */
+export const ADDRESSES_LABEL = "tswarm.addresses";
 
 /** What the node's tswarm can do that earlier releases ignore, separated by commas; see {@link Feature}. */
 export const FEATURES_LABEL = "tswarm.features";

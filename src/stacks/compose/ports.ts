@@ -5,8 +5,18 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hostAddressProblem } from "../../model/host-address.js";
-import { MAX_PORT, PROTOCOLS, PUBLISH_MODES, parseShortPorts, portRange } from "../../model/ports.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { combineAddresses, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
+import {
+  type AskedPort,
+  MAX_PORT,
+  PROTOCOLS,
+  PUBLISH_MODES,
+  parseShortPorts,
+  portRange,
+  withoutAddress,
+} from "../../model/ports.js";
+import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../model/publish-label.js";
 import type { Field } from "./field.js";
 import { checkKeys, PORT } from "./keys.js";
 import { compareBytes } from "./names.js";
@@ -31,19 +41,31 @@ export class PublishedPorts {
 }
 
 /**
- * Reads the ports, in a fixed order.
+ * Reads the ports, in a fixed order, and the label that holds their addresses.
+ * @param labels the labels of the service, where the file may have written that label itself
  * @param service the name of the service, for warnings
  * @param hasAddress whether the service has a virtual address, which ports in ingress mode need
  */
 export function readPorts(
   field: Field | undefined,
-  { service, hasAddress }: { readonly service: string; readonly hasAddress: boolean },
+  {
+    service,
+    hasAddress,
+    labels,
+  }: { readonly service: string; readonly hasAddress: boolean; readonly labels: Field | undefined },
   { notes, publishedPorts }: { readonly notes: ComposeWarnings; readonly publishedPorts: PublishedPorts },
-): PortConfig[] {
+): { readonly ports: PortConfig[]; readonly labels: Readonly<Record<string, string>> } {
   const ports = new Map<string, PortConfig>();
+  const addresses = new Map<string, string[]>();
   for (const one of field?.list("orOne") ?? []) {
     const read = one.isMapping ? readLong(one, service, notes) : parseShortPorts(one.text().trim(), one);
-    for (const port of read) {
+    for (const asked of read) {
+      const port = withoutAddress(asked);
+      const named = getOrAdd(addresses, portKey(port), () => []);
+      named.push(asked.address ?? "");
+      if (named.includes("") && !named.every(isEveryAddress)) {
+        throw one.error(`port ${portKey(port)} is published both with and without an address: remove one of them`);
+      }
       const key = [port.targetPort, port.publishedPort, port.protocol, port.publishMode].join();
       // A later file may name the same port again.
       if (ports.has(key)) continue;
@@ -54,7 +76,15 @@ export function readPorts(
       ports.set(key, port);
     }
   }
-  return [...ports.values()].sort(inDockersOrder);
+  const sorted = [...ports.values()].sort(inDockersOrder);
+  const written = readRestriction(labels?.labels()[PUBLISH_LABEL], sorted);
+  if (written.problem !== undefined) throw labels!.error(written.problem);
+  if (![...addresses.values()].some(combineAddresses)) return { ports: sorted, labels: {} };
+  const label = writeLabel(sorted, (port) => {
+    const named = combineAddresses(addresses.get(portKey(port))!) ?? [];
+    return combineAddresses([...named, ...(written.addressesOf(port) ?? [])]);
+  });
+  return { ports: sorted, labels: { [PUBLISH_LABEL]: label! } };
 }
 
 /** Compares ports as the newest clients of Docker do. */
@@ -67,11 +97,10 @@ function inDockersOrder(a: PortConfig, b: PortConfig): number {
   );
 }
 
-function readLong(field: Field, service: string, notes: ComposeWarnings): PortConfig[] {
+function readLong(field: Field, service: string, notes: ComposeWarnings): AskedPort[] {
   checkKeys(field, PORT, notes, service, "ports.");
-  const address = field.get("host_ip");
-  const problem = hostAddressProblem(address?.text() ?? "");
-  if (problem !== undefined) throw address!.error(problem);
+  const hostIp = field.get("host_ip");
+  const address = hostIp?.text().trim() ? parseHostAddress(hostIp.text(), hostIp) : undefined;
   const target = field.get("target");
   if (!target) throw field.error("the port has no target: add target: 80");
   const published = field.get("published");
@@ -85,6 +114,7 @@ function readLong(field: Field, service: string, notes: ComposeWarnings): PortCo
       targetPort: target.whole(1, MAX_PORT),
       publishedPort: publishedPorts[0]!,
       publishMode: field.get("mode")?.oneOf(PUBLISH_MODES) ?? PublishMode.INGRESS,
+      ...(address !== undefined && { address }),
     },
   ];
 }

@@ -43,8 +43,14 @@ export function readService(name: string, service: Field, context: StackContext)
   const image = isProcess ? undefined : readImage(service);
   const { mode, hasReplicas } = readMode(service);
   const endpointMode = deploy?.get("endpoint_mode")?.oneOf(ENDPOINT_MODES) ?? EndpointMode.VIP;
+  const published = readPorts(
+    service.get("ports"),
+    { service: name, hasAddress: endpointMode === EndpointMode.VIP, labels: deploy?.get("labels") },
+    context,
+  );
   const labels = {
     ...deploy?.get("labels")?.labels(),
+    ...published.labels,
     ...readPreStartLabel(service, name, notes),
     ...(platform !== undefined && { [PLATFORMS_LABEL]: platform }),
     ...(image && { [IMAGE_LABEL]: image.written }),
@@ -67,10 +73,7 @@ export function readService(name: string, service: Field, context: StackContext)
     update: readUpdate(deploy?.get("update_config"), name, notes),
     rollback: readUpdate(deploy?.get("rollback_config"), name, notes),
     networks: [],
-    endpoint: {
-      mode: endpointMode,
-      ports: readPorts(service.get("ports"), { service: name, hasAddress: endpointMode === EndpointMode.VIP }, context),
-    },
+    endpoint: { mode: endpointMode, ports: published.ports },
   };
   const dependsOn = readDependencies(service.get("depends_on"));
   const rightsKeys = isProcess ? [] : rightsKeysOf(service);

@@ -1,5 +1,7 @@
 /** Computes the minimal update of an existing service. The module is pure. */
+
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { PUBLISH_LABEL } from "../../model/publish-label.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
 import { fieldsOf, type Naming, PARTS, type Part } from "./service-fields.js";
@@ -27,7 +29,7 @@ const IN_PLACE_PARTS: ReadonlySet<Part> = new Set(["labels", "placement", "mode"
 
 /** Tells whether tasks have to be replaced for a change. */
 export function replacesTasks(changes: readonly FieldChange[]): boolean {
-  return changes.some(({ part }) => !IN_PLACE_PARTS.has(part));
+  return changes.some(({ part, field }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}`);
 }
 
 /**

@@ -9,10 +9,11 @@ import { connectTcp, type Namespace, openNamespace, openUdpSocket } from "../../
 /** The timeout of a request, long enough for User-Mode Linux. */
 const PATIENCE_MS = 20_000;
 
-interface Datagrams {
+interface AskOptions {
   /** The source port of the first request. Each further request uses the next port. */
   readonly firstPort?: number;
   readonly bytes?: number;
+  readonly patienceMs?: number | undefined;
 }
 
 /** Sends `count` requests, each on its own connection. @returns for each its answer, or "error CODE" */
@@ -22,12 +23,12 @@ export async function ask(
   address: string,
   port: number,
   count: number,
-  { firstPort, bytes = 5 }: Datagrams = {},
+  { firstPort, bytes = 5, patienceMs = PATIENCE_MS }: AskOptions = {},
 ): Promise<readonly string[]> {
   using namespace = openNamespace(namespaceName);
   const answers: string[] = [];
   for (let index = 0; index < count; index++) {
-    const signal = AbortSignal.timeout(PATIENCE_MS);
+    const signal = AbortSignal.timeout(patienceMs);
     const from = firstPort === undefined ? 0 : firstPort + index;
     const answer =
       protocol === "tcp"

@@ -181,12 +181,11 @@ export function portRows(setting: Setting): readonly Row[] {
     },
     ...["ingress", "host"].map((mode) => ({
       fields,
-      tsctl: ["--publish", mode === "host" ? "published=80,target=80,mode=host,host_ip=127.0.0.1" : "127.0.0.1:80:80"],
-      compose: {
-        ports: [mode === "host" ? { published: 80, target: 80, mode, host_ip: "127.0.0.1" } : "127.0.0.1:80:80"],
-      },
+      // They write a label: see publish-address.test.ts.
+      tsctl: null,
+      compose: null,
       api: ports({ PublishedPort: 80, TargetPort: 80, PublishMode: mode, HostIp: "127.0.0.1" }),
-      refused: /127\.0\.0\.1.*\(host_ip\)/,
+      refused: /HostIp.*label tswarm\.publish-on/,
     })),
   ];
 }

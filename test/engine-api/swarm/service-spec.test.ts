@@ -115,7 +115,7 @@ const REFUSED: readonly (readonly [string, unknown, number, string])[] = [
     "a port on one address",
     { ...task(), EndpointSpec: { Ports: [{ TargetPort: 80, HostIp: "127.0.0.1" }] } },
     400,
-    'EndpointSpec.Ports.0.HostIp: publishing a port only on "127.0.0.1" (host_ip) is not supported: without the address it is open on all addresses; services reach each other without publishing',
+    "EndpointSpec.Ports.0.HostIp: a service's port has no address: name it in the label tswarm.publish-on",
   ],
   ["a list", [], 400, "invalid JSON: the body is not an object"],
 ];

@@ -5,6 +5,7 @@
  * then links, neighbours and FDB entries are created; then each sandbox's rules and services; then the host's rules. Unwanted entries
  * and links are removed last, when nothing leads to them any more.
  */
+
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
@@ -18,6 +19,7 @@ import type { KernelPort, OverlayScope } from "../kernel/kernel-port.js";
 import { describeServices, SandboxServices } from "../kernel/sandbox-services.js";
 import { SandboxTraffic } from "../kernel/sandbox-traffic.js";
 import type { LocalTask } from "../local-task.js";
+import { serviceKey } from "../rows/row-table.js";
 import { changedUdpPorts, sameRules, stillWanted } from "../rules/host-rule-changes.js";
 import { INGRESS_SANDBOX, ingressAttachment } from "../wanted/node-wanted.js";
 import { RowFilter } from "../wanted/row-filter.js";
@@ -234,7 +236,12 @@ export class DataPlane {
     }
     if (!this.#rows.isStale) return;
     const gatewaysBefore = this.wanted.meshGateways();
-    const change = this.wanted.rows.apply(this.#rows.settle(this.wanted.rows, this.wanted.networks));
+    const update = this.#rows.settle(this.wanted.rows, this.wanted.networks);
+    const { services } = this.wanted.rows;
+    const changed = [...update.services, ...update.removedServices.map((key) => services.get(serviceKey(key)))];
+    // The rules of the ingress sandbox name the restricted ports.
+    if (this.wanted.ingress && changed.some((row) => row?.restricted)) this.#dirty.sandboxIds.add(INGRESS_SANDBOX);
+    const change = this.wanted.rows.apply(update);
     this.#shared.forget(change.serviceKeys);
     for (const key of change.serviceKeys) this.#dirty.serviceKeys.add(key);
     for (const networkId of change.networkIds) this.#dirty.networkIds.add(networkId);

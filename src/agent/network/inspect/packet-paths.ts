@@ -1,5 +1,8 @@
 /** Describes the paths of packets, one line for each service and direction, from the wanted state. */
+
 import { EndpointKind, type ObserveRequest } from "../../../api/generated/tswarm/v1/link.js";
+import { addressesPrefix } from "../../../model/host-address.js";
+import { rowPorts } from "../../../model/publish-rows.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { DataPlane } from "../data-plane/data-plane.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
@@ -9,18 +12,20 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
   const paths: string[] = [];
   for (const row of plane.wanted.rows.services.values()) {
     if (request.serviceId !== "" && row.serviceId !== request.serviceId) continue;
-    if (request.networkId !== "" && row.networkId !== request.networkId && row.ports.length === 0) continue;
+    const ports = rowPorts(row);
+    if (request.networkId !== "" && row.networkId !== request.networkId && ports.length === 0) continue;
     const tasks = [...plane.wanted.rows.endpointsOfService(serviceKey(row)).values()].filter(
       ({ kind }) => kind === EndpointKind.ENDPOINT_TASK,
     );
     const choice = choices(tasks, ({ address }) => address, options.nodeId);
     const vni = plane.wanted.networks.get(row.networkId)?.vni;
-    for (const port of row.ports) {
+    for (const port of ports) {
+      const on = addressesPrefix(port.addresses) || ":";
       paths.push(
-        `:${port.publishedPort}/${port.protocol.toLowerCase()} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${choice} → :${port.targetPort}`,
+        `${on}${port.publishedPort}/${port.protocol.toLowerCase()} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${choice} → :${port.targetPort}`,
       );
     }
-    if (row.virtualAddress !== "" && row.ports.length === 0) {
+    if (row.virtualAddress !== "" && ports.length === 0) {
       paths.push(`${row.name} → ${row.virtualAddress} → in the caller's sandbox → VXLAN ${vni ?? "?"} → ${choice}`);
     }
     if (plane.isBalanced6(row)) {

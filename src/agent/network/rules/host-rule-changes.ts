@@ -22,14 +22,18 @@ export function sameRules(a: PacketRules, b: PacketRules): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
 }
 
-/** Returns the UDP ports whose destination changes. */
+/** Returns the UDP ports whose destination changes, or the addresses on which they are published. */
 export function changedUdpPorts(before: PacketRules, after: PacketRules): ReadonlySet<number> {
-  const ports = (rules: PacketRules) =>
-    new Set(
-      rules
-        .filter((rule) => rule.action.kind === "dnat" && rule.match.protocol === "udp")
-        .flatMap((rule) => rule.match.destinationPorts ?? []),
-    );
-  const [old, fresh] = [ports(before), ports(after)];
-  return new Set([...old, ...fresh].filter((port) => old.has(port) !== fresh.has(port)));
+  const [old, fresh] = [udpRuleKeys(before), udpRuleKeys(after)];
+  return new Set([...old.keys(), ...fresh.keys()].filter((port) => old.get(port) !== fresh.get(port)));
+}
+
+/** Returns, for each UDP port, the keys of the rules that translate it, as one text. */
+function udpRuleKeys(rules: PacketRules): ReadonlyMap<number, string> {
+  const keys = new Map<number, string>();
+  const translating = rules.filter(({ action, match }) => action.kind === "dnat" && match.protocol === "udp");
+  for (const { key, match } of translating.sort((a, b) => (a.key < b.key ? -1 : 1))) {
+    for (const port of match.destinationPorts ?? []) keys.set(port, `${keys.get(port) ?? ""} ${key}`);
+  }
+  return keys;
 }

@@ -1,6 +1,8 @@
 /** The packet-filter rules of the host's namespace: they let published ports in and sandboxes out. */
+
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import type { PublishedPort } from "../local-task.js";
+import { type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
 
 export interface HostRulesInput {
   readonly bridge: string;
@@ -10,8 +12,12 @@ export interface HostRulesInput {
   readonly bridgeSubnet: string;
   /** The ingress sandbox's address on the bridge; absent until the sandbox exists. */
   readonly ingressAddress?: string;
-  /** The ports that are published on every node. */
-  readonly meshPorts: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
+  /** The ports that are published on every node, some of them only on their `addresses`. */
+  readonly meshPorts: readonly {
+    readonly protocol: TransportProtocol;
+    readonly port: number;
+    readonly addresses?: readonly string[] | undefined;
+  }[];
   /** The ports that tasks of this node publish on this node alone. */
   readonly hostPorts: readonly (PublishedPort & { readonly address: string })[];
 }
@@ -26,8 +32,9 @@ export function hostRules(input: HostRulesInput): PacketRules {
       match: { inInterface: input.bridge, destination: "127.0.0.0/8" },
       action: { kind: "drop" },
     },
-    ...input.hostPorts.flatMap((port) => hostPort(port)),
+    ...input.hostPorts.flatMap((port) => (port.addresses ? [] : hostPort(port))),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
+    ...restrictedPortRules(restrictedTargets(input)),
     ...forwarding(input),
     {
       key: "bridge/local-clients",
@@ -89,7 +96,9 @@ function hostPort(port: PublishedPort & { readonly address: string }): PacketRul
 function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] {
   const rules: PacketRule[] = [];
   for (const protocol of ["tcp", "udp", "sctp"] as const) {
-    const ports = input.meshPorts.filter((port) => port.protocol === protocol).map((port) => port.port);
+    const ports = input.meshPorts
+      .filter((port) => port.protocol === protocol && !port.addresses)
+      .map((port) => port.port);
     if (ports.length === 0) continue;
     const destinationPorts = ports.sort((a, b) => a - b);
     const match = { protocol, destinationLocal: true, destinationPorts };
@@ -104,6 +113,15 @@ function meshPorts(input: HostRulesInput, ingressAddress: string): PacketRule[] 
     });
   }
   return rules;
+}
+
+function restrictedTargets({ hostPorts, meshPorts, ingressAddress }: HostRulesInput): readonly RestrictedTarget[] {
+  return [
+    ...hostPorts.flatMap(({ addresses, ...port }) => (addresses ? [{ ...port, addresses }] : [])),
+    ...meshPorts.flatMap(({ protocol, port, addresses }) =>
+      addresses && ingressAddress ? [{ protocol, publishedPort: port, addresses, address: ingressAddress }] : [],
+    ),
+  ];
 }
 
 function forwarding(input: HostRulesInput): PacketRule[] {

@@ -1,5 +1,5 @@
 /** The packet-filter rules of a node's ingress sandbox. The load balancer, not these rules, chooses a backend. */
-import type { PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import { forwardedReplyRule } from "./mesh-return.js";
 
 export interface IngressRulesInput {
@@ -10,6 +10,8 @@ export interface IngressRulesInput {
   readonly gatewayInterface: string;
   readonly gatewaySubnet: string;
   readonly keepClientAddress: boolean;
+  /** The ports of the mesh that are published on some addresses only. */
+  readonly restrictedPorts?: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
 }
 
 export function ingressRules(input: IngressRulesInput): PacketRules {
@@ -30,5 +32,15 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
     match: { inInterface: input.overlayInterface, connectionState: ["new", "invalid"] },
     action: { kind: "drop" },
   };
-  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface)];
+  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface), ...closedToTasks(input)];
+}
+
+/** Keeps tasks from calling a restricted port at this sandbox's address. IPVS would serve them, since what it balances is not forwarded. */
+function closedToTasks({ overlayInterface, restrictedPorts = [] }: IngressRulesInput): PacketRule[] {
+  return (["tcp", "udp", "sctp"] as const).flatMap((protocol): PacketRule[] => {
+    const destinationPorts = restrictedPorts.filter((one) => one.protocol === protocol).map(({ port }) => port);
+    if (destinationPorts.length === 0) return [];
+    const match = { inInterface: overlayInterface, protocol, destinationPorts, connectionState: ["new"] } as const;
+    return [{ key: `mesh/restricted/${protocol}`, hook: "prerouting", match, action: { kind: "drop" } }];
+  });
 }

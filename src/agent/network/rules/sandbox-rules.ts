@@ -82,8 +82,9 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
 }
 
 /** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
-function guardedPorts({ httpPort }: SandboxRulesInput): readonly TargetPort[] {
-  return httpPort === undefined ? [] : [{ protocol: "tcp", targetPort: httpPort }];
+function guardedPorts({ httpPort, ingressPorts }: SandboxRulesInput): readonly TargetPort[] {
+  const restricted = ingressPorts.filter(({ addresses }) => addresses);
+  return httpPort === undefined ? restricted : [...restricted, { protocol: "tcp", targetPort: httpPort }];
 }
 
 /** Restricts access from the ingress network to the task's published and guarded ports. */
@@ -109,10 +110,18 @@ function onlyPublished(interfaceName: string, address: string, input: SandboxRul
         action: { kind },
       });
     };
-    add("allow", input.ingressPorts, {}, "accept");
+    add(
+      "allow",
+      input.ingressPorts.filter(({ addresses }) => !addresses),
+      {},
+      "accept",
+    );
     add("guarded", guardedPorts(input), HAS_RETURN_MARK, "accept");
     // A segment outside of the window has no connection, and so no mark. A reset for it would end a sound connection.
     add("stray", guardedPorts(input), { connectionState: ["invalid"] }, "drop");
+    // The rules below refuse TCP and UDP only.
+    const restricted = [...input.ingressPorts, ...input.hostPorts].filter(({ addresses }) => addresses);
+    if (protocol === "sctp") add("restricted", restricted, {}, "drop");
   }
   for (const protocol of ["tcp", "udp"] as const) {
     rules.push({

@@ -7,7 +7,7 @@
 import { parsePrefix, readIpv4 } from "../../../../overlay/ipv4.js";
 import { isIpv6, isSubnetAddress6 } from "../../../../overlay/ipv6.js";
 import { isUnicastMac } from "../../../../overlay/mac-address.js";
-import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import { EndpointState, type ServicePort } from "../../../api/generated/tswarm/v1/link.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { transportProtocol } from "./virtual-services.js";
@@ -98,16 +98,19 @@ class Choice {
       address === "" || this.#claim(name, address, problemOf(address)) ? address : "";
     const virtualAddress = keep(row.virtualAddress, (address) => this.#virtualAddressProblem(address));
     const virtualAddress6 = keep(row.virtualAddress6, (address) => this.#address6Problem(address));
-    const ports = row.ports.filter(({ protocol, publishedPort }) => {
+    const isUsable = ({ protocol, publishedPort }: ServicePort) => {
       const port = `port ${publishedPort}/${transportProtocol(protocol)}`;
       const isPort = Number.isInteger(publishedPort) && publishedPort >= 1 && publishedPort <= 65535;
       return this.#claim(name, port, isPort ? this.#taken(port) : `${port} does not exist`);
-    });
+    };
+    const ports = row.ports.filter(isUsable);
+    const restricted = row.restricted && { restricted: { ports: row.restricted.ports.filter(isUsable) } };
     const isWhole =
       virtualAddress === row.virtualAddress &&
       virtualAddress6 === row.virtualAddress6 &&
-      ports.length === row.ports.length;
-    return isWhole ? row : { ...row, virtualAddress, virtualAddress6, ports };
+      ports.length === row.ports.length &&
+      restricted?.restricted.ports.length === row.restricted?.ports.length;
+    return isWhole ? row : { ...row, virtualAddress, virtualAddress6, ports, ...restricted };
   }
 
   #addressProblem(address: string): string | undefined {

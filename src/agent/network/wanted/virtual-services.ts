@@ -1,9 +1,11 @@
 /** Computes the services that a namespace balances, as pure functions of the rows. */
+
 import type { Destination, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
+import { rowPorts } from "../../../model/publish-rows.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";
 import { addressNumber } from "../rules/mesh-return.js";
@@ -146,11 +148,12 @@ export function clientService(
 
 /** Builds the service as the ingress sandbox sees it: by its published ports. */
 export function meshService(row: ServiceRow, mark: number, shared: readonly Destination[]): VirtualService | undefined {
-  if (row.ports.length === 0) return undefined;
+  const ports = rowPorts(row);
+  if (ports.length === 0) return undefined;
   return {
     id: serviceKey(row),
     mark,
-    published: row.ports.map((port) => ({ protocol: transportProtocol(port.protocol), port: port.publishedPort })),
+    published: ports.map((port) => ({ protocol: transportProtocol(port.protocol), port: port.publishedPort })),
     destinations: shared,
   };
 }

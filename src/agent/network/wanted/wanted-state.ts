@@ -2,11 +2,13 @@
  * The wanted state of a node's kernel: the tasks, networks and rows that are known, and the links, rules and services that follow
  * from them. It holds no kernel state and writes none.
  */
+
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
+import { rowPorts } from "../../../model/publish-rows.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
@@ -212,6 +214,7 @@ export class WantedState {
       gatewayInterface: names.gateway!,
       gatewaySubnet: this.#addresses.subnet,
       keepClientAddress: this.#keepsClientAddress(),
+      restrictedPorts: this.#meshPorts().filter(({ addresses }) => addresses),
     });
   }
 
@@ -224,7 +227,11 @@ export class WantedState {
   #meshPorts() {
     if (!this.ingress) return [];
     return [...this.rows.servicesOf(this.ingress.networkId).values()].flatMap((row) =>
-      row.ports.map((port) => ({ protocol: transportProtocol(port.protocol), port: port.publishedPort })),
+      rowPorts(row).map(({ protocol, publishedPort, addresses }) => ({
+        protocol: transportProtocol(protocol),
+        port: publishedPort,
+        addresses,
+      })),
     );
   }
 }

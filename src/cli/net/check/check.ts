@@ -22,6 +22,7 @@ import { type Column, renderTable } from "../../render/table.js";
 import { printWarnings } from "../../render/warnings.js";
 import { askForViews } from "../members/views.js";
 import { checkClientAddresses, type SendProbes } from "./clients.js";
+import { closedPortWarnings } from "./closed-ports.js";
 import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
 import { checkGossip, renderGossipWarnings } from "./gossip.js";
 import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
@@ -54,9 +55,12 @@ const checkNet: Action = async (invocation) => {
   const facts = { nodes, networks, services, tasks };
   const plan = planProbes(facts);
   const docker = nodes.filter(({ description }) => isDockerNode(description));
+  printWarnings(invocation.terminal, closedPortWarnings(facts));
   if (plan.length === 0) {
     const reason =
-      docker.length > 0 ? "only tswarm's nodes send probes" : "the cluster has one node and no published ports";
+      docker.length > 0
+        ? "only tswarm's nodes send probes"
+        : "the cluster has one node and no published ports that it can call";
     throw new CommandError(`nothing to check: ${reason}`);
   }
   const { terminal, settings } = invocation;

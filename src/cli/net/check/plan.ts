@@ -1,6 +1,7 @@
 /**
  * Plans the probes that show whether networks, published ports, virtual addresses and names work, from the cluster's state. These functions are pure.
  */
+
 import type { Network, Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
@@ -10,9 +11,12 @@ import {
 import { type Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
 import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { bareAddress } from "../../../model/address.js";
+import { isInterface } from "../../../model/host-address.js";
 import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
+import { restrictionOf } from "../../../model/publish-label.js";
+import { openAddresses } from "../../../model/publish-nodes.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
@@ -176,6 +180,7 @@ class Planner {
    * of the LAN do.
    */
   ports(service: Service, isInternal: boolean): void {
+    const { addressesOf } = restrictionOf(service.spec);
     for (const port of servicePorts(service)) {
       if (port.publishedPort === 0 || port.protocol === Protocol.SCTP || !this.#runs(service)) continue;
       const subject = {
@@ -189,6 +194,11 @@ class Planner {
       const answers = ({ id }: Node) =>
         port.publishMode !== PublishMode.HOST ||
         this.#running.some(({ serviceId, nodeId }) => serviceId === service.id && nodeId === id);
+      const addresses = addressesOf(port);
+      if (addresses) {
+        this.#restricted(this.#nodes.filter(answers), addresses, subject, { kind, port: port.publishedPort });
+        continue;
+      }
       const hosts = this.#nodes.flatMap((node) => {
         const address = node.status?.addr || node.description?.engine?.labels[TUNNEL_ADDRESS_LABEL];
         return address ? [{ node, address, sandbox: "" }] : [];
@@ -220,6 +230,20 @@ class Planner {
           port: port.publishedPort,
         });
       }
+    }
+  }
+
+  /** Plans a probe of a restricted port from each node to itself, since others need not have a route. An interface admits no such probe. */
+  #restricted(
+    nodes: readonly Node[],
+    addresses: readonly string[],
+    subject: ProbeSubject,
+    probe: Partial<Probe>,
+  ): void {
+    const local = addresses.filter((address) => !isInterface(address));
+    for (const node of nodes) {
+      const address = openAddresses(node, local)?.[0]?.address;
+      if (address) this.#add({ node, address, sandbox: "" }, node, subject, { ...probe, address });
     }
   }
 

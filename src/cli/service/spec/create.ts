@@ -10,11 +10,10 @@ import { FlagReader } from "../../flag-reader.js";
 import { oneOf } from "../../values/amount.js";
 import { readEnvFile } from "../../values/env-file.js";
 import { parseEnv, parseLabels } from "../../values/pair.js";
-import { parsePublish } from "../../values/port.js";
+import { parseAskedPorts } from "../../values/port.js";
 import { type NetworkFlag, parseName, parseNetworkFlag } from "../../values/text.js";
 import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
-import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
 import { addHealthFlags } from "./health.js";
 import { type ImageEdit, parseImageFlag, readImageEdit } from "./image.js";
@@ -22,6 +21,7 @@ import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readMode } from "./mode.js";
 import { addPlacementFlags, readPlacement } from "./placement.js";
 import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { editPorts } from "./publish.js";
 import type { ResolvedReferences } from "./references.js";
 import { addRightsFlags } from "./rights.js";
 import {
@@ -66,7 +66,7 @@ export function addCreateFlags(command: Command): void {
     .option("--network <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
     .option(
       "-p, --publish <port>",
-      "Publish a port: 8080:80, 8080:80/udp, or published=8080,target=80,protocol=tcp,mode=ingress|host (repeatable)",
+      "Publish a port: 8080:80, 8080:80/udp, 127.0.0.1:8080:80 (only on an address, prefix or interface), or published=8080,target=80,protocol=tcp,mode=ingress|host (repeatable)",
       repeated,
     )
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr; default: vip)");
@@ -105,10 +105,11 @@ export function draftService(
   const { image, command } = readRuntime(flags, args);
   const name = flags.value("--name", parseName) ?? nameFor(args);
   const networks = flags.values("--network", parseNetworkFlag);
-  const publish = flags.texts("--publish").flatMap((text) => parsePublish(text, "--publish"));
+  const publish = flags.texts("--publish").flatMap((text) => parseAskedPorts(text, "--publish"));
   const mode = flags.value("--endpoint-mode", oneOf("vip", "dnsrr"));
   const labels = readBehaviourLabels(flags)(parseLabels(flags.texts("--label"), "--label"));
-  const spec = ServiceSpecCodec.fromPartial({ annotations: { name, labels }, task: {} });
+  const named = ServiceSpecCodec.fromPartial({ annotations: { name, labels }, task: {} });
+  const spec = editPorts(named, { mode, publish, unpublish: [] }, "--publish");
   return {
     image,
     networks,
@@ -127,7 +128,6 @@ export function draftService(
       mode: readMode(flags),
       update: readUpdateEdit(flags, "update")(undefined),
       rollback: readUpdateEdit(flags, "rollback")(undefined),
-      endpoint: editEndpoint(undefined, { mode, publish, unpublish: [] }, "--publish"),
     },
   };
 }

@@ -9,11 +9,10 @@ import { FlagReader, nonEmpty } from "../../flag-reader.js";
 import { GLOBAL_FLAGS } from "../../settings.js";
 import { oneOf } from "../../values/amount.js";
 import { parseEnv } from "../../values/pair.js";
-import { parsePortSelector, parsePublish } from "../../values/port.js";
+import { parseAskedPorts, parsePortSelector } from "../../values/port.js";
 import { type NetworkFlag, parseNetworkFlag } from "../../values/text.js";
 import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behaviour-labels.js";
 import { addContainerFlags } from "./container.js";
-import { editEndpoint } from "./endpoint.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
 import { addHealthFlags } from "./health.js";
 import { type ImageEdit, readImageEdit } from "./image.js";
@@ -23,6 +22,7 @@ import { addModeFlags, readModeEdit } from "./mode.js";
 import { readNamedValues } from "./named-values.js";
 import { addPlacementFlags, readPlacementEdit } from "./placement.js";
 import { addPolicyFlags, addResourceFlags, readResourceEdit, readRestartEdit, readUpdateEdit } from "./policy.js";
+import { editPorts } from "./publish.js";
 import { NO_REFERENCES, type ResolvedReferences } from "./references.js";
 import { addRightsFlags } from "./rights.js";
 import { addCommandFlags, editRuntime, type RuntimeEdit, readArguments, readRuntimeFlags } from "./runtime.js";
@@ -81,7 +81,7 @@ export function addChangeFlags(command: Command): void {
     )
     .option(
       "--publish-rm <port>",
-      "Remove a published port by its target port: 80, 80/udp or 8080:80 (repeatable)",
+      "Remove a published port by its target port: 80, 80/udp or 8080:80; 127.0.0.1:8080:80 removes one address (repeatable)",
       repeated,
     )
     .option("--network-add <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
@@ -124,7 +124,7 @@ export function readServiceUpdate(
   };
   const endpoint = {
     mode: flags.value("--endpoint-mode", oneOf("vip", "dnsrr")),
-    publish: flags.texts("--publish-add").flatMap((text) => parsePublish(text, "--publish-add")),
+    publish: flags.texts("--publish-add").flatMap((text) => parseAskedPorts(text, "--publish-add")),
     unpublish: flags.texts("--publish-rm").flatMap((text) => parsePortSelector(text, "--publish-rm")),
   };
   const labels = readNamedValues(flags, "--label");
@@ -151,7 +151,7 @@ export function readServiceUpdate(
         configs: { add: found.files.configs, remove: configsToRemove },
       };
       const task = spec.task ?? refuseTaskless();
-      const changed = {
+      const edited = {
         ...spec,
         annotations: {
           name: spec.annotations?.name ?? "",
@@ -171,8 +171,8 @@ export function readServiceUpdate(
         mode: mode(spec),
         update: update(spec.update),
         rollback: rollback(spec.rollback),
-        endpoint: editEndpoint(spec.endpoint, endpoint, "--publish-add"),
       };
+      const changed = { ...editPorts(edited, endpoint, "--publish-add"), task: edited.task };
       if (!found.image) return changed;
       return { ...changed, task: withImage(changed.task, found.image, hasChosenPlatforms(changed)) };
     },

@@ -4,6 +4,9 @@ import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import { nameList } from "../../../client/name-list.js";
+import { addressesPrefix } from "../../../model/host-address.js";
+import { restrictionOf } from "../../../model/publish-label.js";
+import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";
 import { type NetworkState, pathKindOf } from "./network-state.js";
 
@@ -18,15 +21,16 @@ export interface WayIn {
 export function waysIn(state: NetworkState, service: Service): readonly WayIn[] {
   const { network, ingress } = state;
   const ways: WayIn[] = [];
-  const ports = (ingress && serviceRow(service, ingress.id, true)?.ports) ?? [];
+  const meshRow = ingress && serviceRow(service, ingress.id, true);
+  const ports = meshRow ? rowPorts(meshRow) : [];
   if (ingress && ports.length > 0) {
-    const { publishedPort, targetPort, protocol } = ports[0]!;
+    const { publishedPort, targetPort, protocol, addresses } = ports[0]!;
     ways.push({
       key: "published",
       title:
         ports.length === 1
-          ? `:${publishedPort} → ${targetPort}${protocol === "tcp" ? "" : `/${protocol}`}`
-          : nameList([...new Set(ports.map((port) => `:${port.publishedPort}`))]),
+          ? `${on(addresses)}${publishedPort} → ${targetPort}${protocol === "tcp" ? "" : `/${protocol}`}`
+          : nameList([...new Set(ports.map((port) => `${on(port.addresses)}${port.publishedPort}`))]),
       detail: ports.length === 1 ? "Published port" : "Published ports",
       balanced: { networkId: ingress.id, kind: pathKindOf(ingress), nodeIds: state.upNodeIds },
     });
@@ -39,8 +43,13 @@ export function waysIn(state: NetworkState, service: Service): readonly WayIn[] 
   } else if (row) ways.push({ key: "dns", title: row.name, detail: "DNS round robin" });
   const hostPorts = (service.endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.HOST);
   if (hostPorts.length > 0) {
-    const title = nameList(hostPorts.map(({ publishedPort }) => `:${publishedPort || "any"}`));
+    const { addressesOf } = restrictionOf(service.spec);
+    const title = nameList(hostPorts.map((port) => `${on(addressesOf(port))}${port.publishedPort || "any"}`));
     ways.push({ key: "host", title, detail: "Host port" });
   }
   return ways;
+}
+
+function on(addresses: readonly string[] | undefined): string {
+  return addressesPrefix(addresses) || ":";
 }

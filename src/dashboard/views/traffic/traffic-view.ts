@@ -4,6 +4,8 @@ import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswa
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { byName } from "../../../client/objects.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
+import { addressesPrefix } from "../../../model/host-address.js";
+import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";
 import { addAmounts, addSeries, bytesOf, NO_AMOUNTS, TRAFFIC_STEP_MS, TRAFFIC_STEPS } from "../../../model/traffic.js";
 import type { Route } from "../../protocol.js";
@@ -97,7 +99,8 @@ function entriesOf(
 ): readonly string[] {
   const row = serviceRow(services.get(serviceId)!, networkId, networks.get(networkId)?.spec?.ingress ?? false);
   if (!row) return [];
-  return row.ports.length > 0
-    ? row.ports.map((port) => `:${port.publishedPort}/${port.protocol}`)
+  const ports = rowPorts(row);
+  return ports.length > 0
+    ? ports.map((port) => `${addressesPrefix(port.addresses) || ":"}${port.publishedPort}/${port.protocol}`)
     : [row.virtualAddress];
 }

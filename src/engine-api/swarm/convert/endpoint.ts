@@ -8,7 +8,8 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hostAddressProblem } from "../../../model/host-address.js";
+import { isEveryAddress } from "../../../model/host-address.js";
+import { PUBLISH_LABEL } from "../../../model/publish-label.js";
 import { ApiError } from "../../route.js";
 import { asObject, type Codec, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
 import { enumCodec, text, uint32 } from "./values.js";
@@ -40,8 +41,9 @@ export const port: Codec<PortConfig> = {
     const given = asObject(json, where);
     const address = valueAt(given, "HostIp") ?? valueAt(given, "host_ip") ?? "";
     const path = pathOf(where, "HostIp");
-    const problem = hostAddressProblem(text.decode(address, version, path));
-    if (problem !== undefined) throw new ApiError(400, `${path}: ${problem}`);
+    if (!isEveryAddress(text.decode(address, version, path))) {
+      throw new ApiError(400, `${path}: a service's port has no address: name it in the label ${PUBLISH_LABEL}`);
+    }
     return portFields.decode(json, version, where);
   },
 };

@@ -1,0 +1,85 @@
+/**
+ * The host's rules for ports that are published on some addresses only. They name no address that the node has now, so they also hold for addresses and
+ * interfaces that appear later.
+ */
+import type {
+  PacketAction,
+  PacketMatch,
+  PacketRule,
+  TransportProtocol,
+} from "../../../../netns/packet-filter/rules.js";
+import { getOrAdd } from "../../../collections/get-or-add.js";
+import { formatRange, includes, rangeOf } from "../../../model/address.js";
+import { addressRange, isInterface } from "../../../model/host-address.js";
+
+/** Where the proxy for IPv6 clients connects to a restricted port, which need not be open on 127.0.0.1. Like that, only the host itself reaches it. */
+export const PROXY_ADDRESS = "127.0.0.6";
+const LOOPBACK = "127.0.0.0/8";
+
+/** A restricted port, and the sandbox on the gateway bridge that it leads to. */
+export interface RestrictedTarget {
+  readonly protocol: TransportProtocol;
+  readonly publishedPort: number;
+  readonly addresses: readonly string[];
+  /** The sandbox's address. */
+  readonly address: string;
+  /** Absent for the routing mesh, which keeps the port. */
+  readonly targetPort?: number;
+}
+
+/** Connections that may reach a port: those that arrive from outside, or those of the host's own programs. */
+interface Entrance {
+  /** Part of a rule's key. */
+  readonly name: string;
+  readonly hook: "prerouting" | "output";
+  readonly match: PacketMatch;
+}
+
+export function restrictedPortRules(targets: readonly RestrictedTarget[]): PacketRule[] {
+  const rules = new Map<string, { readonly rule: PacketRule; readonly ports: Set<number> }>();
+  const add = (key: string, hook: PacketRule["hook"], match: PacketMatch, action: PacketAction, port: number) =>
+    getOrAdd(rules, key, () => ({ rule: { key, hook, match, action }, ports: new Set<number>() })).ports.add(port);
+  const known = new Map<string, readonly Entrance[]>();
+  for (const { protocol, publishedPort, addresses, address, targetPort } of targets) {
+    const entrances = addresses.flatMap((one) => getOrAdd(known, one, () => entrancesOf(one)));
+    if (entrances.length === 0) continue;
+    const to = `${protocol}/${address}`;
+    const dnat = { kind: "dnat", address, ...(targetPort !== undefined && { port: targetPort }) } as const;
+    for (const { name, hook, match } of entrances) {
+      if (protocol === "sctp" && name === PROXY.name) continue;
+      add(`only/${to}${targetPort ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
+    }
+    const inside = { destination: `${address}/32`, protocol };
+    const port = targetPort ?? publishedPort;
+    // This comes before the translation, so it meets only those who route to the sandbox's own address, whom the next rule would let pass.
+    add(`only/${to}/direct`, "prerouting", { ...inside, connectionState: ["new", "invalid"] }, { kind: "drop" }, port);
+    add(`only/${to}/forward`, "forward", inside, { kind: "accept" }, port);
+  }
+  return [...rules.values()].map(({ rule, ports }) => ({
+    ...rule,
+    match: { ...rule.match, destinationPorts: [...ports].sort((a, b) => a - b) },
+  }));
+}
+
+const PROXY: Entrance = { name: "proxy", hook: "output", match: { destination: `${PROXY_ADDRESS}/32` } };
+
+/** Returns none for text that this release cannot read, which a row may hold. */
+function entrancesOf(address: string): readonly Entrance[] {
+  if (address === "lo") return [{ name: "local/all", hook: "output", match: { destinationLocal: true } }];
+  if (isInterface(address)) {
+    // Keys have no capital letters.
+    const name = `in/${address.replace(/[A-Z]/g, (letter) => `:${letter.toLowerCase()}`)}`;
+    const match = { inInterface: address, notDestination: LOOPBACK, destinationLocal: true };
+    return [{ name, hook: "prerouting", match }, PROXY];
+  }
+  const range = addressRange(address);
+  if (range?.family !== 4) return range ? [PROXY] : [];
+  const destination = formatRange(range);
+  const match = { destination, destinationLocal: true };
+  const local: Entrance = { name: `local/${destination}`, hook: "output", match };
+  const loopback = rangeOf(LOOPBACK)!;
+  if (includes(loopback, range)) return [local];
+  // The kernel drops what comes from outside for a loopback address, but only after the translation.
+  const outside = includes(range, loopback) ? { ...match, notDestination: LOOPBACK } : match;
+  return [{ name: `in/${destination}`, hook: "prerouting", match: outside }, local];
+}

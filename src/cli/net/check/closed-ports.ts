@@ -1,0 +1,34 @@
+/** Names the nodes on which a restricted port is closed. That may be intended, so it is no failure. The module is pure. */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { nameList } from "../../../client/name-list.js";
+import { nodeName, serviceName } from "../../../client/objects.js";
+import { hasFeature } from "../../../model/labels/node-labels.js";
+import { restrictionOf } from "../../../model/publish-label.js";
+import { openAddresses } from "../../../model/publish-nodes.js";
+import { servicePorts } from "../../service/list.js";
+import { isRunning } from "../../task/running.js";
+import type { ClusterFacts } from "./plan.js";
+
+export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): readonly string[] {
+  const lines = services.flatMap((service) => {
+    const { addressesOf, problem } = restrictionOf(service.spec);
+    const name = serviceName(service);
+    if (problem !== undefined) return [`all ports of ${name} are closed: ${problem}`];
+    const hasTask = ({ id }: Node) =>
+      tasks.some((task) => task.serviceId === service.id && task.nodeId === id && isRunning(task));
+    return servicePorts(service).flatMap((port) => {
+      const addresses = addressesOf(port);
+      if (!addresses) return [];
+      const concerned = port.publishMode === PublishMode.HOST ? nodes.filter(hasTask) : nodes;
+      const closed = concerned.filter((node) => node.description && openAddresses(node, addresses)?.length === 0);
+      const where = addresses.join(", ");
+      const line = (isAble: boolean, why: string) => {
+        const names = closed.filter((node) => hasFeature(node.description, "publish-address") === isAble).map(nodeName);
+        return names.length === 0 ? [] : [`${name} is not published on ${nameList(names.sort())}: ${why}`];
+      };
+      return [...line(true, `no address matches ${where}`), ...line(false, `${where} needs this release of tswarm`)];
+    });
+  });
+  return [...new Set(lines)];
+}

@@ -1,0 +1,161 @@
+/**
+ * The label that publishes ports of a service on some addresses only, which SwarmKit's specification cannot express. It lists them as `--publish` does:
+ * `127.0.0.1:5432, [::1]:5432, 10.0.0.0/24:8000-8010/udp, wg0::80`. The last form names, by its target, a port whose number the cluster chooses.
+ * The module is pure.
+ */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../collections/get-or-add.js";
+import { bracketed, combineAddresses, parseHostAddress } from "./host-address.js";
+import { MAX_PORT, PROTOCOLS, rangeEnds } from "./ports.js";
+
+export const PUBLISH_LABEL = "tswarm.publish-on";
+
+/** Each address of a port costs every node rules, and a place in the service's row. */
+const MAX_ADDRESSES = 16;
+const MAX_ENTRIES = 256;
+/** `ADDRESS:PUBLISHED`, `ADDRESS:PUBLISHED:TARGET` or `ADDRESS::TARGET`, each with an optional `/PROTOCOL`. */
+const ENTRY = /^(\[[^\]]+\]|[^:[\]]+):([\d-]*)(?::([\d-]+))?(?:\/(\w+))?$/;
+
+/** Returns the only addresses on which a port is published: undefined for all, and none for a port that stays closed. */
+export type AddressesOf = (port: PortNumbers) => readonly string[] | undefined;
+
+export type PortNumbers = Pick<PortConfig, "protocol" | "publishedPort" | "targetPort">;
+
+export interface Restriction {
+  /** Takes a port of the specification, or one with the number that the cluster has chosen. */
+  readonly addressesOf: AddressesOf;
+  /** What is wrong with the label. All ports stay closed then, since any of them may be the one that was meant. */
+  readonly problem?: string;
+}
+
+/** A service's specification, or what a task has of it. */
+export type PublishingSpec = Partial<Pick<ServiceSpec, "annotations" | "endpoint">>;
+
+const UNRESTRICTED: Restriction = { addressesOf: () => undefined };
+
+class LabelError extends Error {}
+
+/** Reads the label. @param ports those of the specification */
+export function readRestriction(label: string | undefined, ports: readonly PortNumbers[]): Restriction {
+  if (label === undefined) return UNRESTRICTED;
+  try {
+    const byKey = parseLabel(label, ports);
+    return {
+      addressesOf(port) {
+        const key = [portKey(port), portKey({ ...port, publishedPort: 0 })].find((one) => byKey.has(one));
+        return key === undefined ? [] : byKey.get(key);
+      },
+    };
+  } catch (error) {
+    if (!(error instanceof LabelError)) throw error;
+    return { addressesOf: () => [], problem: `label ${PUBLISH_LABEL}: ${error.message}` };
+  }
+}
+
+export function restrictionOf(spec: PublishingSpec | undefined): Restriction {
+  return readRestriction(spec?.annotations?.labels[PUBLISH_LABEL], spec?.endpoint?.ports ?? []);
+}
+
+/** Returns the label and the ports that a task was given. They stay the same for as long as it runs. */
+export function publishingOf({
+  serviceAnnotations,
+  endpoint,
+}: Pick<Task, "serviceAnnotations" | "endpoint">): PublishingSpec {
+  return { annotations: serviceAnnotations, endpoint: endpoint?.spec };
+}
+
+/** Whether any port is not open on all addresses. */
+export function restrictsPorts(spec: PublishingSpec | undefined): boolean {
+  const { addressesOf } = restrictionOf(spec);
+  return spec?.endpoint?.ports.some((port) => addressesOf(port) !== undefined) ?? false;
+}
+
+/** Whether tasks of `known` publish their ports where `wanted` asks. A label that cannot be read asks for nothing, so that an upgrade replaces no task. */
+export function publishesAlike(known: PublishingSpec | undefined, wanted: PublishingSpec | undefined): boolean {
+  if (known?.annotations?.labels[PUBLISH_LABEL] === wanted?.annotations?.labels[PUBLISH_LABEL]) return true;
+  const [before, after] = [restrictionOf(known), restrictionOf(wanted)];
+  const isSame = (port: PortNumbers) => before.addressesOf(port)?.join() === after.addressesOf(port)?.join();
+  return after.problem !== undefined || (wanted?.endpoint?.ports ?? []).every(isSame);
+}
+
+/** Writes the label, with consecutive ports as ranges. @returns undefined when all ports are open on all addresses */
+export function writeLabel(ports: readonly PortNumbers[], addressesOf: AddressesOf): string | undefined {
+  const runs = new Map<string, { readonly before: string; readonly after: string; first: number; last: number }[]>();
+  const numberOf = ({ publishedPort, targetPort }: PortNumbers) => publishedPort || targetPort;
+  for (const port of ports.toSorted((a, b) => numberOf(a) - numberOf(b) || a.protocol - b.protocol)) {
+    for (const address of addressesOf(port) ?? []) {
+      const before = `${bracketed(address)}:${port.publishedPort === 0 ? ":" : ""}`;
+      const after = `/${Protocol[port.protocol].toLowerCase()}`;
+      const own = getOrAdd(runs, before + after, () => []);
+      const [run, number] = [own.at(-1), numberOf(port)];
+      if (run && number <= run.last + 1) run.last = number;
+      else own.push({ before, after, first: number, last: number });
+    }
+  }
+  const entries = [...runs.values()]
+    .flat()
+    .map(({ before, after, first, last }) => `${before}${first}${last === first ? "" : `-${last}`}${after}`);
+  return entries.length === 0 ? undefined : entries.join(",");
+}
+
+/** Identifies a port as the label does. */
+export function portKey({ protocol, publishedPort, targetPort }: PortNumbers): string {
+  return `${publishedPort || `:${targetPort}`}/${Protocol[protocol]?.toLowerCase()}`;
+}
+
+/** Returns the addresses of every port, by its key. @throws LabelError */
+function parseLabel(label: string, ports: readonly PortNumbers[]): ReadonlyMap<string, readonly string[] | undefined> {
+  const entries = label.split(/[\s,]+/).filter((entry) => entry !== "");
+  if (entries.length === 0) throw new LabelError("it is empty: name an address and a port, such as 127.0.0.1:5432");
+  if (entries.length > MAX_ENTRIES) throw new LabelError(`it has more than ${MAX_ENTRIES} entries: use ranges`);
+  const named = new Map<string, string[]>(ports.map((port) => [portKey(port), []]));
+  for (const entry of entries) {
+    const { address, selected } = parseEntry(entry, ports);
+    for (const port of selected) named.get(portKey(port))!.push(address);
+  }
+  return new Map(
+    [...named].map(([key, given]) => {
+      const addresses = combineAddresses(given);
+      if ((addresses?.length ?? 0) <= MAX_ADDRESSES) return [key, addresses];
+      throw new LabelError(`port ${key} has more than ${MAX_ADDRESSES} addresses: use a prefix or an interface`);
+    }),
+  );
+}
+
+/** An entry without a protocol selects the ports of all protocols, so that none is left open by oversight. @throws LabelError */
+function parseEntry(
+  entry: string,
+  ports: readonly PortNumbers[],
+): { readonly address: string; readonly selected: readonly PortNumbers[] } {
+  const wrong = (reason: string) => new LabelError(`${JSON.stringify(entry)} ${reason}`);
+  const [, addressText = "", published = "", target, protocolText] = ENTRY.exec(entry) ?? [];
+  const [first, last] = rangeEnds(published || target || "") ?? [0, 0];
+  const targets = target === undefined ? undefined : rangeEnds(target);
+  if (first < 1 || last < first || last > MAX_PORT || (target !== undefined && !targets)) {
+    throw wrong("is not ADDRESS:PORT, such as 127.0.0.1:5432, [::1]:5432 or eth1:8000-8010/udp");
+  }
+  const protocol = protocolText && PROTOCOLS[protocolText.toLowerCase() as keyof typeof PROTOCOLS];
+  if (protocolText && typeof protocol !== "number") throw wrong("has an unknown protocol: use tcp, udp or sctp");
+  const address = parseHostAddress(addressText, { error: (message) => new LabelError(message) });
+  const isChosen = published === "";
+  const numberOf = (port: PortNumbers) => (isChosen ? port.targetPort : port.publishedPort);
+  const selected = ports.filter(
+    (port) =>
+      isChosen === (port.publishedPort === 0) &&
+      (!protocolText || port.protocol === protocol) &&
+      numberOf(port) >= first &&
+      numberOf(port) <= last &&
+      (!targets || (port.targetPort >= targets[0] && port.targetPort <= targets[1])),
+  );
+  if (new Set(selected.map(numberOf)).size <= last - first) {
+    throw wrong(`names a port that the service does not publish: ${publishedText(ports)}`);
+  }
+  return { address, selected };
+}
+
+function publishedText(ports: readonly PortNumbers[]): string {
+  const shown = ports.slice(0, 4).map((port) => portKey(port).replace(/^:/, "::"));
+  return ports.length === 0 ? "it publishes none" : `it has ${shown.join(", ")}${ports.length > 4 ? ", …" : ""}`;
+}

@@ -1,0 +1,73 @@
+/** Tests when the managers refuse a restriction of published ports. */
+import { status } from "@grpc/grpc-js";
+import test from "ava";
+import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeRole,
+  PortConfig_PublishMode as PublishMode,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
+import { OLDER_AGENT } from "../../load-balancer-labels.js";
+import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
+import { refusedAs } from "./refused-as.js";
+
+const { FAILED_PRECONDITION, INVALID_ARGUMENT } = status;
+const ONLY = { [PUBLISH_LABEL]: "127.0.0.1:5432" };
+
+function database(labels: Record<string, string>, publishedPort = 5432, more: PartialServiceSpec = {}): ServiceSpec {
+  const ports = [{ publishedPort, targetPort: 5432, publishMode: PublishMode.HOST }];
+  return { ...processService("db", 0, { annotations: { name: "db", labels }, endpoint: { ports }, ...more }) };
+}
+
+test("no mistake leaves the port open, and a stored one does not keep the service from changing", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const inContainer = (labels: object, target?: string) =>
+    ({
+      task: {
+        runtime: { $case: "container", value: { image: "postgres", labels } },
+        networks: target ? [{ target }] : [],
+      },
+    }) as PartialServiceSpec;
+  const refused = [
+    [database({ [PUBLISH_LABEL]: "5432" }), /^label tswarm.publish-on: "5432" is not ADDRESS:PORT/],
+    [database(ONLY, 5433), /does not publish: it has 5433\/tcp$/],
+    [database({ "tswarm.publish_on": "127.0.0.1:5432" }), /is unknown: did you mean tswarm.publish-on/],
+    [database({}, 5432, inContainer(ONLY)), /has no effect on a container/],
+    [database(ONLY, 5432, inContainer({}, "host")), /ports on network host cannot be limited/],
+    [database(ONLY, 5432, inContainer({}, "bridge")), /ports on network bridge cannot be limited/],
+  ] as const;
+  for (const [spec, text] of refused) await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
+  const { id } = await cluster.createService(database(ONLY));
+  await refusedAs(
+    t,
+    cluster.updateService(id, () => database(ONLY, 5433)),
+    INVALID_ARGUMENT,
+    /does not publish/,
+  );
+  await cluster.manager.store.update((tx) => {
+    tx.update("service", { ...tx.get("service", id)!, spec: database({ [PUBLISH_LABEL]: "nonsense" }) });
+  });
+  await t.notThrowsAsync(cluster.updateService(id, () => database({ [PUBLISH_LABEL]: "nonsense", team: "a" })));
+});
+
+test("a manager of an earlier release and a restricted port exclude each other", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const { store } = cluster.manager;
+  const { id } = await cluster.createService(database(ONLY));
+  const old = Node.fromPartial({
+    id: "old",
+    description: { hostname: "old", engine: { labels: OLDER_AGENT } },
+    spec: {},
+  });
+  t.throws(() => store.view((read) => checkPromotion(read, old)), { message: /ignore the label tswarm.publish-on/ });
+  await cluster.updateService(id, () => database({}));
+  await store.update((tx) => tx.create("node", { ...old, spec: { ...old.spec!, desiredRole: NodeRole.MANAGER } }));
+  await refusedAs(
+    t,
+    cluster.updateService(id, () => database(ONLY)),
+    FAILED_PRECONDITION,
+    /upgrade old first$/,
+  );
+});
