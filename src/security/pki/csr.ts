@@ -1,8 +1,9 @@
 /** Makes and reads requests for a certificate: PKCS #10 (RFC 2986). */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
-import { bitString, element, integer, sequence, TAG } from "./der.js";
+import { bitString, element, integer, OID, oid, sequence, set, TAG } from "./der.js";
 import { DerError, DerReader } from "./der-reader.js";
 import { encodeName, type NameParts, readName } from "./distinguished-name.js";
+import { subjectAltNames } from "./extensions.js";
 import { newPrivateKey } from "./new-key.js";
 import { parseCertificatePem } from "./parse-certificate.js";
 import { decodePem, encodePem, PemError } from "./pem.js";
@@ -45,15 +46,24 @@ export function requestForRoot({ certificatePem, keyPem }: CertifiedKey): string
   return requestFor(parseCertificatePem(certificatePem).subjectDer, createPrivateKey(keyPem));
 }
 
+/** Makes the request for a web server's certificate. It has no common name, which could not hold a long host name. @returns the request in DER */
+export function requestForHost(host: string, key: KeyObject): Buffer {
+  const names = sequence(oid(OID.extensionRequest), set(sequence(subjectAltNames([host]))));
+  return encodeRequest(encodeName({}), key, names);
+}
+
 function requestFor(subjectDer: Buffer, key: KeyObject): string {
+  return encodePem("CERTIFICATE REQUEST", encodeRequest(subjectDer, key));
+}
+
+function encodeRequest(subjectDer: Buffer, key: KeyObject, ...attributes: readonly Buffer[]): Buffer {
   const body = sequence(
     integer(VERSION_1),
     subjectDer,
     createPublicKey(key).export({ type: "spki", format: "der" }),
-    element(ATTRIBUTES),
+    element(ATTRIBUTES, ...attributes),
   );
-  const csr = sequence(body, algorithmOf(key).identifier, bitString(signWith(key, body)));
-  return encodePem("CERTIFICATE REQUEST", csr);
+  return sequence(body, algorithmOf(key).identifier, bitString(signWith(key, body)));
 }
 
 export interface CertificateRequest {

@@ -82,6 +82,7 @@ export const OID = {
   organization: "2.5.4.10",
   organizationalUnit: "2.5.4.11",
 
+  extensionRequest: "1.2.840.113549.1.9.14",
   subjectKeyIdentifier: "2.5.29.14",
   keyUsage: "2.5.29.15",
   subjectAltName: "2.5.29.17",

@@ -26,6 +26,10 @@ export function serverAndClient(): Buffer {
   return extension(OID.extendedKeyUsage, false, sequence(oid(OID.serverAuth), oid(OID.clientAuth)));
 }
 
+export function serverOnly(): Buffer {
+  return extension(OID.extendedKeyUsage, false, sequence(oid(OID.serverAuth)));
+}
+
 export function clientOnly(): Buffer {
   return extension(OID.extendedKeyUsage, false, sequence(oid(OID.clientAuth)));
 }

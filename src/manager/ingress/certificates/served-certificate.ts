@@ -1,0 +1,20 @@
+/** A certificate as the proxies get it, with what the status says of it. */
+import { createHash } from "node:crypto";
+import type { ProxyCertificate } from "../../../api/generated/tswarm/v1/ingress.js";
+import type { ServerBundle } from "../../../security/pki/server-bundle.js";
+import { oneLine } from "./problems.js";
+
+export interface ServedCertificate {
+  readonly forProxy: ProxyCertificate;
+  readonly issuer: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+export const MAX_ISSUER_LENGTH = 100;
+
+export function servedOf(bundle: Omit<ServerBundle, "names">): ServedCertificate {
+  const { chainPem, keyPem, issuer, notBeforeMs, notAfterMs } = bundle;
+  const forProxy = { id: createHash("sha256").update(chainPem).digest("hex"), pem: Buffer.from(chainPem + keyPem) };
+  return { forProxy, issuer: oneLine(issuer, MAX_ISSUER_LENGTH), notBeforeMs, notAfterMs };
+}
