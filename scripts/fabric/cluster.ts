@@ -54,6 +54,8 @@ export interface ClusterOptions {
   readonly managerUser?: string;
   /** The daemon.json of a Docker Engine for each host, {} for the defaults. Without it, hosts have no engine. */
   readonly engines?: EngineSettings;
+  /** Gives all hosts and clients mounts of their own, as those with engines have: see engine-host.sh. They then ask no name server of the machine. */
+  readonly ownMounts?: boolean;
   /** Gives each tswarmd a session, as each dockerd has, because Linux shares the CPU among sessions. It needs `engines`, which end what is left. */
   readonly ownSessions?: boolean;
   /** Additional flags for every tswarmd. */
@@ -126,6 +128,7 @@ export class Cluster {
   async begin(): Promise<void> {
     const { hosts } = this.#options;
     await this.engines.start(this.hosts);
+    if (this.#options.ownMounts) await this.engines.separate(this.#fabric.hosts);
     const { managers } = this;
     const [first, ...others] = [...managers, ...hosts.filter((host) => !managers.includes(host))];
     await this.startDaemon(first!);

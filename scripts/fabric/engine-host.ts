@@ -7,6 +7,9 @@ import { chosenCgroupDriver } from "./engine-choice.js";
 
 const PROGRAM = resolve(import.meta.dirname, "../../../scripts/fabric/engine-host.sh");
 
+/** The address in the hosts' resolv.conf. They have no route to it, unless a test adds one. */
+export const NAME_SERVER = "203.0.113.53";
+
 /** Names the cgroup of a host. In the name of a slice, a dash would stand for a level of the hierarchy. */
 export function controlGroupOf(namespace: string): string {
   return chosenCgroupDriver() === "systemd" ? `${namespace.replaceAll("-", "_")}.slice` : namespace;

@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { Engine, type EngineSettings } from "./engine.js";
+import { EngineHost } from "./engine-host.js";
 import { type FabricHost, inNamespaceCommand } from "./host-fabric.js";
 
 export class HostEngines {
@@ -9,6 +10,7 @@ export class HostEngines {
   readonly #settings: EngineSettings | undefined;
   readonly #starts = new Map<string, Promise<Engine>>();
   readonly #engines = new Map<string, Engine>();
+  readonly #withoutEngine = new Map<string, EngineHost>();
   readonly #powerFailures: Promise<void>[] = [];
 
   /** @param settings the content of daemon.json; undefined for hosts without engines */
@@ -33,6 +35,18 @@ export class HostEngines {
     await Promise.all(this.#starts.values());
   }
 
+  /** Gives hosts that have no engine the mount namespace that the others have, with its resolv.conf. */
+  async separate(hosts: readonly FabricHost[]): Promise<void> {
+    const ready = hosts
+      .filter(({ name }) => !this.#starts.has(name) && !this.#withoutEngine.has(name))
+      .map(({ name, namespace }) => {
+        const host = new EngineHost(namespace, join(this.#directory, `${name}.host`), name);
+        this.#withoutEngine.set(name, host);
+        return host.ready();
+      });
+    await Promise.all(ready);
+  }
+
   /** @throws Error when the host has none that was started */
   of(name: string): Engine {
     const engine = this.#engines.get(name);
@@ -47,7 +61,11 @@ export class HostEngines {
 
   /** Returns the command line that runs a command on a host, in the mount namespace of its engine if it has one. */
   command(host: FabricHost, command: readonly string[]): readonly string[] {
-    return this.#engines.get(host.name)?.hostCommand(command) ?? inNamespaceCommand(host.namespace, command);
+    return (
+      this.#engines.get(host.name)?.hostCommand(command) ??
+      this.#withoutEngine.get(host.name)?.command(command) ??
+      inNamespaceCommand(host.namespace, command)
+    );
   }
 
   /** Returns the flags that point a host's tswarmd to the host's engine, so that it never uses that of the machine. */
@@ -81,7 +99,7 @@ export class HostEngines {
 
   /** Simulates a power failure of a host; {@link Engine.restart} starts its engine again. */
   async powerOff(name: string): Promise<void> {
-    const failure = this.#engines.get(name)?.powerOff();
+    const failure = this.#engines.get(name)?.powerOff() ?? this.#withoutEngine.get(name)?.endProcesses();
     if (failure) this.#powerFailures.push(failure);
     await failure;
   }
@@ -94,7 +112,8 @@ export class HostEngines {
   /** Removes all engines, including those that are still starting. */
   async remove(): Promise<void> {
     await Promise.allSettled(this.#starts.values());
-    const engines = [...this.#engines.values()];
+    const engines = [...this.#engines.values(), ...this.#withoutEngine.values()];
+    this.#withoutEngine.clear();
     this.#starts.clear();
     this.#engines.clear();
     await Promise.all(engines.map((engine) => engine.remove()));

@@ -110,7 +110,7 @@ function fillBase(root: string): void {
 }
 
 /** Returns the shared libraries of a program; none for a static one. */
-function librariesOf(program: string): readonly string[] {
+export function librariesOf(program: string): readonly string[] {
   const { stdout } = spawnSync("ldd", [program], { encoding: "utf8" });
   return [...stdout.matchAll(/(\/\S+) \(0x/g)].map(([, path]) => path!);
 }
