@@ -7,20 +7,9 @@ import {
   type TaskStatus,
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../api/time.js";
+import { hasEnded, isWanted, stateOf } from "../model/task-states.js";
 
-export function stateOf(task: Task): TaskState {
-  return task.status?.state ?? TaskState.NEW;
-}
-
-/** Returns whether the task should run now or soon; a job's task should run until it is complete. */
-export function isWanted(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE;
-}
-
-/** Returns whether the task has ended on its node. */
-export function hasEnded(task: Task): boolean {
-  return stateOf(task) > TaskState.RUNNING;
-}
+export { hasEnded, isWanted, stateOf };
 
 /** Returns whether nothing of the task runs or ever will: it has ended, or was cancelled before a node knew of it. */
 export function isOver(task: Task): boolean {

@@ -5,6 +5,7 @@ import {
   PortConfig_PublishMode as PublishMode,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
@@ -12,7 +13,7 @@ import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
 import type { DriftScope } from "./drift.js";
 import type { Explanation, Target } from "./explanation.js";
-import { changedMs, isDown, isWanted, stateOf } from "./facts.js";
+import { changedMs, isDown } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import { nodeFindings, serviceFindings, taskFindings, taskSummary } from "./findings.js";
 import { moveProblems } from "./move-problems.js";

@@ -4,6 +4,7 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { Timeout } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
 import { withoutValues } from "../../model/hidden-values.js";
+import { stateOf } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { ClientError } from "../failure.js";
@@ -15,7 +16,7 @@ import { serviceName } from "../objects.js";
 import { type Description, describe } from "./describe.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
-import { isDown, stateOf } from "./facts.js";
+import { isDown } from "./facts.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 
 /** How long each source has to answer. */

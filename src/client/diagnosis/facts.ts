@@ -1,7 +1,7 @@
 /** Small questions about tasks and nodes that all diagnoses ask. This module is pure. */
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
@@ -22,14 +22,6 @@ export interface Cause {
   readonly command: string;
   /** The node or the network whose own trouble this follows from, with what the service lacks: "waits for its volume data". */
   readonly blames?: { readonly kind: "node" | "network"; readonly id: string; readonly effect: string };
-}
-
-export function stateOf({ status }: Task): TaskState {
-  return status?.state ?? TaskState.NEW;
-}
-
-export function isWanted({ desiredState }: Task): boolean {
-  return desiredState <= TaskState.COMPLETE;
 }
 
 /** When the task entered its state. A manager's time is preferred, because the clocks of agents may be wrong. */

@@ -16,11 +16,12 @@ import { portNoteOf } from "../../model/port-notes.js";
 import { restrictsPorts } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
+import { stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import { containerOf } from "../../model/workload.js";
 import { createdMs, serviceName } from "../objects.js";
-import { type Cause, changedMs, engineProblem, errorText, type ServiceCase, stateOf } from "./facts.js";
+import { type Cause, changedMs, engineProblem, errorText, type ServiceCase } from "./facts.js";
 import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
 
 /** A task that ends within this time has crashed at its start. */

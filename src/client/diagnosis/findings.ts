@@ -18,6 +18,7 @@ import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { restrictionOf } from "../../model/publish-label.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -27,16 +28,7 @@ import { isUnderWay } from "../volumes/follow-move.js";
 import { heldBy } from "../volumes/volume-states.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import type { Finding, Source } from "./explanation.js";
-import {
-  changedMs,
-  engineProblem,
-  errorText,
-  isDown,
-  isWanted,
-  nodeLabel,
-  type ServiceCase,
-  stateOf,
-} from "./facts.js";
+import { changedMs, engineProblem, errorText, isDown, nodeLabel, type ServiceCase } from "./facts.js";
 import { quorumOf } from "./node-problems.js";
 import { isFailure, type Slot } from "./slots.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";

@@ -9,11 +9,12 @@ import {
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { ENGINE_LABEL, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { diskProblem, networkProblems } from "../node-remarks.js";
-import { engineProblem, isDown, isWanted, nodeLabel, stateOf } from "./facts.js";
+import { engineProblem, isDown, nodeLabel } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
 import {
   CLUSTER,

@@ -5,13 +5,14 @@ import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/gene
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import { formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
-import { type Cause, engineProblem, isDown, isOpen, isWanted, nodeLabel, type ServiceCase, stateOf } from "./facts.js";
+import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
 import { counted, hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 

@@ -8,12 +8,13 @@ import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
 import { readWorkload } from "../../model/workload.js";
 import { isUpdating } from "../convergence/assess.js";
 import { isStopping } from "../convergence/view.js";
 import { createdMs } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
-import { changedMs, isDown, isOpen, isWanted, type ServiceCase, stateOf } from "./facts.js";
+import { changedMs, isDown, isOpen, type ServiceCase } from "./facts.js";
 
 export interface Symptom {
   readonly kind: "failing" | "given-up" | "held" | "unallocated" | "unplaced" | "stuck" | "lost" | "silent";

@@ -6,9 +6,9 @@ import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { tailOf } from "../../model/logs/log-protocol.js";
+import { hasEnded } from "../../model/task-states.js";
 import { cut, routeService, routeTask, taskTitle } from "./objects.js";
 import { searchOf } from "./paging.js";
-import { hasEnded } from "./task-rows.js";
 import type { FollowedPart } from "./view.js";
 
 /** The number of earlier lines that the tasks share. A search goes through ten times as many. */

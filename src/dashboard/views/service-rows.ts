@@ -18,10 +18,11 @@ import { awaitedStep } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
+import { isWanted } from "../../model/task-states.js";
 import { formatEnum } from "../../model/text/format.js";
 import { cut, type Reference, serviceReference } from "./objects.js";
 import type { Assessment } from "./problems.js";
-import { isOnLostNode, isRunning, isWanted, runsText } from "./task-rows.js";
+import { isOnLostNode, isRunning, runsText } from "./task-rows.js";
 import type { Status } from "./tone.js";
 
 const STACK_LABEL = "com.docker.stack.namespace";

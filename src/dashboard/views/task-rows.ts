@@ -1,4 +1,5 @@
 /** Describes tasks, and groups those of a service into slots. These functions are pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
@@ -11,6 +12,7 @@ import { bareAddress } from "../../model/address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
 import { capital, cut, nodeReference, type Reference, taskTitle } from "./objects.js";
@@ -28,19 +30,6 @@ export interface TaskRow extends Reference {
 }
 
 const MAX_RUNS_LENGTH = 200;
-
-function stateOf({ status }: Task): TaskState {
-  return status?.state ?? TaskState.NEW;
-}
-
-/** Whether the cluster wants the task to run, or to complete. */
-export function isWanted({ desiredState }: Task): boolean {
-  return desiredState <= TaskState.COMPLETE;
-}
-
-export function hasEnded(task: Task): boolean {
-  return stateOf(task) > TaskState.RUNNING;
-}
 
 /** A task on a node that is down keeps its last state, although nothing is known of it. */
 export function isOnLostNode({ nodes }: ClusterSnapshot, { nodeId }: Task): boolean {

@@ -3,11 +3,12 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { createdMs } from "../../client/objects.js";
+import { hasEnded } from "../../model/task-states.js";
 import { formatEnum } from "../../model/text/format.js";
 import { diagnosisPart } from "./diagnosis.js";
 import { LOGS_PART } from "./logs.js";
 import { type Reference, routeTask, serviceReference } from "./objects.js";
-import { hasEnded, type TaskRow, taskRow } from "./task-rows.js";
+import { type TaskRow, taskRow } from "./task-rows.js";
 import { usagePart } from "./usage.js";
 import type { View } from "./view.js";
 

@@ -1,0 +1,17 @@
+/** What a task's states mean, to the managers and to their clients alike. */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+
+export function stateOf(task: Task): TaskState {
+  return task.status?.state ?? TaskState.NEW;
+}
+
+/** Returns whether the task should run now or soon; a job's task should run until it is complete. */
+export function isWanted(task: Task): boolean {
+  return task.desiredState <= TaskState.COMPLETE;
+}
+
+/** Returns whether the task has ended on its node. */
+export function hasEnded(task: Task): boolean {
+  return stateOf(task) > TaskState.RUNNING;
+}
