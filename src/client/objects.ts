@@ -1,4 +1,5 @@
 /** Lists and finds the cluster's objects, formats their names, and reads the status of the manager that answers. */
+
 import {
   type ListClustersRequest_Filters as ClusterFilters,
   ControlService,
@@ -21,6 +22,7 @@ import type {
 } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { LocalManagerService, type ManagerStatusResponse } from "../api/generated/tswarm/v1/manager.js";
 import { timestampMs } from "../api/time.js";
+import { nodeName } from "../model/node-name.js";
 import { type Connection, RpcError } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { mayBeId, pickOne } from "./resolve.js";
@@ -105,7 +107,7 @@ export const SELF = "self";
 /** Finds a node by id, hostname or prefix of an id. @throws ClientError */
 export async function findNode(connection: Connection, argument: string): Promise<Node> {
   if (argument === SELF && (await listNodes(connection, { names: [SELF] })).length === 0) return ownNode(connection);
-  return find("node", argument, nodeName, (filters) => listNodes(connection, filters));
+  return find<Node>("node", argument, nodeName, (filters) => listNodes(connection, filters));
 }
 
 async function ownNode(connection: Connection): Promise<Node> {
@@ -188,9 +190,7 @@ async function find<T extends { readonly id: string }>(
   return pickOne(kind, argument, candidates).object;
 }
 
-export function nodeName(node: Node): string {
-  return node.description?.hostname || node.spec?.annotations?.name || "";
-}
+export { nodeName };
 
 export function serviceName(service: Service): string {
   return service.spec?.annotations?.name ?? "";

@@ -8,11 +8,11 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ManagerStatusResponse } from "../../api/generated/tswarm/v1/manager.js";
-import { formatEnum } from "../../model/text/format.js";
+import { capital, formatEnum } from "../../model/text/format.js";
 import { formatCpus, formatSize } from "../values/amount.js";
 import { timeAgo } from "./time-ago.js";
 
-export { formatEnum };
+export { capital, formatEnum };
 
 export function nodeState(node: Node): string {
   return formatEnum(NodeState, node.status?.state);
@@ -67,10 +67,6 @@ export function labelLines(labels: Readonly<Record<string, string>> | undefined)
   return Object.entries(labels ?? {})
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, value]) => `${key}=${value}`);
-}
-
-export function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Formats a Raft id in hexadecimal, as logs and etcd's tools do. */

@@ -18,10 +18,6 @@ export function cut(text: string, length = MAX_TEXT_LENGTH): string {
   return text.length > length ? `${text.slice(0, length - 1)}…` : text;
 }
 
-export function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
-}
-
 /** Names a node; one that was removed, or has never registered, by its id. */
 export function nodeReference({ nodes }: ClusterSnapshot, id: string): Reference {
   const node = nodes.get(id);

@@ -13,9 +13,9 @@ import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
-import { formatEnum } from "../../model/text/format.js";
+import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
-import { capital, cut, nodeReference, type Reference, taskTitle } from "./objects.js";
+import { cut, nodeReference, type Reference, taskTitle } from "./objects.js";
 import type { Status } from "./tone.js";
 
 export interface TaskRow extends Reference {

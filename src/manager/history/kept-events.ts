@@ -3,11 +3,11 @@
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { HistoryEvent, HistoryEventsRequest } from "../../api/generated/tswarm/v1/history.js";
 import { compareTimes } from "../../api/time.js";
+import { nodeName } from "../../model/node-name.js";
 import { versionOf } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import { LANES, lastSequenceAt } from "./lanes.js";
 import { later } from "./retention.js";
-import { nodeName } from "./wording.js";
 
 /** Returns the events that match, oldest first. */
 export function keptEvents(read: StoreReader, request: Partial<HistoryEventsRequest> = {}): readonly HistoryEvent[] {

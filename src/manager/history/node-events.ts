@@ -3,10 +3,11 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changedFacts, type Facts, nodeFacts } from "../../model/event-attributes.js";
 import { Fields } from "../../model/field-changes.js";
+import { nodeName } from "../../model/node-name.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
-import { changesText, clippedChanges, nodeName } from "./wording.js";
+import { changesText, clippedChanges } from "./wording.js";
 
 export function nodeCreation(node: Node): NewEvent {
   return event(node, "create", ` joins as a ${nodeFacts(node).role}`);

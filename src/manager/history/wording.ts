@@ -1,9 +1,9 @@
 /** Bounds and words that all events share. The module is pure. */
 
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { withoutValues } from "../../model/hidden-values.js";
+import { nodeName } from "../../model/node-name.js";
 import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 
@@ -53,11 +53,6 @@ export function scrubbed(error: string, task: TaskSpec | undefined, serviceName:
   const data = secrets.flatMap(({ secretId }) => read.get("secret", secretId)?.spec?.data ?? []);
   const texts = data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim());
   return clipped(withoutValues(error, task, serviceName, [...texts, ...Object.values(task?.logDriver?.options ?? {})]));
-}
-
-/** Returns the name that events have as an attribute; it is empty until the node has connected. */
-export function nodeName(node: Node | undefined): string {
-  return node?.description?.hostname || node?.spec?.annotations?.name || "";
 }
 
 /** Returns how messages name a node. */

@@ -19,3 +19,7 @@ export function formatEnum(names: Readonly<Record<number, string>>, value: numbe
   const name = names[value ?? 0];
   return name === undefined ? String(value) : name.toLowerCase().replaceAll("_", " ");
 }
+
+export function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
