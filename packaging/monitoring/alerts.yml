@@ -213,6 +213,84 @@ groups:
           summary: Networks occupy over 85% of the default address pools
           command: tsctl network ls
 
+  # Only the leader reports certificates and backends. The ranges bridge an election, which would otherwise reset `for`.
+  - name: tswarm-ingress
+    rules:
+      # The cause is left out, so that one which changes between attempts does not reset `for` either.
+      - alert: TswarmHostCertificateMissing
+        expr: max by (job, host) (max_over_time(tswarm_ingress_certificate_missing[2m]))
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Host {{ $labels.host }} has no valid certificate
+          command: tsctl why --type host '{{ $labels.host }}'
+
+      # Renewal begins when a third of the lifetime is left, so a CA that is away for a while needs nobody.
+      - alert: TswarmHostCertificateNotRenewed
+        expr: max by (job, host) (max_over_time(tswarm_ingress_certificate_renewal_failing[2m]))
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The renewal of the certificate of {{ $labels.host }} keeps failing
+          command: tsctl why --type host '{{ $labels.host }}'
+
+      # Lifetimes fall to 45 days and less, where a fixed 30 days would fire before every renewal.
+      - alert: TswarmHostCertificateExpiring
+        expr: |
+          max by (job, host) (
+            tswarm_ingress_certificate_expiry_timestamp_seconds - time() > 0 < clamp_max(
+              (tswarm_ingress_certificate_expiry_timestamp_seconds - tswarm_ingress_certificate_start_timestamp_seconds) / 5,
+              30 * 86400
+            )
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of {{ $labels.host }} expires soon
+          command: tsctl why --type host '{{ $labels.host }}'
+
+      # The node's own series need no leader, and the leader's cover nodes that cannot run a proxy at all.
+      - alert: TswarmProxyFailing
+        expr: |
+          max by (job, node, node_id) (
+            tswarm_ingress_node_failing == 1
+            or (tswarm_ingress_proxy_up == 0 or tswarm_ingress_proxy_current == 0)
+              * on (job, instance) group_left (node, node_id) tswarm_daemon_info
+          )
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The proxy on {{ $labels.node }} is down, or does not serve the current routes
+          command: tsctl why {{ $labels.node_id }}
+
+      # A service without any task fires TswarmServiceDown, or is meant to be stopped.
+      - alert: TswarmRouteWithoutBackend
+        expr: |
+          max by (job, service) (tswarm_ingress_backends_active) == 0
+          and max by (job, service) (tswarm_service_replicas_running) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Tasks of service {{ $labels.service }} run, but none takes the requests of its routes
+          command: tsctl why {{ $labels.service }}
+
+      # `for` is longer than the range, so that one burst of errors does not fire.
+      - alert: TswarmHttpServerErrors
+        expr: |
+          sum by (job, service) (rate(tswarm_ingress_errors_total{class="5xx"}[5m])) >= 0.1
+          > 0.05 * sum by (job, service) (rate(tswarm_ingress_requests_total[5m]))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Over 5% of the HTTP requests to service {{ $labels.service }} fail
+          command: tsctl why {{ $labels.service }}
+
   - name: tswarm-managers
     rules:
       - alert: TswarmQuorumLost

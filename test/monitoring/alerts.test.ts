@@ -96,7 +96,8 @@ test.serial("faults of services, tunnels, managers and nodes", async (t) => {
     );
     t.deepEqual(prometheus.values("tswarm_service_replicas_running"), [], "nobody speaks for the cluster");
     t.deepEqual(
-      grafanaQueries().filter((query) => !prometheus.hadResult(query)),
+      // Those of the ingress are run in test/https.
+      grafanaQueries().filter((query) => !query.includes("tswarm_ingress_") && !prometheus.hadResult(query)),
       [],
       "panels without data",
     );

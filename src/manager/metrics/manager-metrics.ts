@@ -2,6 +2,7 @@
  * Computes a manager's metrics in its own process, so that no objects are sent to the daemon. Every manager that has quorum describes the whole cluster,
  * so that an election leaves no gap, which would reset the timers of alerts.
  */
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { Exposition } from "../../model/metrics/exposition.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
@@ -9,12 +10,15 @@ import type { Store } from "../../store/store.js";
 import { subnetSources } from "../bootstrap.js";
 import { addAddresses } from "./address-series.js";
 import { addNodes, addServices } from "./cluster-series.js";
+import { addIngress } from "./ingress-series.js";
 import { addProcess, addRaft } from "./own-series.js";
 import { TaskCounts } from "./task-counts.js";
 
 export interface MeasuredMember {
   readonly store: Store;
   readonly raft: Pick<Raft<unknown>, "leadership" | "onLeadership" | "status">;
+  /** Undefined unless this manager leads. */
+  readonly ingress?: IngressStatus | undefined;
 }
 
 /** How far the leader's clock, which dates the changes, may be behind this manager's. */
@@ -33,7 +37,7 @@ export class ManagerMetrics {
   }
 
   #addMember(page: Exposition, member: MeasuredMember): void {
-    const { store, raft } = member;
+    const { store, raft, ingress } = member;
     const counters = this.#counters.get(store) ?? new Counters(member);
     this.#counters.set(store, counters);
     const status = raft.status();
@@ -45,6 +49,7 @@ export class ManagerMetrics {
       addServices(page, read, counters.tasks);
       addNodes(page, read);
       addAddresses(page, read, subnetSources(store));
+      if (ingress) addIngress(page, ingress, read, Date.now());
     });
   }
 }

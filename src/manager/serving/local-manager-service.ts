@@ -1,5 +1,6 @@
 /** The local manager service answers an operator's requests to this very manager, on its own host, even while the manager is locked. */
 
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import {
   type LeaveManagersRequest,
   LocalManagerService,
@@ -27,7 +28,7 @@ export interface LocalManagerHost {
   readonly autolock: boolean;
   /** The log; undefined while the manager does not run. */
   readonly raft: Raft<unknown> | undefined;
-  readonly member: { readonly store: Store } | undefined;
+  readonly member: { readonly store: Store; ingressStatus?(): IngressStatus | undefined } | undefined;
   /** Opens the log. @throws StatusError (PERMISSION_DENIED) for a wrong key */
   unlock(kek: Uint8Array): Promise<void>;
   /** Removes this manager from the cluster's managers; resolves once that is done. @throws StatusError */
@@ -54,9 +55,8 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
       }, log),
       metrics: unary(() => {
         const { raft, member, phase } = host;
-        return {
-          text: metrics.text(phase === "running" && raft && member ? { raft, store: member.store } : undefined),
-        };
+        if (phase !== "running" || !raft || !member) return { text: metrics.text(undefined) };
+        return { text: metrics.text({ raft, store: member.store, ingress: member.ingressStatus?.() }) };
       }, log),
       unlock: unary(async ({ unlockKey }: UnlockManagerRequest) => {
         const kek = readKey(unlockKey);

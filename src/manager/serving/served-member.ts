@@ -1,6 +1,7 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
 
 import type { Metadata, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { Log } from "../../log/log.js";
 import type { Member, Raft } from "../../raft/node/raft.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
@@ -94,6 +95,11 @@ export class ServedMember implements LeaderRetryHooks {
   /** The leader's services; undefined while this manager does not lead. */
   get leading(): LeaderServices | undefined {
     return this.#terms.current?.services;
+  }
+
+  /** Returns the state of the ingress; undefined while this manager does not lead. */
+  ingressStatus(): IngressStatus | undefined {
+    return this.#terms.current?.ingressStatus();
   }
 
   /** The handlers of tswarm.v1.ServiceImages; undefined while this manager does not lead. */

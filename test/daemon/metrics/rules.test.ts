@@ -19,6 +19,7 @@ const node = (name: string) => `node="${name}",node_id="id-${name}"`;
 const WEB = { service: "web" };
 const NODE = { node: "h1", node_id: "id-h1" };
 const HOST = { instance: "h1", node: "h1" };
+const SHOP = { host: "shop.example.com" };
 const DAY = 86_400;
 
 const replicas = (service: string, running: number, desired: number): readonly Series[] => [
@@ -33,6 +34,16 @@ const update = (service: string, state: string, values = always(1)): Series => [
 const certificate = (instance: string, name: string, start: number, expiry: number): readonly Series[] => [
   [instance, `tswarm_certificate_start_timestamp_seconds{certificate="${name}"}`, always(start)],
   [instance, `tswarm_certificate_expiry_timestamp_seconds{certificate="${name}"}`, always(expiry)],
+];
+
+const hostCertificate = (host: string, start: number, expiry: number): readonly Series[] => [
+  ["h1", `tswarm_ingress_certificate_start_timestamp_seconds{host="${host}"}`, always(start)],
+  ["h1", `tswarm_ingress_certificate_expiry_timestamp_seconds{host="${host}"}`, always(expiry)],
+];
+const requests = (service: string, perMinute: number, failing: number): readonly Series[] => [
+  [ALL, `tswarm_ingress_requests_total{service="${service}"}`, rising(perMinute)],
+  [ALL, `tswarm_ingress_errors_total{service="${service}",class="5xx"}`, rising(failing)],
+  [ALL, `tswarm_ingress_errors_total{service="${service}",class="4xx"}`, rising(perMinute - failing)],
 ];
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -127,6 +138,42 @@ const CASES: Readonly<Record<string, Case>> = {
     [ALL, 'tswarm_address_pool_subnets_used{pool="10.2.0.0/16"}', always(200)],
     [ALL, 'tswarm_address_pool_subnets_limit{pool="10.2.0.0/16"}', always(256)],
   ],
+  TswarmHostCertificateMissing: [
+    SHOP,
+    ["h1", 'tswarm_ingress_certificate_missing{host="shop.example.com",cause="port_closed"}', "1+0x64 stale"],
+    ["h2", 'tswarm_ingress_certificate_missing{host="shop.example.com",cause="pending"}', "_x66 1+0x4"],
+    ["h2", 'tswarm_ingress_certificate_missing{host="new.example.com",cause="pending"}', "_x66 1+0x4"],
+  ],
+  TswarmHostCertificateNotRenewed: [
+    SHOP,
+    ["h1", 'tswarm_ingress_certificate_renewal_failing{host="shop.example.com",cause="refused"}', always(1)],
+    ["h1", 'tswarm_ingress_certificate_renewal_failing{host="new.example.com",cause="refused"}', "_x30 1+0x40"],
+  ],
+  TswarmHostCertificateExpiring: [
+    SHOP,
+    ...hostCertificate("shop.example.com", -37 * DAY, 8 * DAY),
+    ...hostCertificate("due-for-renewal.example.com", -31 * DAY, 14 * DAY),
+    ...hostCertificate("short-lived.example.com", -3 * DAY, 3 * DAY),
+    ...hostCertificate("long-lived.example.com", -330 * DAY, 35 * DAY),
+    ...hostCertificate("expired.example.com", -45 * DAY, 0),
+  ],
+  TswarmProxyFailing: [
+    NODE,
+    ["h1", `tswarm_ingress_node_failing{${node("h1")}}`, always(1)],
+    ["h1", `tswarm_ingress_node_failing{${node("h2")}}`, always(0)],
+    ["h1", "tswarm_ingress_proxy_up{}", always(0)],
+    ["h1", "tswarm_ingress_proxy_current{}", always(0)],
+    ["h2", "tswarm_ingress_proxy_up{}", always(1)],
+    ["h2", "tswarm_ingress_proxy_current{}", always(1)],
+  ],
+  TswarmRouteWithoutBackend: [
+    WEB,
+    ...replicas("web", 2, 2),
+    ...replicas("off", 0, 0),
+    ["h1", 'tswarm_ingress_backends_active{service="web"}', always(0)],
+    ["h1", 'tswarm_ingress_backends_active{service="off"}', always(0)],
+  ],
+  TswarmHttpServerErrors: [WEB, ...requests("web", 100, 6), ...requests("busy", 1000, 40), ...requests("quiet", 1, 1)],
   TswarmQuorumLost: [{}, [ALL, "tswarm_manager_quorum{}", always(0)]],
   TswarmManagerNotAnswering: [
     HOST,
