@@ -55,9 +55,9 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
   "Diagnostics:": [
     DASHBOARD_ENTRY,
     {
-      usage: "why [service|task|node]",
-      summary: "Explain the state of a service, task or node, and what helps",
-      details: "Without an argument, it lists the problems of the whole cluster",
+      usage: "why [service|task|node|host]",
+      summary: "Explain the state of a service, task, node or host name",
+      details: "It says what helps. Without an argument, it lists the problems of the whole cluster",
       load: async () => (await import("./why/why.js")).WHY_COMMAND,
     },
     NET_GROUP,

@@ -1,8 +1,10 @@
 import type { Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
 import { getOrAdd } from "../collections/get-or-add.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
+import { getIngress } from "./ingress/status.js";
 import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
 import { NO_PINS, unlessOutdated } from "./volumes/pins.js";
 
@@ -17,6 +19,8 @@ export interface ClusterSnapshot {
   readonly tasksByNode: ReadonlyMap<string, readonly Task[]>;
   /** Undefined where the leader has not answered. */
   readonly pins: ListPinsResponse | undefined;
+  /** Undefined where the leader has not answered, or does not know the ingress. */
+  readonly ingress: IngressStatus | undefined;
 }
 
 /** The objects of a snapshot; a kind that is left out has none. */
@@ -26,10 +30,11 @@ export interface ClusterObjects {
   readonly tasks?: Iterable<Task>;
   readonly networks?: Iterable<Network>;
   readonly pins?: ListPinsResponse | undefined;
+  readonly ingress?: IngressStatus | undefined;
 }
 
-/** Only the leader lists pins. A cluster without one is described without them, and not after the whole timeout of a call. */
-const PINS_TIMEOUT_MS = 3000;
+/** Only the leader lists pins and routes. A cluster without one is described without them, and not after the whole timeout of a call. */
+const LEADER_TIMEOUT_MS = 3000;
 
 export function snapshotOf({
   nodes = [],
@@ -37,6 +42,7 @@ export function snapshotOf({
   tasks = [],
   networks = [],
   pins,
+  ingress,
 }: ClusterObjects): ClusterSnapshot {
   const tasksById = byId(tasks);
   const tasksByService = new Map<string, Task[]>();
@@ -53,25 +59,37 @@ export function snapshotOf({
     tasksByService,
     tasksByNode,
     pins,
+    ingress,
   };
 }
 
 /** Lists the cluster's objects once. @throws ClientError when the manager does not answer */
 export async function takeSnapshot(connection: Connection): Promise<ClusterSnapshot> {
-  const [nodes, services, tasks, networks, pins] = await Promise.all([
+  const [nodes, services, tasks, networks, pins, ingress] = await Promise.all([
     listNodes(connection),
     listServices(connection),
     listTasks(connection),
     listNetworks(connection),
     askForPins(connection),
+    askForIngress(connection),
   ]);
-  return snapshotOf({ nodes, services, tasks, networks, pins });
+  return snapshotOf({ nodes, services, tasks, networks, pins, ingress });
 }
 
 /** Lists the pins; undefined when no leader answers. */
 export async function askForPins(connection: Connection): Promise<ListPinsResponse | undefined> {
   try {
-    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, PINS_TIMEOUT_MS))) ?? NO_PINS;
+    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, LEADER_TIMEOUT_MS))) ?? NO_PINS;
+  } catch (error) {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  }
+}
+
+/** Reads the state of the ingress; undefined when no leader that knows it answers. */
+export async function askForIngress(connection: Connection): Promise<IngressStatus | undefined> {
+  try {
+    return await getIngress(connection, LEADER_TIMEOUT_MS);
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;

@@ -1,8 +1,10 @@
 /** Writes explanations and problems for a terminal of 80 columns, and as JSON. This module is pure. */
+
 import { humanDuration } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Explanation, PastEvent, TaskOutput } from "../../client/diagnosis/explanation.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
+import { INGRESS_UNKNOWN, routesOf } from "../../client/diagnosis/routes.js";
 import { counted } from "../../client/diagnosis/wording.js";
 import { displayWidth, visible } from "../render/table.js";
 import { capital } from "../render/words.js";
@@ -30,13 +32,16 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
   ]);
 }
 
-export function clusterPage({ services, nodes }: ClusterSnapshot, problems: readonly Problem[], nowMs: number): string {
-  if (problems.length === 0) {
-    return `Nothing is wrong with ${counted(services.size, "service")} and ${counted(nodes.size, "node")}.\n`;
-  }
-  return page(
-    problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
-  );
+export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Problem[], nowMs: number): string {
+  const { services, nodes } = snapshot;
+  const { state, all } = routesOf(snapshot);
+  const routes = state === "on" ? `, ${counted(all.length, "route")}` : "";
+  const calm = `Nothing is wrong with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
+  return page([
+    problems.length === 0 ? [calm] : [],
+    ...problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
+    section("No answer", state === "unknown" && all.length > 0 ? columns([["ingress", INGRESS_UNKNOWN]]) : []),
+  ]);
 }
 
 /** @param explanation the page that the problem is on, whose title need not be repeated */

@@ -14,11 +14,11 @@ import { printJson } from "../render/list.js";
 import { oneOf } from "../values/amount.js";
 import { clusterPage, explanationJson, explanationPage, problemJson } from "./page.js";
 
-/** Implements `tsctl why [SERVICE|TASK|NODE]`. */
+/** Implements `tsctl why [SERVICE|TASK|NODE|HOST]`. */
 const why: Action = async (invocation) => {
   const { args, terminal, settings } = invocation;
   const kind = new FlagReader(invocation.flags).value("--type", oneOf(...TARGET_KINDS));
-  const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE");
+  const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE|HOST");
   if (kind && argument === undefined) throw new UsageError(`--type needs the name of a ${kind}`);
   const connection = await invocation.connect();
   const snapshot = await takeSnapshot(connection);
@@ -58,10 +58,10 @@ async function resolveTarget(
 export const WHY_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--type <type>", "Only look for an object of this type (service, task, node)")
+      .option("--type <type>", "Only look for an object of this type (service, task, node, host)")
       .addHelpText(
         "after",
-        "\nThe nodes, the history and the logs have 3s to respond, or --timeout if that is\nset.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why host3 --format json",
+        "\nThe nodes, the history and the logs have 3s to respond, or --timeout if that is\nset.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
       );
   },
   run: why,

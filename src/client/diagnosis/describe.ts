@@ -1,16 +1,19 @@
 /** The part of an explanation that follows from a snapshot alone. This module is pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeStatus_State as NodeState,
   PortConfig_PublishMode as PublishMode,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { certificateState } from "../../model/host-certificate.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
+import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { DriftScope } from "./drift.js";
 import type { Explanation, Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
@@ -20,6 +23,8 @@ import { moveProblems } from "./move-problems.js";
 import { nodeDiagnosis, quorumProblems } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { findProblems, problemsOf } from "./problems.js";
+import { routeProblems } from "./route-problems.js";
+import { routesOf } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
 import { counted, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
@@ -28,8 +33,8 @@ export interface Description extends Pick<Explanation, "subject" | "summary" | "
   readonly isChanging: boolean;
   /** What to ask the data plane about; undefined when the object has nothing there. */
   readonly driftScope: DriftScope | undefined;
-  /** Whose history to read. */
-  readonly historyOf: { readonly serviceId: string } | { readonly nodeId: string };
+  /** Whose history to read, if any. */
+  readonly historyOf: { readonly serviceId: string } | { readonly nodeId: string } | undefined;
 }
 
 /** @param leaderlessMs for how long the managers have had no leader @throws NotFoundError */
@@ -43,12 +48,12 @@ export function describe(
     if (object === undefined) throw new NotFoundError(`no such ${kind}: ${id}`);
     return object;
   };
-  const description =
-    kind === "service"
-      ? describeService(snapshot, found(snapshot.services.get(id)), nowMs)
-      : kind === "task"
-        ? describeTask(snapshot, found(snapshot.tasks.get(id)), nowMs)
-        : describeNode(snapshot, found(snapshot.nodes.get(id)), nowMs);
+  const description = {
+    service: () => describeService(snapshot, found(snapshot.services.get(id)), nowMs),
+    task: () => describeTask(snapshot, found(snapshot.tasks.get(id)), nowMs),
+    node: () => describeNode(snapshot, found(snapshot.nodes.get(id)), nowMs),
+    host: () => describeHost(snapshot, id, nowMs),
+  }[kind]();
   const quorum = quorumProblems(snapshot, nowMs, leaderlessMs);
   // Without a leader, all the rest is out of date.
   const problems =
@@ -59,22 +64,30 @@ export function describe(
 function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: number): Description {
   const { id } = service;
   const the = { snapshot, service, nowMs };
-  const { slots, summary, isComplete, problems } = diagnoseService(the);
+  const diagnosis = diagnoseService(the);
+  const { slots, summary, isComplete, problems } = diagnosis;
+  const { byService, certificates } = routesOf(snapshot);
+  const routes = byService.get(id) ?? [];
+  const awaitsCertificate = routes
+    .flatMap(({ host }) => certificates.get(host) ?? [])
+    .some((certificate) => certificateState(certificate, nowMs) === "missing");
   const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.filter(isNetworked) : []));
-  // Every node passes the connections to a published port on through its tunnels.
-  const isInMesh =
-    running.length > 0 && service.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS);
+  // Every node passes the connections to a published port on through its tunnels, as proxies do with requests.
+  const isPublished = service.endpoint?.ports.some((port) => port.publishMode === PublishMode.INGRESS);
+  const isInMesh = running.length > 0 && (isPublished || routes.length > 0);
   const paths = pathProblems(snapshot, [...snapshot.nodes.values()], nowMs);
   return {
     subject: { ...serviceSubject(service), kind: "service" },
     summary,
     problems: [
       ...problems.map(({ problem }) => problem),
+      ...routeProblems(the, diagnosis),
+      ...routeWayProblems(snapshot, routes, nowMs),
       ...problemsOf(moveProblems(snapshot, nowMs), id),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),
-    isChanging: !isComplete || isUpdating(service),
+    isChanging: !isComplete || isUpdating(service) || awaitsCertificate,
     driftScope: running.length > 0 ? { serviceId: id } : undefined,
     historyOf: { serviceId: id },
   };

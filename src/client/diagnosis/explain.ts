@@ -1,4 +1,5 @@
 /** Explains one object: what the snapshot says, joined with the answers of the nodes, the history and the logs, which are asked at the same time. */
+
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { Timeout } from "../../async/timeout.js";
@@ -17,6 +18,7 @@ import { type Description, describe } from "./describe.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
 import { isDown } from "./facts.js";
+import { INGRESS_UNKNOWN, routesOf } from "./routes.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 
 /** How long each source has to answer. */
@@ -30,7 +32,7 @@ const MAX_LINE_LENGTH = 1000;
 const MAX_DRIFTED_NODES = 3;
 
 /**
- * Explains a service, a task or a node. A source that fails or is late is named in the result.
+ * Explains a service, a task, a node or a host name. A source that fails or is late is named in the result.
  * @throws NotFoundError when the snapshot has no such object
  */
 export async function explain(
@@ -46,13 +48,15 @@ export async function explain(
   const [drift, history, gap, logs] = await Promise.all([
     ask("data plane", connection, limitMs, async (c) => driftScope && surveyDrift(c, snapshot, driftScope, limitMs)),
     ask("history", connection, limitMs, (c) => recentEvents(c, snapshot, description)),
-    ask("history", connection, limitMs, whyNotRecording),
+    ask("history", connection, limitMs, async (c) => description.historyOf && whyNotRecording(c)),
     ask("logs", connection, limitMs, (c) => taskOutput(c, snapshot, taskId)),
   ]);
   const problems = withDrift(description.problems, drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? []);
   const errors = problems.filter(({ severity }) => severity === "error");
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
   const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];
+  const isRouted = target.kind === "host" || routesOf(snapshot).byService.has(target.id);
+  if (!snapshot.ingress && isRouted) unanswered.push({ source: "ingress", reason: INGRESS_UNKNOWN });
   if (!snapshot.pins) unanswered.push({ source: "volumes", reason: "no leader of tswarm has answered" });
   if (history.answer && gap.answer) unanswered.push({ source: "history", reason: gap.answer });
   return {
@@ -100,6 +104,7 @@ async function recentEvents(
   snapshot: ClusterSnapshot,
   { historyOf }: Description,
 ): Promise<readonly PastEvent[]> {
+  if (!historyOf) return [];
   const past: PastEvent[] = [];
   for await (const event of readEvents(connection, { ...historyOf, last: EVENTS_READ })) {
     const { time, message, author, warning, serviceId } = event;

@@ -2,7 +2,8 @@
 import type { Problem } from "./problem.js";
 
 export interface Target {
-  readonly kind: "service" | "task" | "node";
+  readonly kind: "service" | "task" | "node" | "host";
+  /** A host has no id but its name, which a path may follow. */
   readonly id: string;
 }
 
@@ -15,6 +16,9 @@ export type Source =
   | "agent"
   | "engine"
   | "data plane"
+  | "routes"
+  | "certificate"
+  | "proxy"
   | "raft";
 
 export interface Finding {
@@ -39,7 +43,7 @@ export interface TaskOutput {
 }
 
 export interface Unanswered {
-  readonly source: Source | "history" | "logs";
+  readonly source: Source | "ingress" | "history" | "logs";
   readonly reason: string;
 }
 

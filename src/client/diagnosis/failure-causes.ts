@@ -8,6 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, humanDuration, timestampMs } from "../../api/time.js";
+import { askedTarget } from "../../model/http-targets.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
@@ -153,7 +154,7 @@ export function stuckCause(the: ServiceCase, task: Task): Cause {
   };
 }
 
-/** Explains a running task on whose published ports nothing listens. @returns also whether no published port is served at all */
+/** Explains a running task on whose published or routed ports nothing listens. @returns also whether its routes, or all its published ports, are dead */
 export function silentPortCause({ service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
   const { silent, listening, loopback } = portNoteOf(task)!;
   const name = serviceName(service);
@@ -162,9 +163,16 @@ export function silentPortCause({ service }: ServiceCase, task: Task): Cause & {
     return { ...port, protocol, target: `${port.targetPort}/${protocol}` };
   });
   const dead = ports.filter(({ target }) => silent.includes(target));
-  const isTotal = !ports.some(({ target }) => listening.includes(target));
+  const routed = `${askedTarget(task)?.port}/tcp`;
+  const isRouteDead = silent.includes(routed);
+  const isTotal =
+    isRouteDead || !(listening.includes(routed) || ports.some(({ target }) => listening.includes(target)));
   const published = dead.map(({ publishedPort }) => publishedPort).filter((port) => port > 0);
-  const leads = published.length > 0 ? `, the target of published port ${published.join(", ")}` : "";
+  const ways = [
+    isRouteDead && "its HTTP routes",
+    published.length > 0 && `published port ${published.join(", ")}`,
+  ].filter(Boolean);
+  const leads = ways.length > 0 ? `, the target of ${ways.join(" and of ")}` : "";
   const start = `nothing listens on port ${silent.join(", ")} in its tasks${leads}`;
   const logs = tsctl("service logs --tail 50", name);
   if (loopback.length > 0) {
@@ -174,7 +182,12 @@ export function silentPortCause({ service }: ServiceCase, task: Task): Cause & {
   if (listening.length === 0) return { text: `${start}: they listen on no port at all`, command: logs, isTotal };
   const text = `${start}: they listen on ${listening.join(", ")}`;
   const [port] = dead;
-  const spare = listening.filter((one) => one.endsWith(`/${port?.protocol}`) && ports.every((p) => p.target !== one));
+  const spare = listening.filter(
+    (one) => one.endsWith(isRouteDead ? "/tcp" : `/${port?.protocol}`) && ports.every((p) => p.target !== one),
+  );
+  if (isRouteDead && spare.length === 1) {
+    return { text, command: tsctl(`service update --http-port ${Number.parseInt(spare[0]!, 10)}`, name), isTotal };
+  }
   // The command below names no addresses.
   if (restrictsPorts(service.spec)) return { text, command: logs, isTotal };
   if (!port?.publishedPort || dead.length > 1 || spare.length !== 1) return { text, command: logs, isTotal };

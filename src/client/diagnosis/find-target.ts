@@ -1,21 +1,52 @@
-/** Finds the service, task or node that a word means. This module is pure. */
+/** Finds the service, task, node or host name that a word means. This module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { taskName as fullTaskName } from "../../model/labels/task-label.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
-import { ClientError } from "../failure.js";
+import { ClientError, NotFoundError } from "../failure.js";
 import { createdMs, nodeName, serviceName, taskName } from "../objects.js";
 import { type Candidate, pickOne } from "../resolve.js";
 import type { Target } from "./explanation.js";
+import { parseSite, routesOf, routesOfHost } from "./routes.js";
 import { shownTaskName } from "./wording.js";
 
-export const TARGET_KINDS = ["service", "task", "node"] as const;
+export const TARGET_KINDS = ["service", "task", "node", "host"] as const;
 
 /**
- * Finds an object by its id, its name or a prefix of its id. The name of a slot, such as `web.1`, means its newest task.
+ * Finds an object by its id, its name or a prefix of its id. The name of a slot, such as `web.1`, means its newest task. A word that is none of these may be a host
+ * name or a URL.
  * @param kind limits the search
  * @throws NotFoundError, and ClientError when several objects fit
  */
 export function findTarget(snapshot: ClusterSnapshot, argument: string, kind?: Target["kind"]): Target {
+  const host = kind === undefined || kind === "host" ? hostTarget(snapshot, argument, kind === "host") : undefined;
+  if (kind === "host" && !host) {
+    throw new ClientError(
+      `${JSON.stringify(argument)} is not a host name or a URL, such as https://shop.example.com/api`,
+    );
+  }
+  try {
+    return kind === "host" && host ? host : findObject(snapshot, argument, kind);
+  } catch (error) {
+    if (host && error instanceof NotFoundError) return host;
+    throw error;
+  }
+}
+
+/** A mistyped name of a task or a node also has dots, and must stay an error. So a name that is not routed counts only where it can hardly be one. */
+function hostTarget(snapshot: ClusterSnapshot, argument: string, isMeant: boolean): Target | undefined {
+  const site = parseSite(argument);
+  if (!site) return undefined;
+  const routes = routesOf(snapshot);
+  const [first, ...rest] = site.host.split(".");
+  const isLikeTask = [...snapshot.services.values()].some((one) => serviceName(one) === first) && rest.length === 1;
+  const isLikeHost =
+    /\.[a-z][a-z-]+$/.test(site.host) && !isLikeTask && (routes.state === "on" || routes.all.length > 0);
+  const isHost = isMeant || argument.includes("://") || isLikeHost || routesOfHost(routes, site.host).length > 0;
+  return isHost ? { kind: "host", id: site.host + site.path } : undefined;
+}
+
+function findObject(snapshot: ClusterSnapshot, argument: string, kind: Target["kind"] | undefined): Target {
   const tasks = [...snapshot.tasks.values()];
   const isNamed = (task: Task) =>
     [shownTaskName(snapshot, task), taskName(task), fullTaskName(task)].includes(argument);

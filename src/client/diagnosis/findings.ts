@@ -29,7 +29,9 @@ import { heldBy } from "../volumes/volume-states.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import type { Finding, Source } from "./explanation.js";
 import { changedMs, engineProblem, errorText, isDown, nodeLabel, type ServiceCase } from "./facts.js";
+import { nodeProxyFindings, routeFindings } from "./ingress-findings.js";
 import { quorumOf } from "./node-problems.js";
+import { routesOf } from "./routes.js";
 import { isFailure, type Slot } from "./slots.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 
@@ -64,6 +66,7 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     ...volumeFindings(the),
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
     ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),
+    ...routeFindings(snapshot, routesOf(snapshot).byService.get(service.id) ?? [], nowMs, service),
   ]);
 }
 
@@ -122,6 +125,7 @@ export function nodeFindings(snapshot: ClusterSnapshot, node: Node, nowMs: numbe
       readable(snapshot, problem ? `no containers: ${problem}` : (nodeLabel(node, ENGINE_LABEL) ?? "")),
     ),
     ...pathNotesOf(node).flatMap((note) => wrong("data plane", readable(snapshot, note))),
+    ...nodeProxyFindings(snapshot, node.id),
     ...(node.managerStatus ? [{ source: "raft", isWrong: unreachable.includes(node), text: raft } as const] : []),
   ]);
 }
@@ -205,11 +209,14 @@ const SOURCES: readonly Source[] = [
   "agent",
   "engine",
   "data plane",
+  "routes",
+  "certificate",
+  "proxy",
   "raft",
 ];
 
 /** Sorts findings in the order in which a task passes their sources, and cuts each source short. */
-function limited(findings: readonly Finding[]): readonly Finding[] {
+export function limited(findings: readonly Finding[]): readonly Finding[] {
   return SOURCES.flatMap((source) => {
     const own = findings.filter((finding) => finding.source === source);
     if (own.length <= MAX_LINES) return own;

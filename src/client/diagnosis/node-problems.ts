@@ -1,4 +1,5 @@
 /** Finds the problems of nodes and of the managers' quorum. This module is pure. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -7,7 +8,7 @@ import {
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { ENGINE_LABEL, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
+import { ENGINE_LABEL, hasFeature, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
@@ -16,10 +17,12 @@ import { nameList } from "../name-list.js";
 import { diskProblem, networkProblems } from "../node-remarks.js";
 import { engineProblem, isDown, nodeLabel } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
+import { routesOf } from "./routes.js";
 import {
   CLUSTER,
   counted,
   hostOf,
+  LIST_INGRESS,
   nodeArgument,
   nodeSubject,
   onHost,
@@ -28,7 +31,17 @@ import {
   tsctl,
 } from "./wording.js";
 
-export type NodeTrouble = "down" | "silent" | "engine" | "manager" | "path" | "disk" | "balancer" | "subnet" | "clone";
+export type NodeTrouble =
+  | "down"
+  | "silent"
+  | "engine"
+  | "manager"
+  | "path"
+  | "disk"
+  | "balancer"
+  | "subnet"
+  | "clone"
+  | "proxy";
 
 export interface NodeProblem {
   readonly trouble: NodeTrouble;
@@ -49,6 +62,8 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
   const clashes = networkProblems([...snapshot.networks.values()]);
   const runsContainers = [...snapshot.services.values()].some(({ spec }) => containerOf(spec?.task));
   const quorum = quorumOf(snapshot);
+  const { proxies } = routesOf(snapshot);
+  const hasProxy = servingProxies(snapshot) > 0;
   return (node) => {
     const found: NodeProblem[] = [];
     const add = (trouble: NodeTrouble, summary: string, cause: string, command: string, more?: Partial<Problem>) => {
@@ -101,12 +116,24 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       add("balancer", "the node does not use the cluster's load balancer", balancer, onHost(node, "tsctl doctor"));
     const [clash] = clashes(node);
     if (clash) add("subnet", "a subnet of the cluster is also in use outside", clash, "tsctl net ls");
+    const proxy = proxies.get(node.id)?.problem;
+    if (proxy) {
+      const severity = hasProxy ? "warning" : "error";
+      const command = hasFeature(node.description, "http-routes") ? onHost(node, "tsctl doctor") : LIST_INGRESS;
+      add("proxy", "its proxy does not serve the current routes", proxy, command, { severity });
+    }
     const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
     if (message.includes("has the identity of this node")) {
       add("clone", "two hosts claim to be this node", notes.join(NOTE_SEPARATOR), tsctl("node inspect", node.id));
     }
     return found;
   };
+}
+
+/** Counts the proxies that serve the current routes, or are about to. */
+export function servingProxies(snapshot: ClusterSnapshot): number {
+  const proxies = [...routesOf(snapshot).proxies.values()];
+  return proxies.filter(({ nodeId, problem }) => problem === "" && !isDown(snapshot.nodes.get(nodeId))).length;
 }
 
 /** Returns the services that have a task with a network on the node. */

@@ -14,7 +14,7 @@ import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
-import { counted, hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
+import { counted, hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 
 const MIB = 2 ** 20;
 /** The least memory that a task may reserve. */
@@ -98,6 +98,10 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
     };
   }
   if (said.includes("host-mode port already in use")) return hostPortCause(the, task, usable);
+  if (said.includes("used by the ingress proxy")) {
+    const text = "it publishes port 80 or 443 in host mode, which the ingress proxy has on every node that may run it";
+    return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
+  }
   if (said.includes("unsupported platform")) {
     const wanted = (task.spec?.placement?.platforms ?? []).map(({ os, architecture }) => `${os}/${architecture}`);
     const had = usable.map(({ description }) => `${description?.platform?.os}/${description?.platform?.architecture}`);

@@ -1,5 +1,5 @@
 export interface Subject {
-  readonly kind: "cluster" | "service" | "node" | "network" | "volume";
+  readonly kind: "cluster" | "service" | "node" | "network" | "volume" | "host";
   readonly id: string;
   readonly name: string;
 }

@@ -1,16 +1,18 @@
 /** Finds what is wrong in a cluster. A cause that many objects suffer from is one problem. This module is pure. */
+
 import { getOrAdd } from "../../collections/get-or-add.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
+import { ingressProblems } from "./ingress-problems.js";
 import { moveProblems } from "./move-problems.js";
 import { type NodeProblem, type NodeTrouble, nodeDiagnosis, quorumProblems } from "./node-problems.js";
 import type { Problem, Subject } from "./problem.js";
+import { routeProblems } from "./route-problems.js";
+import { routesOf } from "./routes.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
-import { CLUSTER } from "./wording.js";
+import { CLUSTER, MAX_ALIKE } from "./wording.js";
 
-/** More nodes than this with the same trouble are one problem of the cluster. */
-const MAX_ALIKE = 3;
 /** The limit on the services whose trouble a problem spells out. */
 const MAX_EFFECTS = 3;
 /** The troubles of a node that keep its tasks from running. */
@@ -25,6 +27,7 @@ const OF_MANY_NODES: Readonly<Record<NodeTrouble, string>> = {
   balancer: "do not use the cluster's load balancer",
   subnet: "have routes into a subnet of the cluster",
   clone: "are each claimed by two hosts",
+  proxy: "have problems with their proxies",
 };
 
 /**
@@ -41,7 +44,10 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
   for (const service of snapshot.services.values()) {
     // The trouble of a pre-start step is that of its service.
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
-    for (const found of diagnoseService({ snapshot, service, nowMs }).problems) {
+    const the = { snapshot, service, nowMs };
+    const diagnosis = diagnoseService(the);
+    own.push(...routeProblems(the, diagnosis));
+    for (const found of diagnosis.problems) {
       const { blames } = found;
       if (blames && (blames.kind === "network" || outages.has(blames.id)))
         getOrAdd(victims, blames.id, () => []).push(found);
@@ -61,6 +67,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
       return hurt ? networkProblem({ kind: "network", id: network.id, name: networkName(network) }, hurt) : [];
     }),
     ...moveProblems(snapshot, nowMs),
+    ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),
     ...own,
   ]);
 }
@@ -70,7 +77,7 @@ export function problemsOf(problems: readonly Problem[], id: string): readonly P
   return problems.filter(({ subject, affected }) => subject.id === id || affected?.some((one) => one.id === id));
 }
 
-const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "service"];
+const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "service", "host"];
 
 /** Sorts errors before warnings, and what others depend on before services. */
 export function worstFirst(problems: readonly Problem[]): readonly Problem[] {

@@ -8,6 +8,11 @@ import type { Subject } from "./problem.js";
 
 export const CLUSTER: Subject = { kind: "cluster", id: "", name: "cluster" };
 
+/** More nodes or hosts than this with the same trouble are one problem of the cluster. */
+export const MAX_ALIKE = 3;
+export const LIST_INGRESS = "tsctl ingress ls";
+export const ENABLE_INGRESS = "tsctl ingress enable --email ADDRESS";
+
 /** The limit on a text that a node or a program has written. */
 const MAX_TEXT_LENGTH = 600;
 /** Matches an id, and the slot's name that precedes it in the full name of a task. */
@@ -19,6 +24,10 @@ export function serviceSubject(service: Service): Subject {
 
 export function nodeSubject(node: Node): Subject {
   return { kind: "node", id: node.id, name: nodeName(node) || node.id };
+}
+
+export function hostSubject(name: string): Subject {
+  return { kind: "host", id: name, name };
 }
 
 /** Returns a node's host name; its id when it has none or was removed. */

@@ -4,13 +4,21 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { pause, Wakeup } from "../../async/wakeup.js";
-import { askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
+import { askForIngress, askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
 import { MirroredObjects } from "./mirrored-objects.js";
 
 const { WATCH_ACTION_CREATE, WATCH_ACTION_UPDATE, WATCH_ACTION_REMOVE } = WatchActionKind;
-const KINDS = ["node", "service", "task", "network", "tswarm.volume-pin", "tswarm.volume-move"];
+const KINDS = [
+  "node",
+  "service",
+  "task",
+  "network",
+  "tswarm.volume-pin",
+  "tswarm.volume-move",
+  "tswarm.ingress-settings",
+];
 const WATCH: WatchRequest = {
   entries: KINDS.map((kind) => ({
     kind,
@@ -22,9 +30,11 @@ const WATCH: WatchRequest = {
 };
 const MANAGERS = nodesRequest({ roles: [NodeRole.MANAGER] });
 
-/** The least time between two snapshots, and between two lists of pins, however often the cluster changes. */
+/** The least time between two snapshots, and between two questions to the leader, however often the cluster changes. */
 const SNAPSHOT_PAUSE_MS = 200;
-const PINS_PAUSE_MS = 500;
+const LEADER_PAUSE_MS = 500;
+/** Counts, proxies and orders change without a write, so the ingress is polled: rarely while it is off, which a write ends. */
+const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** The delay before the objects are listed again after an error. */
 const RETRY_MS = 1000;
 /** A watch is silent both when nothing changes and when its manager is frozen, so the manager is asked a small question. */
@@ -41,9 +51,12 @@ export class ClusterMirror {
   readonly #objects = new MirroredObjects();
   readonly #objectsChanged = new Wakeup();
   readonly #pinsOutdated = new Wakeup();
+  readonly #ingressOutdated = new Wakeup();
   readonly #snapshotTaken = new Wakeup();
   #snapshot: ClusterSnapshot | undefined;
   #isListed = false;
+  /** What the last leader that answered has said. */
+  #isIngressOn = false;
   #watchProblem = "";
   #probeProblem = "";
 
@@ -63,7 +76,13 @@ export class ClusterMirror {
 
   /** Follows the cluster, through all errors, until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#follow(signal), this.#followPins(signal), this.#probe(signal), this.#publish(signal)]);
+    await Promise.all([
+      this.#follow(signal),
+      this.#followPins(signal),
+      this.#followIngress(signal),
+      this.#probe(signal),
+      this.#publish(signal),
+    ]);
   }
 
   /** Resolves when the snapshot is another one than that which was seen, when the time is up, or when the signal is aborted. */
@@ -92,7 +111,9 @@ export class ClusterMirror {
       for (const event of events) {
         this.#objects.apply(event);
         // The list of pins also names the services of each volume, and the managers that are too old.
-        if (event.object?.Object?.$case !== "task") this.#pinsOutdated.wake();
+        const kind = event.object?.Object?.$case;
+        if (kind !== "task") this.#pinsOutdated.wake();
+        if (kind === "resource" || (kind === "service" && this.#isIngressOn)) this.#ingressOutdated.wake();
       }
       this.#objectsChanged.wake();
     }
@@ -100,18 +121,21 @@ export class ClusterMirror {
 
   async #list(): Promise<void> {
     const connection = this.#connection;
-    const [nodes, services, tasks, networks, pins] = await Promise.all([
+    const [nodes, services, tasks, networks, pins, ingress] = await Promise.all([
       listNodes(connection),
       listServices(connection),
       listTasks(connection),
       listNetworks(connection),
       askForPins(connection),
+      askForIngress(connection),
     ]);
     this.#objects.replace({ nodes, services, tasks, networks });
     this.#objects.setPins(pins);
+    this.#objects.setIngress(ingress);
     this.#isListed = true;
     this.#watchProblem = "";
     if (!pins) this.#pinsOutdated.wake();
+    if (!ingress || ingress.settings?.isEnabled) this.#ingressOutdated.wake();
   }
 
   async #followPins(signal: AbortSignal): Promise<void> {
@@ -121,7 +145,18 @@ export class ClusterMirror {
       const pins = await askForPins(this.#connection).catch(() => undefined);
       if (this.#objects.setPins(pins)) this.#objectsChanged.wake();
       if (!pins) this.#pinsOutdated.wake();
-      await pause(pins ? PINS_PAUSE_MS : RETRY_MS, signal);
+      await pause(pins ? LEADER_PAUSE_MS : RETRY_MS, signal);
+    }
+  }
+
+  async #followIngress(signal: AbortSignal): Promise<void> {
+    for (let seen = 0; ; ) {
+      seen = await this.#ingressOutdated.after(seen, signal, INGRESS_INTERVAL_MS[this.#isIngressOn ? "on" : "off"]);
+      if (signal.aborted) return;
+      const ingress = await askForIngress(this.#connection).catch(() => undefined);
+      if (ingress) this.#isIngressOn = ingress.settings?.isEnabled ?? false;
+      if (this.#objects.setIngress(ingress)) this.#objectsChanged.wake();
+      await pause(LEADER_PAUSE_MS, signal);
     }
   }
 

@@ -1,8 +1,10 @@
 /** The objects of a mirror, and how lists and the events of a watch change them. This module does no I/O. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchMessage_Event } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListPinsResponse } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterSnapshot, snapshotOf } from "../cluster-snapshot.js";
 
@@ -21,6 +23,7 @@ export class MirroredObjects {
   readonly #tasks = new Map<string, Task>();
   readonly #networks = new Map<string, Network>();
   #pins: ListPinsResponse | undefined;
+  #ingress: IngressStatus | undefined;
 
   snapshot(): ClusterSnapshot {
     return snapshotOf({
@@ -29,6 +32,7 @@ export class MirroredObjects {
       tasks: this.#tasks.values(),
       networks: this.#networks.values(),
       pins: this.#pins,
+      ingress: this.#ingress,
     });
   }
 
@@ -51,6 +55,13 @@ export class MirroredObjects {
   setPins(pins: ListPinsResponse | undefined): boolean {
     if (isDeepStrictEqual(pins, this.#pins)) return false;
     this.#pins = pins;
+    return true;
+  }
+
+  /** @returns whether it differs from the known one */
+  setIngress(ingress: IngressStatus | undefined): boolean {
+    if (isDeepStrictEqual(ingress, this.#ingress)) return false;
+    this.#ingress = ingress;
     return true;
   }
 

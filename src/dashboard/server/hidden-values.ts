@@ -26,6 +26,7 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       tasks: [...snapshot.tasks.values()].map(viewerTask),
       networks: snapshot.networks.values(),
       pins: snapshot.pins,
+      ingress: snapshot.ingress,
     }),
   );
 }

@@ -1,0 +1,104 @@
+/** Finds the host names whose certificates are missing, not renewed or about to expire. An order that is under way is no problem. This module is pure. */
+import { CertificateCause, type CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { certificateState, expiresSoon, secretOf } from "../../model/host-certificate.js";
+import { quote } from "../../model/text/shell-quote.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import type { Problem } from "./problem.js";
+import { routesOf, servicesOf } from "./routes.js";
+import { CLUSTER, hostSubject, LIST_INGRESS, MAX_ALIKE, readable, serviceSubject, tsctl } from "./wording.js";
+
+export interface CertificateTrouble {
+  /** It is equal for the hosts that probably have the same cause. */
+  readonly likeness: string;
+  readonly problem: Problem;
+}
+
+/** @returns nothing for a certificate that is in order */
+export function certificateTrouble(
+  snapshot: ClusterSnapshot,
+  certificate: CertificateStatus,
+  nowMs: number,
+): CertificateTrouble | undefined {
+  const { host, problem, notAfter } = certificate;
+  const state = certificateState(certificate, nowMs);
+  const secret = secretOf(certificate);
+  const isDue = state === "expired" || (state === "valid" && secret !== undefined && expiresSoon(certificate, nowMs));
+  if (!problem && !isDue) return undefined;
+  const services = servicesOf(routesOf(snapshot).byHost.get(host) ?? []).map(serviceSubject);
+  const left = humanDuration(timestampMs(notAfter) - nowMs);
+  const summaries = {
+    missing: "it has no certificate",
+    expired: "its certificate has expired",
+    valid: `its certificate ${problem ? "is not renewed, and " : ""}expires in ${left}`,
+  };
+  const replace = tsctl("service update --http-certificate secret:NEW", services[0]?.name ?? "SERVICE");
+  const help = problem
+    ? { cause: readable(snapshot, causeText(certificate, nowMs)), command: commandOf(problem.cause, host) }
+    : secret === undefined
+      ? { cause: "the leader is obtaining a new one", command: LIST_INGRESS }
+      : { cause: `it comes from secret ${secret}, which nothing renews: put a new one in a secret`, command: replace };
+  return {
+    likeness: `${state === "valid" ? "due" : "missing"}/${problem?.cause ?? secret ?? ""}`,
+    problem: {
+      key: `ingress/certificate/${host}`,
+      severity: state === "valid" ? "warning" : "error",
+      subject: hostSubject(host),
+      affected: services,
+      summary: summaries[state],
+      ...help,
+      sinceMs: state === "expired" ? timestampMs(notAfter) : undefined,
+    },
+  };
+}
+
+/** Returns why a certificate is missing or not renewed, with the remedy; empty when nothing has failed. */
+function causeText({ problem, nextAttempt }: CertificateStatus, nowMs: number): string {
+  const waitMs = timestampMs(nextAttempt) - nowMs;
+  const next = waitMs >= 1000 && `the next attempt is in ${humanDuration(waitMs)}`;
+  return [problem?.text, problem?.remedy, next].filter(Boolean).join("; ");
+}
+
+function commandOf(cause: CertificateCause, host: string): string {
+  switch (cause) {
+    case CertificateCause.CERTIFICATE_NO_ADDRESS:
+    case CertificateCause.CERTIFICATE_POINTS_ELSEWHERE:
+      return `getent ahosts ${quote(host)}`;
+    case CertificateCause.CERTIFICATE_PORT_CLOSED:
+      return `curl --head ${quote(`http://${host}/`)}`;
+    case CertificateCause.CERTIFICATE_BAD_SECRET:
+      return "tsctl secret ls";
+    default:
+      return LIST_INGRESS;
+  }
+}
+
+/** Lists the problems of certificates. Many hosts with the same cause are one problem, with the cause and the command of the first. */
+export function certificateProblems(
+  snapshot: ClusterSnapshot,
+  certificates: Iterable<CertificateStatus>,
+  nowMs: number,
+): readonly Problem[] {
+  const alike = new Map<string, Problem[]>();
+  for (const certificate of certificates) {
+    const trouble = certificateTrouble(snapshot, certificate, nowMs);
+    if (trouble) getOrAdd(alike, trouble.likeness, () => []).push(trouble.problem);
+  }
+  return [...alike].flatMap(([likeness, problems]) => {
+    if (problems.length <= MAX_ALIKE) return problems;
+    const first = problems[0]!;
+    const hosts = problems.map(({ subject }) => subject);
+    const services = new Map(problems.flatMap(({ affected = [] }) => affected).map((one) => [one.id, one]));
+    const what = first.severity === "error" ? "have no valid certificate" : "have certificates that are not renewed";
+    return {
+      ...first,
+      key: `ingress/certificates/${likeness}`,
+      subject: CLUSTER,
+      affected: [...services.values(), ...hosts],
+      summary: `${hosts.length} hosts ${what}: ${nameList(hosts.map(({ name }) => name))}`,
+      cause: `${first.subject.name}: ${first.cause}`,
+    };
+  });
+}

@@ -1,0 +1,126 @@
+/** Follows a request for a host name through the ingress: to its route, its certificate, the proxies, and the tasks. This module is pure. */
+import { certificateState } from "../../model/host-certificate.js";
+import { HTTP_HOST_LABEL, HTTP_PATH_LABEL } from "../../model/http-routes.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { NotFoundError } from "../failure.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import type { Description } from "./describe.js";
+import { limited } from "./findings.js";
+import { routeFindings } from "./ingress-findings.js";
+import { ingressProblems } from "./ingress-problems.js";
+import { nodeDiagnosis } from "./node-problems.js";
+import type { Problem } from "./problem.js";
+import { routeProblems } from "./route-problems.js";
+import {
+  activeTasksOf,
+  claimsOf,
+  type HttpRoute,
+  parseSite,
+  routesOf,
+  routesOfHost,
+  routesOfSite,
+  routingOf,
+  type Site,
+  servicesOf,
+  siteName,
+} from "./routes.js";
+import { diagnoseService } from "./service-problems.js";
+import { counted, hostSubject, MAX_ALIKE, tsctl } from "./wording.js";
+
+/** The limit on the services whose problems the page of a host shows. */
+const MAX_SERVICES = 10;
+
+/** @param name a host name, which a path may follow @throws NotFoundError when it is none */
+export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: number): Description {
+  const site = parseSite(name);
+  if (!site) throw new NotFoundError(`no such host: ${name}`);
+  const all = routesOf(snapshot);
+  const routes = routesOfSite(all, site);
+  const subject = { kind: "host", id: name, name } as const;
+  if (routes.length === 0) {
+    const others = routesOfHost(all, site.host);
+    const problem = unrouted(snapshot, site, others);
+    const findings = limited(routeFindings(snapshot, others, nowMs));
+    const unasked = { driftScope: undefined, historyOf: undefined };
+    return { subject, summary: problem.summary, problems: [problem], findings, isChanging: false, ...unasked };
+  }
+  const services = servicesOf(routes);
+  const diagnoses = services.slice(0, MAX_SERVICES).map((service) => {
+    const the = { snapshot, service, nowMs };
+    const diagnosis = diagnoseService(the);
+    return [...diagnosis.problems.map(({ problem }) => problem), ...routeProblems(the, diagnosis)];
+  });
+  const certificate = all.certificates.get(routes[0]!.host);
+  const hasCertificate = !certificate || certificateState(certificate, nowMs) === "valid";
+  const isServed = routes.every((route) => activeTasksOf(route) > 0);
+  const serviceId = services.length === 1 ? services[0]!.id : undefined;
+  return {
+    subject,
+    summary: summaryOf(routes, all.state === "on", hasCertificate),
+    problems: [
+      ...routeWayProblems(snapshot, routes, nowMs),
+      ...diagnoses.flat(),
+      ...rivalClaims(snapshot, routes, nowMs),
+    ],
+    findings: limited(routeFindings(snapshot, routes, nowMs)),
+    isChanging: all.state === "on" && !(hasCertificate && isServed),
+    driftScope: undefined,
+    historyOf: serviceId === undefined ? undefined : { serviceId },
+  };
+}
+
+/** Lists what is wrong on the way of requests to some routes: with the ingress, their certificates, and the proxy nodes. */
+export function routeWayProblems(
+  snapshot: ClusterSnapshot,
+  routes: readonly HttpRoute[],
+  nowMs: number,
+): readonly Problem[] {
+  if (routes.length === 0) return [];
+  const ofProxies = [...routesOf(snapshot).proxies.keys()]
+    .flatMap((id) => snapshot.nodes.get(id) ?? [])
+    .flatMap(nodeDiagnosis(snapshot, nowMs))
+    .flatMap(({ trouble, problem }) => (trouble === "proxy" ? problem : []));
+  return [...ofProxies.slice(0, MAX_ALIKE), ...ingressProblems(snapshot, routes, nowMs)];
+}
+
+/** Finds the services that claim one of these routes in vain, which explains why another one answers. */
+function rivalClaims(snapshot: ClusterSnapshot, routes: readonly HttpRoute[], nowMs: number): readonly Problem[] {
+  const names = new Set(routes.map(siteName));
+  const holders = servicesOf(routes);
+  return [...snapshot.services.values()]
+    .filter((service) => {
+      const routing = routingOf(service);
+      return routing && !holders.includes(service) && claimsOf(routing).some((claim) => names.has(siteName(claim)));
+    })
+    .slice(0, MAX_SERVICES)
+    .map((service) => ({ snapshot, service, nowMs }))
+    .flatMap((the) => routeProblems(the, diagnoseService(the)));
+}
+
+function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: boolean): string {
+  const services = servicesOf(routes);
+  const routed = `routed to ${nameList(services.map(serviceName))}`;
+  if (!isOn) return routed;
+  const shares = routes.flatMap((route) => route.shares).filter(({ weight }) => weight > 0);
+  const active = new Map(shares.map(({ service, backend }) => [service, backend?.activeTasks ?? 0]));
+  const tasks = [...active.values()].reduce((sum, count) => sum + count, 0);
+  return `${routed}, with ${counted(tasks, "active task")}${hasCertificate ? "" : " and no valid certificate"}`;
+}
+
+/** @param others the routes of the same host */
+function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
+  const off = routesOf(snapshot).state === "off" ? "; the ingress is not enabled either" : "";
+  const about = { key: `ingress/unrouted/${host}`, subject: hostSubject(host + path), sinceMs: undefined };
+  const why =
+    others.length > 0
+      ? {
+          cause: `the host's routes are only for ${nameList(others.map((route) => route.path))}; the label ${HTTP_PATH_LABEL} names a service's paths${off}`,
+          command: tsctl("service inspect", serviceName(servicesOf(others)[0]!)),
+        }
+      : {
+          cause: `no service has this name in its label ${HTTP_HOST_LABEL}; in a Compose file that belongs below deploy.labels${off}`,
+          command: tsctl("service update --http-port PORT --http-host-add", host, "SERVICE"),
+        };
+  return { ...about, severity: "error", summary: "no service routes it", ...why };
+}

@@ -1,0 +1,100 @@
+/** Lists what the ingress has recorded about routes and about a node's proxy. This module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { certificateState, secretOf } from "../../model/host-certificate.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import type { Finding } from "./explanation.js";
+import { isDown } from "./facts.js";
+import { hasManyErrors } from "./route-problems.js";
+import { activeTasksOf, type HttpRoute, percentOf, routesOf, routingOf, type Share, urlOf } from "./routes.js";
+import { counted, hostOf, readable } from "./wording.js";
+
+/** @param only limits the requests to those of this service */
+export function routeFindings(
+  snapshot: ClusterSnapshot,
+  routes: readonly HttpRoute[],
+  nowMs: number,
+  only?: Service,
+): readonly Finding[] {
+  const { state, certificates } = routesOf(snapshot);
+  const hosts = [...new Set(routes.map(({ host }) => host))];
+  const shares = new Map(routes.flatMap((route) => route.shares).map((share) => [share.service, share]));
+  const findings: readonly Finding[] = [
+    ...routes.map((route): Finding => {
+      const text = `${urlOf(route)} → ${route.shares.map((share) => shareText(route, share)).join(", ")}`;
+      return { source: "routes", isWrong: state === "on" && activeTasksOf(route) === 0, text };
+    }),
+    ...hosts
+      .flatMap((host) => certificates.get(host) ?? [])
+      .map((one): Finding => {
+        const isWrong = one.problem !== undefined || certificateState(one, nowMs) === "expired";
+        return {
+          source: "certificate",
+          isWrong,
+          text: readable(snapshot, `${one.host}: ${certificateText(one, nowMs)}`),
+        };
+      }),
+    ...(routes.length > 0 ? proxyFindings(snapshot) : []),
+    ...[...shares.values()].flatMap((share) => (only && share.service !== only ? [] : requestFindings(share))),
+  ];
+  // Only the first lines of a source are shown.
+  return findings.toSorted((a, b) => Number(b.isWrong) - Number(a.isWrong));
+}
+
+function shareText(route: HttpRoute, share: Share): string {
+  const { service, backend } = share;
+  const facts = [
+    route.shares.length > 1 && `${percentOf(route, share)}%`,
+    backend && counted(backend.activeTasks, "active task"),
+  ].filter(Boolean);
+  const port = routingOf(service)?.target.port;
+  return `${serviceName(service)}${port ? `:${port}` : ""}${facts.length > 0 ? ` (${facts.join(", ")})` : ""}`;
+}
+
+function certificateText(certificate: CertificateStatus, nowMs: number): string {
+  const { issuer, notAfter, nextAttempt, problem } = certificate;
+  const state = certificateState(certificate, nowMs);
+  if (state === "missing") return problem ? "none" : "one is being obtained";
+  const secret = secretOf(certificate);
+  const from = secret === undefined ? `issued by ${issuer}` : `from secret ${secret}`;
+  const leftMs = timestampMs(notAfter) - nowMs;
+  if (state === "expired") return `${from}, expired ${humanDuration(-leftMs)} ago`;
+  const waitMs = timestampMs(nextAttempt) - nowMs;
+  const renewal = waitMs > 0 ? `, to be renewed in ${humanDuration(waitMs)}` : ", being renewed";
+  return `${from}, expires in ${humanDuration(leftMs)}${nextAttempt && !problem ? renewal : ""}`;
+}
+
+function proxyFindings(snapshot: ClusterSnapshot): readonly Finding[] {
+  const { state, proxies } = routesOf(snapshot);
+  if (state === "unknown") return [];
+  if (state === "off") return [{ source: "proxy", isWrong: true, text: "the ingress is not enabled" }];
+  const all = [...proxies.values()];
+  const failing = all.filter(({ nodeId, problem }) => problem !== "" || isDown(snapshot.nodes.get(nodeId)));
+  const names = (some: typeof all) => nameList(some.map(({ nodeId }) => hostOf(snapshot, nodeId)));
+  const current = all.filter((one) => one.isCurrent && !failing.includes(one));
+  const text = `${current.length} of ${all.length} up to date${current.length > 0 ? `: ${names(current)}` : ""}`;
+  const isWrong = failing.length > 0 || all.length === 0;
+  return [{ source: "proxy", isWrong, text: failing.length > 0 ? `${text}; not ${names(failing)}` : text }];
+}
+
+function requestFindings({ service, backend }: Share): readonly Finding[] {
+  const counts = backend?.lastMinute;
+  if (!counts) return [];
+  const { requests, clientErrors, serverErrors } = counts;
+  const errors = requests > 0 ? `, ${clientErrors} with status 4xx, ${serverErrors} with 5xx` : "";
+  const text = `${serviceName(service)}: ${counted(requests, "request")} in the last minute${errors}`;
+  return [{ source: "proxy", isWrong: hasManyErrors(counts), text }];
+}
+
+export function nodeProxyFindings(snapshot: ClusterSnapshot, nodeId: string): readonly Finding[] {
+  const proxy = routesOf(snapshot).proxies.get(nodeId);
+  if (!proxy) return [];
+  const { version, problem, isCurrent } = proxy;
+  const program = version ? `HAProxy ${version}` : "HAProxy";
+  const text =
+    problem || (isCurrent ? `${program} serves the current routes` : `${program} is getting the current routes`);
+  return [{ source: "proxy", isWrong: problem !== "", text: readable(snapshot, text) }];
+}

@@ -1,0 +1,50 @@
+/** Finds the problems of the ingress as a whole, and those that concern certain routes. This module is pure. */
+import { CertificateCause } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { certificateProblems } from "./certificate-problems.js";
+import { servingProxies } from "./node-problems.js";
+import type { Problem } from "./problem.js";
+import { type HttpRoute, routesOf, servicesOf, siteName } from "./routes.js";
+import { CLUSTER, ENABLE_INGRESS, LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
+
+/** Routes may be prepared while another proxy still serves them, so this problem says nothing about the health of their services. */
+export const INGRESS_OFF_KEY = "ingress/off";
+
+/** Whether a problem is one of the ingress: of its routes, certificates or proxies. */
+export function isOfIngress({ key }: Problem): boolean {
+  return key.startsWith("ingress/") || key.endsWith("/proxy");
+}
+
+/** Lists what is wrong between the clients and the services of some routes. Single proxies have their problems as nodes. */
+export function ingressProblems(
+  snapshot: ClusterSnapshot,
+  routes: readonly HttpRoute[],
+  nowMs: number,
+): readonly Problem[] {
+  const { state, proxies, certificates } = routesOf(snapshot);
+  const about = { subject: CLUSTER, affected: servicesOf(routes).map(serviceSubject), sinceMs: undefined };
+  if (state === "off" && routes.length > 0) {
+    const summary = `nothing serves ${nameList(routes.map(siteName))}`;
+    const texts = { summary, cause: "the ingress is not enabled", command: ENABLE_INGRESS };
+    return [{ ...about, key: INGRESS_OFF_KEY, severity: "warning", ...texts }];
+  }
+  if (state !== "on") return [];
+  const isServed = servingProxies(snapshot) > 0;
+  const hosts = new Set(routes.map(({ host }) => host));
+  const ofCertificates = certificateProblems(
+    snapshot,
+    [...hosts]
+      .flatMap((host) => certificates.get(host) ?? [])
+      .filter(({ problem }) => isServed || problem?.cause !== CertificateCause.CERTIFICATE_NO_PROXY),
+    nowMs,
+  );
+  if (isServed) return ofCertificates;
+  const constraints = snapshot.ingress?.settings?.constraints.join(", ") ?? "";
+  const why =
+    proxies.size === 0
+      ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
+      : { cause: "each node that is chosen for it is down, or has a problem with its proxy", command: LIST_INGRESS };
+  const summary = "the ingress is enabled, but has no proxy that is in order";
+  return [{ ...about, key: "ingress/unserved", severity: "error", summary, ...why }, ...ofCertificates];
+}

@@ -1,0 +1,124 @@
+/** Finds what keeps HTTP requests from a service, or makes them fail. This module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import { timestampMs } from "../../api/time.js";
+import {
+  HTTP_HOST_LABEL,
+  HTTP_WEIGHT_LABEL,
+  HttpLabelError,
+  MAX_WEIGHT,
+  parseHttpRouting,
+} from "../../model/http-routes.js";
+import { askedTarget } from "../../model/http-targets.js";
+import { isUpdating } from "../convergence/assess.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import type { ServiceCase } from "./facts.js";
+import { rollBackCommand } from "./failure-causes.js";
+import type { Problem } from "./problem.js";
+import { activeTasksOf, type HttpRoute, routesOf, routingOf, siteName } from "./routes.js";
+import type { ServiceDiagnosis } from "./service-problems.js";
+import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
+
+type Trouble = Pick<Problem, "severity" | "summary" | "cause" | "command">;
+
+/** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
+const MANY_ERRORS = { part: 0.05, perMinute: 6 };
+/** How long after a change of a service its update may begin. */
+const UPDATE_GRACE_MS = 5000;
+
+/** @param diagnosis what is wrong with the service's tasks, whose effects are not repeated */
+export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
+  const { snapshot, service } = the;
+  if (service.spec?.annotations?.labels[HTTP_HOST_LABEL] === undefined) return [];
+  const routing = routingOf(service);
+  const routes = routesOf(snapshot);
+  if (routing && routes.state !== "on") return [];
+  const own = routes.byService.get(service.id) ?? [];
+  const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
+  const troubles = routing
+    ? {
+        claim: unmetClaims(the, own),
+        traffic: isExplained ? undefined : (withoutTasks(the, own, diagnosis) ?? serverErrors(the, own)),
+      }
+    : { labels: unreadableLabels(the) };
+  return Object.entries(troubles).flatMap(([kind, trouble]) => {
+    const about = { key: `ingress/${kind}/${service.id}`, subject: serviceSubject(service), sinceMs: undefined };
+    return trouble ? { ...about, ...trouble } : [];
+  });
+}
+
+/** The leader refuses such labels, but one of Docker or of an earlier release stores them. */
+function unreadableLabels({ snapshot, service }: ServiceCase): Trouble | undefined {
+  try {
+    parseHttpRouting(service.spec?.annotations?.labels ?? {});
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof HttpLabelError)) throw error;
+    const command = tsctl("service inspect", serviceName(service));
+    return { severity: "error", summary: "it has no route", cause: readable(snapshot, error.message), command };
+  }
+}
+
+/** A second claim is refused too, but a rollback never is. */
+function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): Trouble | undefined {
+  const [first, ...more] = snapshot.ingress?.unmet.filter(({ serviceId }) => serviceId === service.id) ?? [];
+  if (!first) return undefined;
+  const remedy = `change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both they share a route`;
+  return {
+    severity: own.length === 0 ? "error" : "warning",
+    summary: own.length === 0 ? "none of its routes is served" : "its routes are not served as its labels say",
+    cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}; ${remedy}`,
+    command: LIST_INGRESS,
+  };
+}
+
+function withoutTasks(the: ServiceCase, own: readonly HttpRoute[], diagnosis: ServiceDiagnosis): Trouble | undefined {
+  const dead = own.filter((route) => activeTasksOf(route) === 0 && isAnswerable(route, the.service));
+  const why = dead.length > 0 && inactiveCause(the, diagnosis);
+  if (!why) return undefined;
+  return { severity: "error", summary: `no task takes the requests for ${nameList(dead.map(siteName))}`, ...why };
+}
+
+/** A service of weight 0 is meant to get nothing. When all of a route are, the first stands for them. */
+function isAnswerable({ shares }: HttpRoute, service: Service): boolean {
+  const weighted = shares.filter(({ weight }) => weight > 0);
+  return (weighted.length > 0 ? weighted : shares.slice(0, 1)).some((share) => share.service === service);
+}
+
+/** @returns undefined while tasks are on their way */
+function inactiveCause(
+  { service, nowMs }: ServiceCase,
+  { slots, summary, isComplete }: ServiceDiagnosis,
+): Pick<Trouble, "cause" | "command"> | undefined {
+  const name = serviceName(service);
+  if (routingOf(service)?.weight === 0) {
+    const command = tsctl(`service update --http-weight ${MAX_WEIGHT}`, name);
+    return { cause: "every service of that route has the weight 0", command };
+  }
+  if (!isComplete || isUpdating(service)) return undefined;
+  const running = slots.flatMap(({ state, tasks }) => (state === "running" ? tasks.slice(0, 1) : []));
+  if (running.length === 0) {
+    const isScalable = service.spec?.mode?.$case === "replicated" && slots.length === 0;
+    return { cause: summary, command: isScalable ? tsctl("service scale", `${name}=1`) : tsctl("service ps", name) };
+  }
+  // The leader's count may be a moment older than the tasks, and an update a moment away.
+  if (running.some(askedTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;
+  return { cause: "its tasks were started before it had a route", command: tsctl("service update --force", name) };
+}
+
+function serverErrors(the: ServiceCase, own: readonly HttpRoute[]): Trouble | undefined {
+  const counts = own[0]?.shares.find(({ service }) => service === the.service)?.backend?.lastMinute;
+  if (!counts || !hasManyErrors(counts)) return undefined;
+  const { requests, serverErrors: errors } = counts;
+  return {
+    severity: errors >= requests / 2 ? "error" : "warning",
+    summary: `${Math.min(100, Math.round((100 * errors) / requests))}% of its requests fail`,
+    cause: `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from a proxy that got no answer from them`,
+    command: rollBackCommand(the) ?? tsctl("service logs --tail 50", serviceName(the.service)),
+  };
+}
+
+export function hasManyErrors({ requests, serverErrors: errors }: RequestCounts): boolean {
+  return requests > 0 && errors >= MANY_ERRORS.perMinute && errors > MANY_ERRORS.part * requests;
+}

@@ -1,0 +1,145 @@
+/** Looks up the HTTP routes of a snapshot. This module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/http-routes.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { byName } from "../objects.js";
+
+export interface Share {
+  readonly service: Service;
+  readonly weight: number;
+  /** Undefined unless the ingress is known to be on. */
+  readonly backend: BackendStatus | undefined;
+}
+
+export interface HttpRoute {
+  readonly host: string;
+  readonly path: string;
+  readonly isPlain: boolean;
+  readonly shares: readonly Share[];
+}
+
+/** What a browser asks for. */
+export interface Site {
+  readonly host: string;
+  /** Empty for the host as a whole. */
+  readonly path: string;
+}
+
+export interface Routes {
+  /** "unknown" while no leader that knows the ingress answers. The proxies then go on with what they have. */
+  readonly state: "on" | "off" | "unknown";
+  /** Those that are served; unless the ingress is on, those that the services' labels ask for. */
+  readonly all: readonly HttpRoute[];
+  readonly byHost: ReadonlyMap<string, readonly HttpRoute[]>;
+  readonly byService: ReadonlyMap<string, readonly HttpRoute[]>;
+  /** By host and by node id; both are empty unless the ingress is on. */
+  readonly certificates: ReadonlyMap<string, CertificateStatus>;
+  readonly proxies: ReadonlyMap<string, ProxyStatus>;
+}
+
+export const INGRESS_UNKNOWN =
+  "no leader that knows the ingress has answered: there is none, or it runs Docker or an earlier release";
+
+const ROUTES = new WeakMap<ClusterSnapshot, Routes>();
+
+export function routesOf(snapshot: ClusterSnapshot): Routes {
+  return getOrAdd(ROUTES, snapshot, () => {
+    const on = snapshot.ingress?.settings?.isEnabled ? snapshot.ingress : undefined;
+    const all = on ? servedRoutes(snapshot) : labelledRoutes(snapshot);
+    all.sort((a, b) => byName(a.host, b.host) || byName(a.path, b.path));
+    const byHost = new Map<string, HttpRoute[]>();
+    const byService = new Map<string, HttpRoute[]>();
+    for (const route of all) {
+      getOrAdd(byHost, route.host, () => []).push(route);
+      for (const { service } of route.shares) getOrAdd(byService, service.id, () => []).push(route);
+    }
+    return {
+      state: on ? "on" : snapshot.ingress ? "off" : "unknown",
+      ...{ all, byHost, byService },
+      certificates: new Map(on?.certificates.map((one) => [one.host, one])),
+      proxies: new Map(on?.proxies.map((one) => [one.nodeId, one])),
+    };
+  });
+}
+
+/** The status and the services were not read at the same moment, so a service may be gone. */
+function servedRoutes({ ingress, services }: ClusterSnapshot): HttpRoute[] {
+  return (ingress?.routes ?? []).flatMap(({ route, backends }) => {
+    const shares = (route?.shares ?? []).flatMap(({ serviceId, weight }, at) => {
+      const service = services.get(serviceId);
+      return service ? { service, weight, backend: backends[at] } : [];
+    });
+    return route && shares.length > 0 ? { host: route.host, path: route.path, isPlain: route.isPlain, shares } : [];
+  });
+}
+
+function labelledRoutes({ services }: ClusterSnapshot): HttpRoute[] {
+  const routes = new Map<string, HttpRoute & { readonly shares: Share[] }>();
+  for (const service of services.values()) {
+    const routing = routingOf(service);
+    if (!routing) continue;
+    const share = { service, weight: routing.weight ?? MAX_WEIGHT, backend: undefined };
+    const isPlain = routing.certificate.kind === "none";
+    for (const site of claimsOf(routing)) {
+      getOrAdd(routes, siteName(site), () => ({ ...site, isPlain, shares: [] })).shares.push(share);
+    }
+  }
+  return [...routes.values()];
+}
+
+export function routingOf({ spec }: Service): HttpRouting | undefined {
+  return serviceRouting(spec);
+}
+
+export function claimsOf({ hosts, paths }: HttpRouting): readonly Site[] {
+  return hosts.flatMap((host) => paths.map((path) => ({ host, path })));
+}
+
+/** Names a route or a site: `shop.example.com`, `shop.example.com/api`. */
+export function siteName({ host, path }: Site): string {
+  return path === "/" ? host : host + path;
+}
+
+export function urlOf(route: HttpRoute): string {
+  return `${route.isPlain ? "http" : "https"}://${siteName(route)}`;
+}
+
+/** Reads a host name, which may have a scheme, a port and a path, as the proxy would get them from a browser. */
+export function parseSite(text: string): Site | undefined {
+  const [, scheme, isWild, rest = ""] = /^([a-z][a-z\d+.-]*:\/\/)?(\*\.)?(.*)$/is.exec(text)!;
+  if (scheme && !/^https?:|^wss?:/i.test(scheme)) return undefined;
+  if (/\s/.test(rest) || !URL.canParse(`http://${rest}`)) return undefined;
+  const { hostname, pathname } = new URL(`http://${rest}`);
+  const host = hostname.replace(/\.$/, "");
+  if (!/^[\w-]+(\.[\w-]+)*$/.test(host)) return undefined;
+  return { host: (isWild ?? "") + host, path: rest.includes("/") ? pathname : "" };
+}
+
+/** Returns the routes of a host: its own, or else those of the wildcard that stands for it. */
+export function routesOfHost({ byHost }: Routes, host: string): readonly HttpRoute[] {
+  return byHost.get(host) ?? byHost.get(host.replace(/^[^.]+\./, "*.")) ?? [];
+}
+
+/** Returns the route that takes the requests for a path, or all routes of a host. */
+export function routesOfSite(routes: Routes, { host, path }: Site): readonly HttpRoute[] {
+  const ofHost = routesOfHost(routes, host);
+  if (path === "") return ofHost;
+  const fitting = ofHost.filter((route) => route.path === "/" || `${path}/`.startsWith(`${route.path}/`));
+  return fitting.sort((a, b) => b.path.length - a.path.length).slice(0, 1);
+}
+
+export function servicesOf(routes: readonly HttpRoute[]): readonly Service[] {
+  return [...new Set(routes.flatMap(({ shares }) => shares.map(({ service }) => service)))];
+}
+
+/** Counts the tasks that get a route's requests. */
+export function activeTasksOf({ shares }: HttpRoute): number {
+  return shares.reduce((sum, { weight, backend }) => sum + (weight > 0 ? (backend?.activeTasks ?? 0) : 0), 0);
+}
+
+/** Returns a service's part of a route's requests by the weights, in whole percent. */
+export function percentOf({ shares }: HttpRoute, { weight }: Share): number {
+  return weight === 0 ? 0 : Math.round((100 * weight) / shares.reduce((sum, share) => sum + share.weight, 0));
+}

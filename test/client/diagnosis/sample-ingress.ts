@@ -1,0 +1,82 @@
+/** Builds small clusters with routes for the tests of the diagnosis, the dashboard and the metrics. */
+import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { CertificateStatus, IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import type { ClusterObjects } from "../../../src/client/cluster-snapshot.js";
+import { serviceRouting } from "../../../src/model/http-routes.js";
+import { ago, node, service, task } from "./sample-cluster.js";
+
+export const DAY = 86_400;
+export const SHOP = "shop.example.com";
+export const H1 = node("h1", {}, { "tswarm.features": "http-routes" });
+
+type StatusFields = Parameters<typeof IngressStatus.fromPartial>[0];
+type CertificateFields = Parameters<typeof CertificateStatus.fromPartial>[0];
+
+/** @param route the labels without "tswarm.http." */
+export function routed(name: string, route: Readonly<Record<string, string>> = {}, replicas = 1): Service {
+  const entries = Object.entries({ host: SHOP, port: "8000", ...route });
+  const labels = Object.fromEntries(entries.map(([key, value]) => [`tswarm.http.${key}`, value]));
+  return service(
+    name,
+    {},
+    { spec: { annotations: { name, labels }, mode: { $case: "replicated", value: { replicas } } } },
+  );
+}
+
+/** @param daysLeft of a lifetime of 45 days; undefined for a host without a certificate */
+export function certificate(daysLeft: number | undefined, fields: CertificateFields = {}): CertificateStatus {
+  const validity = daysLeft !== undefined && {
+    notBefore: ago((45 - daysLeft) * DAY),
+    notAfter: ago(-daysLeft * DAY),
+    issuer: "Test CA",
+  };
+  return CertificateStatus.fromPartial({ host: SHOP, source: "acme", ...validity, ...fields });
+}
+
+export interface IngressFacts extends StatusFields {
+  /** By default each service that has replicas runs one. */
+  readonly tasks?: readonly Task[];
+  /** The requests and server errors of each service in the last minute. */
+  readonly lastMinute?: readonly [requests: number, serverErrors: number];
+}
+
+/** Returns a cluster of one node whose ingress is on, and serves all routes of the services. */
+export function serving(
+  services: readonly Service[],
+  facts: IngressFacts = {},
+): ClusterObjects & { readonly ingress: IngressStatus } {
+  const hasReplicas = ({ spec }: Service) => spec?.mode?.$case === "replicated" && spec.mode.value.replicas > 0;
+  const { tasks = services.filter(hasReplicas).map((one) => task(one)), lastMinute = [0, 0], ...fields } = facts;
+  const claims = services.flatMap((one) => {
+    const { hosts = [], paths = [], weight = 100 } = serviceRouting(one.spec) ?? {};
+    const activeTasks = tasks.filter(
+      ({ serviceId, status }) => serviceId === one.id && status?.state === TaskState.RUNNING,
+    ).length;
+    const [requests, serverErrors] = lastMinute;
+    const backend = {
+      serviceId: one.id,
+      serviceName: one.spec?.annotations?.name,
+      activeTasks,
+      lastMinute: { requests, serverErrors },
+    };
+    return hosts.flatMap((host) =>
+      paths.map((path) => ({ host, path, share: { serviceId: one.id, weight }, backend })),
+    );
+  });
+  const routes = [...new Set(claims.map(({ host, path }) => host + path))].map((name) => {
+    const own = claims.filter(({ host, path }) => host + path === name);
+    return {
+      route: { ...own[0]!, shares: own.map(({ share }) => share) },
+      backends: own.map(({ backend }) => backend),
+    };
+  });
+  const ingress = IngressStatus.fromPartial({
+    settings: { isEnabled: true },
+    routes,
+    certificates: [certificate(40)],
+    proxies: [{ nodeId: H1.id, isCurrent: true, version: "2.6.12" }],
+    ...fields,
+  });
+  return { nodes: [H1], services, tasks, ingress };
+}
