@@ -1,7 +1,9 @@
 /** The screens by the names of their views: see views/views.ts. */
+
 import type { ComponentType } from "preact";
 import { NetworkScreen } from "./network/network-screen.js";
 import { HistoryScreen } from "./screens/history.js";
+import { IngressScreen } from "./screens/ingress.js";
 import { NetworksScreen } from "./screens/networks.js";
 import { NodeScreen } from "./screens/node.js";
 import { NodesScreen } from "./screens/nodes.js";
@@ -20,6 +22,7 @@ export const SCREENS: Readonly<Record<string, ComponentType>> = {
   nodes: NodesScreen,
   node: NodeScreen,
   networks: NetworksScreen,
+  ingress: IngressScreen,
   volumes: VolumesScreen,
   history: HistoryScreen,
   network: NetworkScreen,

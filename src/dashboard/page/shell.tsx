@@ -20,6 +20,7 @@ const SECTIONS: readonly (readonly [view: IconName, ...details: string[]])[] = [
   ["services", "service", "task"],
   ["nodes", "node"],
   ["networks", "network"],
+  ["ingress"],
   ["volumes"],
   ["traffic"],
   ["history"],

@@ -10,6 +10,7 @@ import {
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { slotKey } from "../../client/convergence/view.js";
+import { INGRESS_OFF_KEY } from "../../client/diagnosis/ingress-problems.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
@@ -80,7 +81,8 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
     ports: portTexts(service),
     rollout: rolloutOf(snapshot, service, counts.wanted),
   };
-  return { ...row, status: statusOf(row, problemsById.get(service.id) ?? []) };
+  const problems = (problemsById.get(service.id) ?? []).filter(({ key }) => key !== INGRESS_OFF_KEY);
+  return { ...row, status: statusOf(row, problems) };
 }
 
 function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[]): Status {

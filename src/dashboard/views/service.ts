@@ -1,8 +1,10 @@
 /** The view of one service. Only the parts of the route's `tab` are sent. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { routesOf } from "../../client/diagnosis/routes.js";
 import { byName, networkName } from "../../client/objects.js";
 import { bareAddress } from "../../model/address.js";
 import { serviceNetworks } from "../../model/service-spec.js";
@@ -15,6 +17,7 @@ import { LOGS_PART } from "./logs.js";
 import { cut, nodeReference, type Reference, routeService, taskTitle } from "./objects.js";
 import { mapPage, PAGE_SIZE, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./problems.js";
+import { type RouteLink, routeLink } from "./route-links.js";
 import { outdatedTest, type ServiceRow, serviceRow } from "./service-rows.js";
 import { failedAttempt, isRunning, slotStatus, slotsOf, type TaskRow, taskRow } from "./task-rows.js";
 import { byUrgency, type Status } from "./tone.js";
@@ -23,10 +26,14 @@ import type { Part, View } from "./view.js";
 
 /** The number of earlier tasks that a slot lists, which is what a cluster keeps by default. */
 const MAX_EARLIER = 5;
+const MAX_ROUTES = 4;
 
 export interface ServiceData extends ServiceRow {
   readonly problems: readonly ProblemRow[];
   readonly networks: readonly (Reference & { readonly virtualIp: string })[];
+  /** The first of its routes. */
+  readonly routes: readonly RouteLink[];
+  readonly moreRoutes: number;
   /** The image as the specification has it; empty for a service that runs no containers. */
   readonly image: string;
   readonly hasPrevious: boolean;
@@ -57,6 +64,7 @@ export function serviceData(assessment: Assessment, service: Service): ServiceDa
   const { networks } = assessment.snapshot;
   const virtualIps = new Map(service.endpoint?.virtualIps.map(({ networkId, addr }) => [networkId, bareAddress(addr)]));
   const ids = new Set([...serviceNetworks(service.spec).map(({ target }) => target), ...virtualIps.keys()]);
+  const routes = routesOf(assessment.snapshot).byService.get(service.id) ?? [];
   return {
     ...serviceRow(assessment, service),
     problems: problemRowsOf(assessment, service.id),
@@ -64,6 +72,8 @@ export function serviceData(assessment: Assessment, service: Service): ServiceDa
       const network = networks.get(id);
       return network ? { id, name: networkName(network), virtualIp: virtualIps.get(id) ?? "" } : [];
     }),
+    routes: routes.slice(0, MAX_ROUTES).map(routeLink),
+    moreRoutes: Math.max(0, routes.length - MAX_ROUTES),
     image: containerOf(service.spec?.task)?.image ?? "",
     hasPrevious: service.previousSpec !== undefined,
     changedMs: timestampMs(service.meta?.updatedAt),

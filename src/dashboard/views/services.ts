@@ -1,9 +1,12 @@
 /** The list of services, by stack. */
+
+import { routesOf, siteName } from "../../client/diagnosis/routes.js";
 import { byName } from "../../client/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Route } from "../protocol.js";
 import { type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess } from "./problems.js";
+import { searchedRoutes } from "./route-links.js";
 import { type ServiceRow, serviceRows } from "./service-rows.js";
 import { byUrgency, isTrouble, type Tone } from "./tone.js";
 import type { View } from "./view.js";
@@ -62,8 +65,13 @@ export function servicesData(assessment: Assessment, route: Route): ServicesData
   const all = stacks.flatMap(({ rows }) => rows);
   const troubled = all.filter(({ status }) => isTrouble(status.tone));
   const matches = searchOf(route);
-  const found = (route.show === "trouble" ? troubled : all).filter((row) =>
-    matches(() => [row.name, row.stack, row.runs, row.status.text, ...row.ports]),
+  const routes = routesOf(assessment.snapshot);
+  const asked = searchedRoutes(routes, route);
+  const routesOfRow = ({ id }: ServiceRow) => routes.byService.get(id) ?? [];
+  const found = (route.show === "trouble" ? troubled : all).filter(
+    (row) =>
+      routesOfRow(row).some((one) => asked.includes(one)) ||
+      matches(() => [row.name, row.stack, row.runs, row.status.text, ...row.ports, ...routesOfRow(row).map(siteName)]),
   );
   const page = pageOf(found, route);
   const shown = new Set(page.rows.map(({ stack }) => stack));

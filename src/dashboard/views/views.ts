@@ -1,5 +1,7 @@
 /** The views by the names that a route's `view` has. The page has a screen for each: see page/screens.ts. */
+
 import { historyView } from "./history.js";
+import { ingressView } from "./ingress.js";
 import { networkView } from "./network/network-view.js";
 import { networksView } from "./networks.js";
 import { nodesView, nodeView } from "./nodes.js";
@@ -20,6 +22,7 @@ const ALL: Readonly<Record<string, View>> = {
   nodes: nodesView,
   node: nodeView,
   networks: networksView,
+  ingress: ingressView,
   volumes: volumesView,
   history: historyView,
   network: networkView,

@@ -1,8 +1,10 @@
 /** Uses the page in Chromium, with the real server and a manager in this process. */
+
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Browser, Page, Request } from "playwright-core";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { openConnection } from "../../../src/client/connection.js";
 import type { Role } from "../../../src/dashboard/protocol.js";
 import { serveOnLoopback } from "../../../src/dashboard/server/loopback.js";
@@ -83,6 +85,7 @@ test.serial("every view fits a phone, keeps markup as text, and causes no error"
     [`view=node&id=${nodeId(1)}`, "web.2"],
     ["view=networks", "shop"],
     [`view=network&id=${network.id}`, "shop"],
+    ["view=ingress", "tsctl ingress enable"],
     ["view=volumes", "No volumes"],
     ["view=traffic", "Traffic"],
     ["view=history", LONG_WORD],
@@ -96,6 +99,42 @@ test.serial("every view fits a phone, keeps markup as text, and causes no error"
   }
   const visited = views.map(([query]) => new URLSearchParams(query).get("view"));
   t.deepEqual([...new Set(visited)].sort(), Object.keys(VIEWS).sort());
+  t.deepEqual([...complaints, ...defects], []);
+});
+
+test.serial("the ingress shows its routes, certificates and proxies, and a host name finds its service", async (t) => {
+  const { page, complaints, defects, cluster, web } = await open(t, "viewer");
+  const host = `${LONG_WORD}.example.test`;
+  // No CA is asked for a private certificate.
+  const route = { host: `${host},*.shop.example.test`, port: "8000", certificate: "private" };
+  const labels = Object.fromEntries(Object.entries(route).map(([key, value]) => [`tswarm.http.${key}`, value]));
+  const routed = await cluster.createService(processService("site", 0, { annotations: { name: "site", labels } }));
+  await page.setViewportSize({ width: 360, height: 740 });
+  await page.getByText("The ingress is not enabled").waitFor();
+  await page.getByRole("main").getByRole("link", { name: "ingress", exact: true }).click();
+  await page.getByRole("row", { name: `${host} Not served site` }).waitFor();
+
+  const settings = IngressSettings.fromPartial({ isEnabled: true, email: "admin@example.test" });
+  await cluster.call(IngressService.configure, { settings });
+  const lists = { Routes: `${host} No proxy site`, Certificates: `${host} Valid`, Proxies: `${MARKUP} Failing` };
+  for (const [tab, row] of Object.entries(lists)) {
+    await page.getByRole("navigation", { name: "Tabs" }).getByRole("link", { name: tab }).click();
+    await page.getByRole("table", { name: tab }).getByRole("row", { name: row }).waitFor();
+    t.is(await page.locator("img, b").count(), 0, `${tab} has made elements of text`);
+    t.is(await page.evaluate("document.documentElement.scrollWidth - innerWidth"), 0, `${tab} scrolls sideways`);
+  }
+
+  await openSection(page, "Services");
+  await page.locator(`a[href$="${web.id}"]`).waitFor();
+  await page.getByRole("searchbox").fill("https://eu.shop.example.test/cart");
+  await page.locator(`a[href$="${web.id}"]`).waitFor({ state: "hidden" });
+  await page.locator(`a[href$="${routed.id}"]`).click();
+  const link = page.locator(".facts").getByRole("link", { name: host });
+  t.deepEqual(
+    [await link.getAttribute("href"), await link.getAttribute("rel")],
+    [`https://${host}`, "noopener noreferrer"],
+  );
+  t.is(await page.locator('a[href^="http"]').count(), 1, "a wildcard is no link");
   t.deepEqual([...complaints, ...defects], []);
 });
 

@@ -11,6 +11,7 @@ type Subject = ProblemRow["subject"];
 
 function targetOf({ kind, id, name }: Subject): Target {
   if (kind === "cluster") return { view: "nodes" };
+  if (kind === "host") return { view: "ingress", tab: "certificates", q: name };
   return kind === "volume" ? { view: "volumes", q: name } : { view: kind, id };
 }
 
@@ -28,6 +29,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
   const { severity, subject, summary, cause, command, sinceMs, affected, moreAffected, taskId } = problem;
   const { id } = useRoute();
   const isHere = subject.id === id;
+  const isOfIngress = subject.kind === "cluster" && problem.key.startsWith("ingress/");
   const others = affected.filter((one) => one.id !== id);
   return (
     <li class={severity}>
@@ -37,7 +39,10 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
           <h3>
             {!isHere && (
               <>
-                <Link to={targetOf(subject)}>{subject.name}</Link>:{" "}
+                <Link to={isOfIngress ? { view: "ingress" } : targetOf(subject)}>
+                  {isOfIngress ? "ingress" : subject.name}
+                </Link>
+                :{" "}
               </>
             )}
             <span>{isHere ? capital(summary) : summary}</span>

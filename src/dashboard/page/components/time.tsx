@@ -11,3 +11,14 @@ export function Ago({ ms, bare }: { readonly ms: number | undefined; readonly ba
     </time>
   );
 }
+
+/** Shows in how long something will be, or how long ago it was. */
+export function When({ ms }: { readonly ms: number }) {
+  const nowMs = useNow();
+  if (ms <= nowMs) return <Ago ms={ms} />;
+  return (
+    <time dateTime={new Date(ms).toISOString()} title={formatMoment(ms)}>
+      in {formatSpan(ms - nowMs)}
+    </time>
+  );
+}

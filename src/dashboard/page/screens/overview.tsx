@@ -93,7 +93,7 @@ interface ShareStatProps {
   readonly lacking: Tone;
 }
 
-function ShareStat({ label, state, share: { good, all }, to, lacking }: ShareStatProps) {
+export function ShareStat({ label, state, share: { good, all }, to, lacking }: ShareStatProps) {
   return (
     <Stat label={label} value={formatCount(good)} unit={`of ${formatCount(all)} ${state}`} to={to}>
       <Meter value={good} max={all} tone={good < all ? lacking : "ok"} />

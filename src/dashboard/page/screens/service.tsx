@@ -11,6 +11,7 @@ import { Loaded, LoadedObject } from "../components/loaded.js";
 import { Logs } from "../components/logs.js";
 import { Problems } from "../components/problems.js";
 import { RolloutProgress } from "../components/rollout.js";
+import { RouteName } from "../components/route-name.js";
 import { Badge } from "../components/status.js";
 import { Ago } from "../components/time.js";
 import { formatCount } from "../format.js";
@@ -62,19 +63,30 @@ function Service(service: ServiceData) {
   );
 }
 
-function Tasks({ id, runs, image, ports, networks, changedMs, wanted }: ServiceData) {
+function Tasks({ id, name, runs, image, ports, routes, moreRoutes, networks, changedMs, wanted }: ServiceData) {
   const networkLinks = networks.map((network) => (
     <p key={network.id}>
       <Link to={{ view: "network", id: network.id, service: id }}>{network.name}</Link>{" "}
       <code class="muted">{network.virtualIp}</code>
     </p>
   ));
+  const routeLinks = (
+    <>
+      {routes.map((route) => (
+        <p key={route.name}>
+          <RouteName {...route} />
+        </p>
+      ))}
+      <Link to={{ view: "ingress", q: name }}>{moreRoutes > 0 ? `${formatCount(moreRoutes)} more` : "Details"}</Link>
+    </>
+  );
   return (
     <>
       <div class="card summary">
         <Facts
           facts={[
             [image ? "Image" : "Command", <Runs key="runs" text={runs} />],
+            ["Routes", routes.length > 0 && routeLinks],
             ["Published ports", ports.length > 0 ? <Tags texts={ports} /> : "None"],
             ["Networks", networks.length > 0 ? networkLinks : "None"],
             ["Last change", changedMs > 0 ? <Ago ms={changedMs} /> : ""],

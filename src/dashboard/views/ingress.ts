@@ -1,0 +1,214 @@
+/** The view of the ingress. Only the list of the route's `tab` is sent. These functions are pure. */
+import { CertificateCause, type CertificateStatus, type RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import { timestampMs } from "../../api/time.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { certificateTrouble } from "../../client/diagnosis/certificate-problems.js";
+import { isDown } from "../../client/diagnosis/facts.js";
+import { INGRESS_OFF_KEY, isOfIngress } from "../../client/diagnosis/ingress-problems.js";
+import { hasManyErrors } from "../../client/diagnosis/route-problems.js";
+import {
+  activeTasksOf,
+  type HttpRoute,
+  INGRESS_UNKNOWN,
+  percentOf,
+  type Routes,
+  routesOf,
+  siteName,
+} from "../../client/diagnosis/routes.js";
+import { ENABLE_INGRESS } from "../../client/diagnosis/wording.js";
+import { byName, serviceName } from "../../client/objects.js";
+import { certificateState, secretOf } from "../../model/host-certificate.js";
+import type { Route } from "../protocol.js";
+import { cut, nodeReference, type Reference, serviceReference } from "./objects.js";
+import type { Share } from "./overview.js";
+import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
+import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
+import { type RouteLink, routeLink, searchedRoutes } from "./route-links.js";
+import { byUrgency, isTrouble, type Status } from "./tone.js";
+import type { View } from "./view.js";
+
+const MAX_PROBLEMS = 3;
+/** The limit on the services of one route that are listed. */
+const MAX_SHARES = 10;
+const NO_COUNTS: RequestCounts = { requests: 0, clientErrors: 0, serverErrors: 0 };
+
+export interface IngressData {
+  readonly state: Routes["state"];
+  /** What to know while it is not on: the command that enables it, or why its state is unknown. */
+  readonly advice: string;
+  readonly problems: readonly ProblemRow[];
+  readonly moreProblems: number;
+  readonly routes: Share;
+  readonly certificates: Share;
+  readonly proxies: Share;
+  /** Of all services. */
+  readonly lastMinute: RequestCounts;
+}
+
+export interface ShareRow extends Reference {
+  /** Undefined for a route of one service. */
+  readonly percent: number | undefined;
+  /** These are of the service as a whole, and undefined unless the ingress is on. */
+  readonly activeTasks: number | undefined;
+  readonly lastMinute: RequestCounts | undefined;
+  readonly total: RequestCounts | undefined;
+}
+
+export interface RouteRow extends RouteLink {
+  readonly status: Status;
+  readonly isPlain: boolean;
+  readonly shares: readonly ShareRow[];
+  readonly moreShares: number;
+}
+
+export interface CertificateRow {
+  readonly host: string;
+  readonly status: Status;
+  readonly source: string;
+  readonly issuer: string;
+  /** Each is 0 where there is none. */
+  readonly expiresMs: number;
+  readonly nextAttemptMs: number;
+  /** What is wrong and what helps; empty when nothing is. */
+  readonly problem: string;
+}
+
+export interface ProxyRow extends Reference {
+  readonly status: Status;
+  readonly version: string;
+  readonly problem: string;
+}
+
+const CAUSES: Readonly<Partial<Record<CertificateCause, string>>> = {
+  [CertificateCause.CERTIFICATE_NO_ADDRESS]: "No DNS record",
+  [CertificateCause.CERTIFICATE_POINTS_ELSEWHERE]: "DNS points elsewhere",
+  [CertificateCause.CERTIFICATE_PORT_CLOSED]: "Port 80 closed",
+  [CertificateCause.CERTIFICATE_RATE_LIMITED]: "Rate limit",
+  [CertificateCause.CERTIFICATE_CA_UNREACHABLE]: "CA unreachable",
+  [CertificateCause.CERTIFICATE_REFUSED]: "Refused by the CA",
+  [CertificateCause.CERTIFICATE_NO_PROXY]: "No proxy",
+  [CertificateCause.CERTIFICATE_BAD_SECRET]: "Bad secret",
+};
+
+export function ingressData({ snapshot, problems }: Assessment, nowMs: number): IngressData {
+  const { state, all, byService, certificates, proxies } = routesOf(snapshot);
+  const own = problems.filter((problem) => isOfIngress(problem) && problem.key !== INGRESS_OFF_KEY);
+  const counts = [...byService].map(
+    ([id, [route]]) => route?.shares.find(({ service }) => service.id === id)?.backend?.lastMinute ?? NO_COUNTS,
+  );
+  const sum = (field: keyof RequestCounts) => counts.reduce((total, one) => total + one[field], 0);
+  const valid = [...certificates.values()].filter((one) => certificateState(one, nowMs) === "valid");
+  return {
+    state,
+    advice: { on: "", off: ENABLE_INGRESS, unknown: INGRESS_UNKNOWN }[state],
+    problems: own.slice(0, MAX_PROBLEMS).map(problemRow),
+    moreProblems: Math.max(0, own.length - MAX_PROBLEMS),
+    routes: { good: all.filter((route) => routeStatus(snapshot, route, nowMs).tone === "ok").length, all: all.length },
+    certificates: { good: valid.length, all: certificates.size },
+    proxies: { good: [...proxies.values()].filter(({ isCurrent }) => isCurrent).length, all: proxies.size },
+    lastMinute: { requests: sum("requests"), clientErrors: sum("clientErrors"), serverErrors: sum("serverErrors") },
+  };
+}
+
+function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number): Status {
+  const { state, certificates, proxies } = routesOf(snapshot);
+  if (state !== "on") return { tone: "idle", text: state === "off" ? "Not served" : "Unknown" };
+  if (![...proxies.values()].some(({ version, isCurrent }) => isCurrent || version !== "")) {
+    return { tone: "error", text: "No proxy" };
+  }
+  const certificate = certificates.get(route.host);
+  if (certificate && certificateState(certificate, nowMs) !== "valid") {
+    return certificate.problem || certificate.notAfter
+      ? { tone: "error", text: "No certificate" }
+      : { tone: "busy", text: "Getting certificate" };
+  }
+  if (activeTasksOf(route) === 0) return { tone: "error", text: "No active task" };
+  const isFailing = route.shares.some(({ backend }) => hasManyErrors(backend?.lastMinute ?? NO_COUNTS));
+  return isFailing ? { tone: "warning", text: "Server errors" } : { tone: "ok", text: "Serving" };
+}
+
+/** Puts the rows in trouble first. The others keep their order, so that they stay in place while they change. */
+function troubleFirst<Row extends { readonly status: Status }>(rows: readonly Row[]): readonly Row[] {
+  const tone = ({ status }: Row) => (isTrouble(status.tone) ? status.tone : "ok");
+  return rows.toSorted((a, b) => byUrgency(tone(a), tone(b)));
+}
+
+export function routeRows(snapshot: ClusterSnapshot, query: Route, nowMs: number): Page<RouteRow> {
+  const routes = routesOf(snapshot);
+  const [matches, asked] = [searchOf(query), searchedRoutes(routes, query)];
+  const found = routes.all
+    .map((route) => ({ route, status: routeStatus(snapshot, route, nowMs) }))
+    .filter(
+      ({ route, status }) =>
+        asked.includes(route) ||
+        matches(() => [siteName(route), status.text, ...route.shares.map(({ service }) => serviceName(service))]),
+    );
+  return mapPage(pageOf(troubleFirst(found), query), ({ route, status }) => ({
+    ...routeLink(route),
+    status,
+    isPlain: route.isPlain,
+    shares: route.shares.slice(0, MAX_SHARES).map((share) => ({
+      ...serviceReference(share.service),
+      percent: route.shares.length > 1 ? percentOf(route, share) : undefined,
+      activeTasks: share.backend?.activeTasks,
+      lastMinute: share.backend?.lastMinute,
+      total: share.backend?.counts,
+    })),
+    moreShares: Math.max(0, route.shares.length - MAX_SHARES),
+  }));
+}
+
+export function certificateRows(snapshot: ClusterSnapshot, query: Route, nowMs: number): Page<CertificateRow> {
+  const routes = routesOf(snapshot);
+  const [matches, asked] = [searchOf(query), searchedRoutes(routes, query)];
+  const rows = [...routes.certificates.values()]
+    .map((certificate) => certificateRow(snapshot, certificate, nowMs))
+    .filter(
+      ({ host, status, source, issuer }) =>
+        asked.some((route) => route.host === host) || matches(() => [host, status.text, source, issuer]),
+    );
+  return pageOf(troubleFirst(rows.sort((a, b) => byName(a.host, b.host))), query);
+}
+
+function certificateRow(snapshot: ClusterSnapshot, certificate: CertificateStatus, nowMs: number): CertificateRow {
+  const { host, source, issuer, notAfter, nextAttempt, problem } = certificate;
+  const trouble = certificateTrouble(snapshot, certificate, nowMs)?.problem;
+  const state = certificateState(certificate, nowMs);
+  const calm: Status = state === "valid" ? { tone: "ok", text: "Valid" } : { tone: "busy", text: "Being obtained" };
+  const troubles = {
+    valid: problem ? "Not renewed" : "Expires soon",
+    missing: (problem && CAUSES[problem.cause]) ?? "Missing",
+    expired: "Expired",
+  };
+  const secret = secretOf(certificate);
+  return {
+    host,
+    status: trouble ? { tone: trouble.severity, text: troubles[state] } : calm,
+    source: secret === undefined ? (source === "acme" ? "ACME" : "Private CA") : `Secret ${secret}`,
+    issuer: cut(issuer),
+    expiresMs: timestampMs(notAfter),
+    nextAttemptMs: timestampMs(nextAttempt),
+    problem: cut(trouble?.cause ?? ""),
+  };
+}
+
+export function proxyRows(snapshot: ClusterSnapshot, query: Route): Page<ProxyRow> {
+  const matches = searchOf(query);
+  const rows = [...routesOf(snapshot).proxies.values()].map(({ nodeId, isCurrent, version, problem }): ProxyRow => {
+    const calm: Status = isCurrent ? { tone: "ok", text: "Up to date" } : { tone: "busy", text: "Updating" };
+    const trouble: Status = { tone: "error", text: isDown(snapshot.nodes.get(nodeId)) ? "Node down" : "Failing" };
+    const texts = { version: cut(version), problem: cut(problem) };
+    return { ...nodeReference(snapshot, nodeId), status: problem ? trouble : calm, ...texts };
+  });
+  const found = rows.filter(({ name, status, version }) => matches(() => [name, status.text, version]));
+  return pageOf(troubleFirst(found), query);
+}
+
+export const ingressView: View = (route) => ({
+  ingress: { compute: (context) => ingressData(assess(context), context.now()) },
+  ...(route.tab === "certificates"
+    ? { certificates: { compute: ({ snapshot, now }) => certificateRows(snapshot(), route, now()) } }
+    : route.tab === "proxies"
+      ? { proxies: { compute: ({ snapshot }) => proxyRows(snapshot(), route) } }
+      : { routes: { compute: ({ snapshot, now }) => routeRows(snapshot(), route, now()) } }),
+});
