@@ -1,0 +1,146 @@
+/** Writes HAProxy's configuration. It names no route, task or certificate: those are in maps and lists that change at run time. This module is pure. */
+import { createHash } from "node:crypto";
+import { HaproxyError } from "./haproxy-error.js";
+import type { Paths } from "./paths.js";
+import { requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
+
+/** What HAProxy was given when it was started. */
+export interface StartSettings {
+  /** The numbers of its listening descriptors. */
+  readonly listeners: Readonly<Record<Scheme, readonly number[]>>;
+  /** Its hard RLIMIT_NOFILE. */
+  readonly maxDescriptors: number;
+}
+
+export interface Config {
+  readonly text: string;
+  /** A digest of the text, which a running HAProxy reports as its description. */
+  readonly template: string;
+}
+
+/** Old workers live as long as their connections, but no more than this many of them. */
+const MAX_OLD_WORKERS = 20;
+/** HAProxy's tables grow with this number, whether or not the connections come. */
+const MAX_CONNECTIONS = 50_000;
+const MIN_DESCRIPTORS = 1024;
+/** For listeners, the sockets of the API, and three descriptors for each of up to 64 threads. */
+const RESERVED_DESCRIPTORS = 400;
+/** The suites of TLS 1.2 with forward secrecy and authenticated encryption. */
+const CIPHERS = "ECDHE+AESGCM:ECDHE+CHACHA20";
+const ERRORS: Readonly<Record<number, string>> = {
+  400: "Bad request",
+  404: "No route for this host and path",
+  408: "The request came too slowly",
+  500: "The proxy could not process the request",
+  502: "The service sent no valid response",
+  503: "No task of the service is available",
+  504: "The service did not respond in time",
+};
+
+/** @throws HaproxyError */
+export function configOf(paths: Paths, settings: StartSettings): Config {
+  const sections = [
+    defaults(),
+    frontend(paths, "http", descriptors(settings, "http")),
+    frontend(
+      paths,
+      "https",
+      `${descriptors(settings, "https")} ssl crt-list ${paths.certificateList} strict-sni alpn h2,http/1.1`,
+    ),
+    successor(paths, "http"),
+    successor(paths, "https"),
+    // HAProxy loads only maps that a rule names. This one records which service has which backend.
+    `backend ${UNAVAILABLE}\n  http-request deny if FALSE { be_name,map_str(${paths.maps.services}) -m found }\n`,
+  ].join("\n");
+  const global = globalSection(paths, settings);
+  const template = createHash("sha256").update(global).update(sections).digest("hex").slice(0, 16);
+  return { text: `${global}  description ${template}\n\n${sections}`, template };
+}
+
+/** Each client needs a descriptor, and one for its server. */
+function maxConnections({ maxDescriptors }: StartSettings): number {
+  if (!(maxDescriptors >= MIN_DESCRIPTORS)) {
+    throw new HaproxyError(`HAProxy may open ${maxDescriptors} files: raise the limit to ${MIN_DESCRIPTORS} or more`);
+  }
+  return Math.min(MAX_CONNECTIONS, Math.floor((maxDescriptors - RESERVED_DESCRIPTORS) / 2));
+}
+
+function descriptors({ listeners }: StartSettings, scheme: Scheme): string {
+  const numbers = listeners[scheme];
+  if (numbers.length === 0 || !numbers.every((fd) => Number.isInteger(fd) && fd > 2)) {
+    throw new HaproxyError(`HAProxy has no listening descriptor for ${scheme}`);
+  }
+  return numbers.map((fd) => `fd@${fd}`).join(",");
+}
+
+function globalSection(paths: Paths, settings: StartSettings): string {
+  return `# Written by tswarmd, which overwrites any change.
+global
+  maxconn ${maxConnections(settings)}
+  mworker-max-reloads ${MAX_OLD_WORKERS}
+  stats socket ${paths.workerSocket} mode 600 level admin
+  stats timeout 2m
+  ssl-default-bind-options ssl-min-ver TLSv1.2
+  ssl-default-bind-ciphers ${CIPHERS}
+  ssl-load-extra-files none
+  # The lists of patterns are so short that a cache costs more than it saves.
+  tune.pattern.cache-size 0
+`;
+}
+
+function defaults(): string {
+  const errors = Object.entries(ERRORS).map(
+    ([status, text]) => `  http-error status ${status} content-type text/plain string "${status} ${text}\\n"\n`,
+  );
+  return `defaults
+  mode http
+  balance roundrobin
+  # Long enough for a second SYN.
+  timeout connect 2s
+  retries 3
+  option redispatch 1
+  retry-on conn-failure empty-response
+  timeout http-request 10s
+  timeout http-keep-alive 3m
+  # These three limit silence, not the length of a transfer.
+  timeout client 5m
+  timeout server 1h
+  timeout tunnel 1h
+  timeout client-fin 30s
+  timeout server-fin 30s
+.if version_atleast(2.9)
+  timeout client-hs 10s
+.endif
+  # A request whose client has left must not keep a draining task waiting.
+  option abortonclose
+  option http-ignore-probes
+.if version_atleast(2.4.14)
+  option idle-close-on-response
+.endif
+${errors.join("")}`;
+}
+
+function frontend(paths: Paths, scheme: Scheme, bind: string): string {
+  return `frontend ${scheme}
+  bind ${bind}
+  bind unix@${paths.sockets}/${scheme} mode 600 accept-proxy
+  tcp-request connection set-src src,regsub(^::ffff:,) if { src -m beg ::ffff: }
+${requestRules(paths, scheme)}
+  default_backend successor-${scheme}
+`;
+}
+
+/**
+ * After a reload, an old worker may get one more request on each idle connection, and its servers can no longer be changed. So it passes such
+ * requests to the current worker. The names of these sockets must therefore stay the same in every release.
+ */
+function successor(paths: Paths, scheme: Scheme): string {
+  const server = `unix@${paths.sockets}/${scheme} send-proxy-v2`;
+  return `backend successor-${scheme}
+  http-reuse never
+  retry-on conn-failure
+  use-server h2 if { fc_http_major eq 2 }
+  server h1 ${server}
+  server h2 ${server} proto h2 weight 0
+`;
+}

@@ -1,0 +1,160 @@
+/**
+ * Keeps the files from which HAProxy starts equal to what it is to serve. The folder is in memory, so the calls do not block for long. HAProxy
+ * can read the files, and change none.
+ */
+import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { selfSignedCertificate } from "../../../security/pki/self-signed.js";
+import type { ProxyWanted, WantedServer } from "../wanted.js";
+import type { Config } from "./config.js";
+import { HaproxyError } from "./haproxy-error.js";
+import type { Layout } from "./layout.js";
+import { MAP_NAMES, type Paths } from "./paths.js";
+import { EMPTY_LEDGER, type Ledger } from "./request-ledger.js";
+import { serverOfName, serverSettings, slotName } from "./servers.js";
+
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** What a new agent needs besides HAProxy's own files. */
+interface Notes {
+  readonly "counts.json": Ledger;
+  readonly "wanted.json": Pick<ProxyWanted, "trustedProxies" | "routes" | "challenges"> & {
+    readonly hosts: readonly (readonly [host: string, id: string])[];
+    readonly files: readonly (readonly [id: string, name: string])[];
+  };
+}
+
+export class HaproxyFolder {
+  /** What the files hold; undefined while that is not known. */
+  #written: Layout | undefined;
+  #isClosed = false;
+
+  constructor(
+    private readonly paths: Paths,
+    private readonly config: Config,
+    private readonly owner: Owner | undefined,
+  ) {}
+
+  /** Makes the next write a whole one. */
+  forget(): void {
+    this.#written = undefined;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Writes what differs from the last call. A file is written before those that refer to it, and removed after them. */
+  write(wanted: ProxyWanted, layout: Layout): void {
+    if (this.#isClosed) throw new HaproxyError("the proxy is being stopped");
+    const before = this.#written;
+    this.#written = undefined;
+    if (!before) this.#makeFolders();
+    this.#writeBackends(layout, before);
+    if (layout.certificates !== before?.certificates) this.#writeCertificates(layout, before);
+    const maps = MAP_NAMES.filter((name) => layout.maps[name] !== before?.maps[name]);
+    for (const name of maps) {
+      this.#replace(this.paths.maps[name], [...layout.maps[name]].map(([key, value]) => `${key} ${value}\n`).join(""));
+    }
+    if (!before) this.#replace(this.paths.config, this.config.text);
+    if (maps.length > 0 || layout.certificates !== before?.certificates) {
+      const { trustedProxies, routes, challenges } = wanted;
+      const files = [...layout.certificates].map(([name, { id }]) => [id, name] as const);
+      this.#writeNote("wanted.json", { trustedProxies, routes, challenges, hosts: [...wanted.hosts], files });
+    }
+    if (layout.certificates !== before?.certificates) removeOthers(this.paths.certificates, layout.certificates);
+    this.#written = layout;
+  }
+
+  /** Returns what was last written, without the certificates that were left out. */
+  readWanted(): ProxyWanted | undefined {
+    const { paths } = this;
+    const note = readNote(paths, "wanted.json");
+    if (!note) return undefined;
+    const servers = new Map<string, WantedServer[]>();
+    for (const [, slot, serviceId = ""] of readFileSync(paths.maps.services, "utf8").matchAll(/^(\S+) (\S+)$/gm)) {
+      const lines = readFileSync(`${paths.backends}/${slot}.cfg`, "utf8").matchAll(/^ {2}server (\S+)/gm);
+      const tasks = [...lines].map(([, name = ""]) => serverOfName(name));
+      if (tasks.length > 0) servers.set(serviceId, tasks);
+    }
+    const { files, hosts, ...rest } = note;
+    const certificates = new Map(files.map(([id, name]) => [id, readFileSync(`${paths.certificates}/${name}`)]));
+    return { ...rest, servers, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
+  }
+
+  readLedger(): Ledger {
+    return readNote(this.paths, "counts.json") ?? EMPTY_LEDGER;
+  }
+
+  writeLedger(ledger: Ledger): void {
+    if (!this.#isClosed) this.#writeNote("counts.json", ledger);
+  }
+
+  #makeFolders(): void {
+    const { folder, backends, certificates, sockets } = this.paths;
+    for (const path of [folder, backends, certificates, sockets]) {
+      mkdirSync(path, { recursive: true });
+      if (this.owner) chownSync(path, path === sockets ? this.owner.uid : -1, this.owner.gid);
+      chmodSync(path, this.owner && path !== sockets ? 0o750 : 0o700);
+    }
+    // HAProxy makes the first certificate of a list its default, which cannot be removed. With strict-sni it is never served.
+    const { certificatePem, keyPem } = selfSignedCertificate({ commonName: "none", dnsNames: ["invalid"] }, Date.now());
+    this.#replace(this.paths.placeholder, certificatePem + keyPem);
+  }
+
+  #writeBackends(layout: Layout, before: Layout | undefined): void {
+    const files = new Set<string>();
+    for (let index = 0; index < layout.poolSize; index++) {
+      const slot = slotName(index);
+      const names = layout.servers.get(slot);
+      if (before && index < before.poolSize && areEqual(names, before.servers.get(slot))) continue;
+      const servers = [...(names ?? [])].map((name) => `  server ${name} ${serverSettings(name)}\n`);
+      this.#replace(`${this.paths.backends}/${slot}.cfg`, `backend ${slot}\n${servers.join("")}`);
+      files.add(`${slot}.cfg`);
+    }
+    if (!before) removeOthers(this.paths.backends, files);
+  }
+
+  #writeCertificates(layout: Layout, before: Layout | undefined): void {
+    const lines = [`${this.paths.placeholder} !*\n`];
+    for (const [name, { filter, pem }] of layout.certificates) {
+      const path = `${this.paths.certificates}/${name}`;
+      if (!before?.certificates.has(name)) this.#replace(path, pem);
+      lines.push(`${path} ${filter}\n`);
+    }
+    this.#replace(this.paths.certificateList, lines.join(""));
+  }
+
+  #writeNote<Name extends keyof Notes>(name: Name, note: Notes[Name]): void {
+    this.#replace(`${this.paths.folder}/${name}`, JSON.stringify(note));
+  }
+
+  #replace(path: string, text: string): void {
+    const next = `${this.paths.folder}/next`;
+    writeFileSync(next, text, { mode: 0o600 });
+    if (this.owner) {
+      chownSync(next, -1, this.owner.gid);
+      chmodSync(next, 0o640);
+    }
+    renameSync(next, path);
+  }
+}
+
+function readNote<Name extends keyof Notes>(paths: Paths, name: Name): Notes[Name] | undefined {
+  try {
+    return JSON.parse(readFileSync(`${paths.folder}/${name}`, "utf8")) as Notes[Name];
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+function removeOthers(folder: string, kept: { has(name: string): boolean }): void {
+  for (const name of readdirSync(folder)) if (!kept.has(name)) rmSync(`${folder}/${name}`);
+}
+
+function areEqual(a: ReadonlySet<string> | undefined, b: ReadonlySet<string> | undefined): boolean {
+  return (a?.size ?? 0) === (b?.size ?? 0) && [...(a ?? [])].every((name) => b?.has(name));
+}

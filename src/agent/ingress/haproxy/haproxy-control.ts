@@ -1,0 +1,230 @@
+/** Makes a running HAProxy serve what is wanted: observe, plan, apply. Another module starts and stops its process. */
+import { setImmediate as yieldToOthers } from "node:timers/promises";
+import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
+import { KeyedQueue } from "../../../async/keyed-queue.js";
+import type { ProxyWanted } from "../wanted.js";
+import { ApiSession, CommandRefused } from "./api-session.js";
+import { type CheckedCertificate, checkCertificate } from "./certificates.js";
+import { commandsOf } from "./commands.js";
+import { type Config, configOf, type StartSettings } from "./config.js";
+import { HaproxyFolder, type Owner } from "./folder.js";
+import { HaproxyError } from "./haproxy-error.js";
+import { createLayOut, type Entries, FIRST_POOL, type Layout, type Pool } from "./layout.js";
+import { observe, observeCounts, observeMap, observeRetired, observeWorker, type Worker } from "./observe.js";
+import { type Paths, pathsOf } from "./paths.js";
+import { needsReload, plan, planServersOnly, planSweep, type Served, type Step, servedAfter } from "./plan.js";
+import { reloadWorker, unlessSilent } from "./reload.js";
+import { EMPTY_LEDGER, withReading } from "./request-ledger.js";
+
+export { HaproxyError } from "./haproxy-error.js";
+
+export interface HaproxyOptions extends StartSettings {
+  /** A folder in memory, whose parents HAProxy's user can traverse. */
+  readonly folder: string;
+  /** HAProxy's user, unless it is the caller's. */
+  readonly owner?: Owner;
+  /** How often everything is observed anew, and how long a retired server is kept at least. It must exceed a request's retries. */
+  readonly sweepSeconds?: number;
+}
+
+const SWEEP_SECONDS = 30;
+/** A reload that has failed is not tried again for each task's change. */
+const RELOAD_PAUSE_MS = 10_000;
+
+/** Calls run one after the other. They throw HaproxyError, and can then be repeated. */
+export class HaproxyControl {
+  readonly #paths: Paths;
+  readonly #config: Config;
+  readonly #folder: HaproxyFolder;
+  readonly #sweepSeconds: number;
+  readonly #queue = new KeyedQueue();
+  readonly #layOut = createLayOut();
+  #wanted: ProxyWanted | undefined;
+  #layout: Layout | undefined;
+  #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
+  /** What a worker served after the last steps, so that a task's change need not observe all routes. */
+  #known: { readonly workerId: string; readonly served: Served } | undefined;
+  #sweptMs = performance.now();
+  #failedReload: { readonly atMs: number; readonly error: unknown } | undefined;
+
+  constructor({ folder, owner, listeners, maxDescriptors, sweepSeconds = SWEEP_SECONDS }: HaproxyOptions) {
+    this.#paths = pathsOf(folder);
+    this.#config = configOf(this.#paths, { listeners, maxDescriptors });
+    this.#folder = new HaproxyFolder(this.#paths, this.#config, owner);
+    this.#sweepSeconds = sweepSeconds;
+  }
+
+  /** A line for each wanted value that is left out, such as a certificate that HAProxy cannot load. Everything else is served. */
+  get refusals(): readonly string[] {
+    return this.#layout?.refusals ?? [];
+  }
+
+  /** Writes the files for a start. HAProxy must not be running. */
+  writeFiles(wanted: ProxyWanted): Promise<void> {
+    return this.#inTurn(async () => {
+      await this.#accept(wanted);
+      this.#known = undefined;
+      this.#failedReload = undefined;
+      this.#folder.forget();
+      this.#write(wanted, FIRST_POOL);
+      this.#folder.writeLedger({ ...EMPTY_LEDGER, totals: this.#folder.readLedger().totals });
+    });
+  }
+
+  /** Returns what an earlier agent last wanted, from the folder. */
+  adopted(): Promise<ProxyWanted | undefined> {
+    return this.#inTurn(async () => this.#folder.readWanted());
+  }
+
+  /** Returns the version of the worker; undefined if none answers. */
+  async version(): Promise<string | undefined> {
+    return (await unlessSilent(ApiSession.with(this.#paths.workerSocket, observeWorker)))?.version;
+  }
+
+  /** Resolves when HAProxy serves this and would start with it. A server that it lacks then gets no new request. */
+  apply(wanted: ProxyWanted): Promise<void> {
+    return this.#inTurn(async () => {
+      await this.#accept(wanted);
+      await this.#converge(wanted);
+    });
+  }
+
+  /** Repairs what differs from the last {@link apply}, and deletes servers that have drained. To be called every few seconds. */
+  maintain(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (!this.#wanted) return;
+      const isDue = performance.now() - this.#sweptMs >= this.#sweepSeconds * 1000;
+      if (isDue) this.#known = undefined;
+      const layout = await this.#converge(this.#wanted);
+      if (isDue) await this.#sweep(layout);
+    });
+  }
+
+  /** Replaces the worker, such as after an upgrade of HAProxy. No connection is closed. */
+  reload(): Promise<void> {
+    return this.#inTurn(() => this.#withWorker((session, worker) => this.#reload(session, worker)));
+  }
+
+  /** Returns the counts of the routed services, by their ids. They go on rising through reloads and restarts. */
+  counts(): Promise<ReadonlyMap<string, RequestCounts>> {
+    return this.#inTurn(() => this.#withWorker((session, worker) => this.#count(session, worker)));
+  }
+
+  /** From now on nothing is written, not even by a call that is under way, so the folder can be removed. HAProxy runs on. */
+  close(): void {
+    this.#folder.close();
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#queue.run("", work);
+  }
+
+  #withWorker<Result>(work: (session: ApiSession, worker: Worker) => Promise<Result>): Promise<Result> {
+    return ApiSession.with(this.#paths.workerSocket, async (session) => work(session, await observeWorker(session)));
+  }
+
+  async #accept(wanted: ProxyWanted): Promise<void> {
+    if (wanted.certificates !== this.#wanted?.certificates) {
+      const checked = new Map<string, CheckedCertificate>();
+      for (const [id, pem] of wanted.certificates) {
+        // Each takes a millisecond or two, and the first call may bring thousands.
+        if (!this.#checked.has(id)) await yieldToOthers();
+        checked.set(id, this.#checked.get(id) ?? checkCertificate(pem));
+      }
+      const isSame = checked.size === this.#checked.size && [...checked.keys()].every((id) => this.#checked.has(id));
+      if (!isSame) this.#checked = checked;
+    }
+    this.#wanted = wanted;
+  }
+
+  #write(wanted: ProxyWanted, pool: Pool): Layout {
+    this.#layout = this.#layOut(wanted, this.#checked, pool);
+    this.#folder.write(wanted, this.#layout);
+    return this.#layout;
+  }
+
+  /** Another round follows a reload, a certificate that HAProxy has refused, and a step that failed because what was known was outdated. */
+  async #converge(wanted: ProxyWanted): Promise<Layout> {
+    for (let reloads = 0; reloads < 2; ) {
+      const [known, checked] = [this.#known, this.#checked];
+      try {
+        const layout = await this.#withWorker((session, worker) => this.#round(session, worker, wanted));
+        if (layout) return layout;
+        reloads++;
+      } catch (error) {
+        this.#known = undefined;
+        if (!(error instanceof CommandRefused && (known || checked !== this.#checked))) throw error;
+      }
+    }
+    throw new HaproxyError(`HAProxy has reloaded, but not from ${this.#paths.config}`);
+  }
+
+  /** @returns undefined after a reload */
+  async #round(session: ApiSession, worker: Worker, wanted: ProxyWanted): Promise<Layout | undefined> {
+    if (worker.template !== this.#config.template) {
+      this.#write(wanted, FIRST_POOL);
+      await this.#reload(session, worker);
+      return undefined;
+    }
+    const served = this.#known?.workerId === worker.id ? this.#known.served : await observe(session, this.#paths);
+    const layout = this.#write(wanted, { size: served.poolSize, owners: served.maps.services });
+    if (needsReload(served, layout)) {
+      await this.#reload(session, worker).catch(async (error: unknown) => {
+        await unlessSilent(this.#run(session, planServersOnly(served, layout)));
+        throw error;
+      });
+      return undefined;
+    }
+    const steps = plan(served, layout);
+    await this.#run(session, steps);
+    this.#known = { workerId: worker.id, served: servedAfter(served, layout, steps) };
+    return layout;
+  }
+
+  async #run(session: ApiSession, steps: readonly Step[]): Promise<void> {
+    // Before 2.6, adding and deleting servers needs it.
+    if (steps.length > 0) await session.ask("experimental-mode on");
+    for (const step of steps) {
+      try {
+        for (const command of commandsOf(step, this.#paths)) await session.run(command);
+      } catch (error) {
+        if (step.kind === "add-certificate" && error instanceof CommandRefused && !this.#known) {
+          this.#checked = new Map(this.#checked).set(step.entry.id, { refusal: error.reply });
+        }
+        throw error;
+      }
+    }
+  }
+
+  async #reload(session: ApiSession, worker: Worker): Promise<void> {
+    const failed = this.#failedReload;
+    if (failed && performance.now() - failed.atMs < RELOAD_PAUSE_MS) throw failed.error;
+    await this.#count(session, worker);
+    try {
+      await reloadWorker(this.#paths, worker.id);
+    } catch (error) {
+      this.#failedReload = { atMs: performance.now(), error };
+      throw error;
+    }
+  }
+
+  async #sweep(layout: Layout): Promise<void> {
+    this.#sweptMs = performance.now();
+    await this.#withWorker(async (session, worker) => {
+      const steps = planSweep(layout, await observeRetired(session, this.#sweepSeconds));
+      if (steps.length === 0) return;
+      // What a backend has counted so far must not go to its next service.
+      await this.#count(session, worker);
+      this.#known = undefined;
+      await this.#run(session, steps);
+    });
+  }
+
+  async #count(session: ApiSession, worker: Worker): Promise<ReadonlyMap<string, RequestCounts>> {
+    const known = this.#known?.workerId === worker.id ? this.#known.served : undefined;
+    const owners: Entries = known?.maps.services ?? (await observeMap(session, this.#paths.maps.services));
+    const ledger = withReading(this.#folder.readLedger(), worker.id, await observeCounts(session), owners);
+    this.#folder.writeLedger(ledger);
+    return new Map(Object.entries(ledger.totals));
+  }
+}

@@ -1,0 +1,168 @@
+/** Compares what HAProxy serves with a layout, and orders the steps so that no request meets a half-built route. This module is pure. */
+import type { CertificateEntry } from "./certificates.js";
+import type { Entries, Layout } from "./layout.js";
+import type { MapName } from "./paths.js";
+
+/** What a worker of HAProxy serves. */
+export interface Served {
+  readonly poolSize: number;
+  readonly maps: Readonly<Record<MapName, Entries>>;
+  /** The names of the servers that get requests, by backend. */
+  readonly servers: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The servers in maintenance, as BACKEND/NAME. */
+  readonly retired: ReadonlySet<string>;
+  /** The certificates in the list, by the names of their files. */
+  readonly certificates: ReadonlyMap<string, unknown>;
+  /** The certificates that are loaded but not listed, because an agent was interrupted. */
+  readonly unlisted: readonly string[];
+  /** The certificate whose transaction was left open. */
+  readonly uncommitted?: string;
+}
+
+export type Step =
+  | { readonly kind: "add-server" | "enable-server" | "retire-server" | "delete-server"; readonly server: string }
+  | { readonly kind: "add-entries"; readonly map: MapName; readonly entries: readonly (readonly [string, string])[] }
+  | { readonly kind: "set-entry"; readonly map: MapName; readonly key: string; readonly value: string }
+  | { readonly kind: "delete-entry"; readonly map: MapName; readonly key: string }
+  | { readonly kind: "add-certificate"; readonly name: string; readonly entry: CertificateEntry }
+  | { readonly kind: "abort-certificate" | "unlist-certificate" | "delete-certificate"; readonly name: string }
+  /** Waits until no thread is in the middle of routing a request by what was true before. */
+  | { readonly kind: "barrier" };
+
+/** A command with its payload must fit HAProxy's buffer of 16 KiB. */
+export const MAX_PAYLOAD_BYTES = 15_000;
+const BARRIER: Step = { kind: "barrier" };
+
+/** Whether the layout cannot be reached at run time. */
+export function needsReload(served: Served, layout: Layout): boolean {
+  return (
+    layout.poolSize > served.poolSize ||
+    newCertificates(served, layout).some(([, { pem }]) => pem.length > MAX_PAYLOAD_BYTES)
+  );
+}
+
+/** First builds what routes will refer to, then changes the routes, then removes what they referred to. */
+export function plan(served: Served, layout: Layout): Step[] {
+  const changesOf = (map: MapName) => planMap(map, served.maps[map], layout.maps[map]);
+  const whole = (map: MapName): Step[] => Object.values(changesOf(map)).flat();
+  const shares = changesOf("shares");
+  const servers = planServers(served, layout);
+  const certificates = planCertificates(served, layout);
+  const routes = whole("routes");
+  const removals = [...shares.deletions, ...servers.retirements];
+  return [
+    ...whole("services"),
+    ...servers.additions,
+    ...certificates.additions,
+    ...whole("trusted"),
+    ...whole("challenges"),
+    ...shares.additions,
+    ...shares.updates,
+    ...routes,
+    ...(removals.length > 0 ? [BARRIER, ...removals] : []),
+    ...(servers.retirements.length > 0 ? [BARRIER] : []),
+    ...certificates.removals,
+  ];
+}
+
+/** Returns the steps that keep the servers of the present routes current while a reload fails, so that tasks can still be replaced. */
+export function planServersOnly(served: Served, layout: Layout): Step[] {
+  const servers = new Map([...layout.servers].filter(([slot]) => served.maps.services.has(slot)));
+  const { additions, retirements } = planServers(served, { ...layout, servers });
+  return [...additions, ...retirements, BARRIER];
+}
+
+/** Returns what is served once the steps of {@link plan} have succeeded. */
+export function servedAfter(served: Served, layout: Layout, steps: readonly Step[]): Served {
+  const retired = new Set(served.retired);
+  for (const step of steps) {
+    if (step.kind === "retire-server") retired.add(step.server);
+    if (step.kind === "enable-server") retired.delete(step.server);
+  }
+  const { maps, servers, certificates } = layout;
+  return { poolSize: served.poolSize, maps, servers, retired, certificates, unlisted: [] };
+}
+
+export interface RetiredServer {
+  readonly server: string;
+  /** Whether it has been in maintenance for longer than a request can go on retrying. */
+  readonly isSettled: boolean;
+  readonly hasConnections: boolean;
+}
+
+/**
+ * Deletes the servers that nothing refers to any more, and frees the backends of services without routes. Neither is done at once: HAProxy 2.6
+ * frees a server although a request that waits for its retry still points to it, and such a request must not find another service's servers.
+ */
+export function planSweep(layout: Layout, retired: readonly RetiredServer[]): Step[] {
+  const unsettled = new Set(retired.filter(({ isSettled }) => !isSettled).map(({ server }) => server.split("/")[0]));
+  return [
+    ...retired
+      .filter(({ isSettled, hasConnections }) => isSettled && !hasConnections)
+      .map(({ server }): Step => ({ kind: "delete-server", server })),
+    ...[...layout.maps.services.keys()]
+      .filter((slot) => !layout.servers.has(slot) && !unsettled.has(slot))
+      .map((key): Step => ({ kind: "delete-entry", map: "services", key })),
+  ];
+}
+
+/** Long keys are added first and deleted last, so that the requests for /api never fall to the route of / on the way. */
+function planMap(
+  map: MapName,
+  actual: Entries,
+  wanted: Entries,
+): Record<"additions" | "updates" | "deletions", Step[]> {
+  if (actual === wanted) return { additions: [], updates: [], deletions: [] };
+  const entries = [...wanted].filter(([key]) => !actual.has(key)).sort(([a], [b]) => b.length - a.length);
+  return {
+    additions: entries.length > 0 ? [{ kind: "add-entries", map, entries }] : [],
+    updates: [...wanted]
+      .filter(([key, value]) => actual.has(key) && actual.get(key) !== value)
+      .map(([key, value]) => ({ kind: "set-entry", map, key, value })),
+    deletions: [...actual.keys()]
+      .filter((key) => !wanted.has(key))
+      .sort((a, b) => a.length - b.length)
+      .map((key) => ({ kind: "delete-entry", map, key })),
+  };
+}
+
+function planServers(served: Served, layout: Layout): Record<"additions" | "retirements", Step[]> {
+  return {
+    additions: missingFrom(served.servers, layout.servers).flatMap((server): Step[] => [
+      ...(served.retired.has(server) ? [] : [{ kind: "add-server", server } as const]),
+      { kind: "enable-server", server },
+    ]),
+    retirements: missingFrom(layout.servers, served.servers).map((server) => ({ kind: "retire-server", server })),
+  };
+}
+
+function missingFrom(some: Layout["servers"], others: Layout["servers"]): string[] {
+  const missing: string[] = [];
+  for (const [slot, names] of others) {
+    for (const name of names) if (!some.get(slot)?.has(name)) missing.push(`${slot}/${name}`);
+  }
+  return missing;
+}
+
+/** A renewed certificate is listed beside the old one, which HAProxy serves until it is unlisted. */
+function planCertificates(served: Served, layout: Layout): Record<"additions" | "removals", Step[]> {
+  const listed = served.certificates === layout.certificates ? [] : [...served.certificates.keys()];
+  return {
+    additions: [
+      ...(served.uncommitted === undefined ? [] : [{ kind: "abort-certificate", name: served.uncommitted } as const]),
+      ...served.unlisted.map((name): Step => ({ kind: "delete-certificate", name })),
+      ...newCertificates(served, layout).map(([name, entry]): Step => ({ kind: "add-certificate", name, entry })),
+    ],
+    removals: listed
+      .filter((name) => !layout.certificates.has(name))
+      .flatMap((name): Step[] => [
+        { kind: "unlist-certificate", name },
+        { kind: "delete-certificate", name },
+      ]),
+  };
+}
+
+function newCertificates(served: Served, layout: Layout): [string, CertificateEntry][] {
+  if (served.certificates === layout.certificates) return [];
+  return [...layout.certificates].filter(([name]) => !served.certificates.has(name));
+}

@@ -1,0 +1,127 @@
+/**
+ * Writes the rules that every request passes. This module is pure.
+ *
+ * The map of routes has keys such as `shop.example.com:/api/`, of which the longest prefix of HOST:PATH/ is found. Its values are
+ * `TARGET:SCHEME:TOTAL:PREFIX`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
+ * `TOTAL-1@TARGET`.
+ */
+import type { Paths } from "./paths.js";
+
+export type Scheme = "http" | "https";
+
+/** A backend without servers, which answers 503. */
+export const UNAVAILABLE = "unavailable";
+export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
+
+const PORTS: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
+/** CGI and its heirs read "_" and "." in a header's name as "-". */
+const FORWARDING_HEADERS = "^(x[^a-z0-9]forwarded[^a-z0-9]|x[^a-z0-9]real[^a-z0-9]ip$|forwarded$)";
+const MISSPELT_HEADERS = "^x([^a-z0-9-](forwarded[^a-z0-9]|real[^a-z0-9]ip$)|-(forwarded[^a-z0-9-]|real[^a-z0-9-]ip$))";
+
+export function requestRules(paths: Paths, scheme: Scheme): string {
+  return [
+    `acl trusted src,map_ip(${paths.maps.trusted}) -m found`,
+    String.raw`acl odd_path path -m reg '[%;#\\]|/[/.]'`,
+    "acl routed var(txn.route) -m found",
+    // A request that may have had an effect is never sent twice.
+    "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
+    "http-request set-var(txn.path) path",
+    ...shortcut(paths, scheme),
+    // Without a route, it goes to the default backend.
+    "http-request allow if { stopping }",
+    ...(scheme === "http" ? challenges(paths) : []),
+    ...routing(paths),
+    ...forwarding(scheme),
+    ...(scheme === "http" ? [REDIRECT] : []),
+    ...sharing(paths),
+    "use_backend %[var(txn.route),field(1,:)]",
+  ]
+    .map((rule) => `  ${rule}`)
+    .join("\n");
+}
+
+/** Does for the usual request what the other rules would do, in a fraction of their time. */
+function shortcut(paths: Paths, scheme: Scheme): string[] {
+  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub : * } || odd_headers";
+  return [
+    "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
+    `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,
+    `http-request set-var(txn.route) req.fhdr(host),concat(:,txn.path,/),map_beg(${paths.maps.routes}) unless ${unusual}`,
+    "http-request add-header x-forwarded-for %[src] if usual",
+    "http-request add-header x-real-ip %[src] if usual",
+    `http-request add-header x-forwarded-proto ${scheme} if usual`,
+    "http-request add-header x-forwarded-host %[req.fhdr(host)] if usual",
+    `http-request add-header x-forwarded-port ${PORTS[scheme]} if usual`,
+    "http-request allow if usual",
+    "http-request unset-var(txn.route)",
+  ];
+}
+
+function challenges(paths: Paths): string[] {
+  return [
+    `http-request set-var(txn.answer) path,map_str(${paths.maps.challenges})`,
+    "http-request return status 200 content-type text/plain lf-string %[var(txn.answer)] if { var(txn.answer) -m found }",
+  ];
+}
+
+/**
+ * Servers differ in how they read escapes, backslashes, parameters and repeated slashes. The route is found for the most lenient reading, and a
+ * request is refused unless its literal path has that route too. Paths are never rewritten.
+ */
+function routing(paths: Paths): string[] {
+  const lookUp = `concat(:,txn.clean,/),map_beg(${paths.maps.routes})`;
+  const lenient = String.raw`url_dec,regsub("[\\\\]",/,g),regsub("[;#][^/]*",,g),regsub(//+,/,g)`;
+  const hasPrefix = String.raw`'var(txn.route),field(4,:),concat(:,txn.path,/),regsub("^([^:]*):\\1",yes)' -m beg yes`;
+  return [
+    "http-request deny deny_status 404 unless { req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]{1,5})?$' }",
+    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
+    "http-request set-var(txn.clean) path",
+    `http-request set-var(txn.clean) 'path,${lenient}' if odd_path`,
+    "http-request deny deny_status 400 if odd_path !{ path,url_dec -m found }",
+    "http-request deny deny_status 400 if odd_path { var(txn.clean) -m reg '/[.][.]?(/|$)' }",
+    `http-request set-var(txn.route) var(txn.host),${lookUp}`,
+    `http-request set-var(txn.route) 'var(txn.host),regsub("^[^.]+",*),${lookUp}' unless routed`,
+    "http-request deny deny_status 404 unless routed",
+    `http-request deny deny_status 400 if odd_path !{ ${hasPrefix} }`,
+  ];
+}
+
+function forwarding(scheme: Scheme): string[] {
+  const has = (name: string): string => `{ req.fhdr(${name}) -m found }`;
+  const supply = (name: string, value: string, condition = ""): string =>
+    `http-request add-header ${name} ${value} if !${has(name)} ${condition}`.trimEnd();
+  const lastClient = "req.hdr_ip(x-forwarded-for,-1)";
+  return [
+    `http-request del-header '${FORWARDING_HEADERS}' -m reg if odd_headers !trusted`,
+    `http-request del-header '${MISSPELT_HEADERS}' -m reg if trusted`,
+    // After an upgrade to HTTP/2 the client would talk to the task directly, past all of these rules.
+    "http-request del-header upgrade if { req.hdr(upgrade) -i -m beg h2 }",
+    supply("x-real-ip", `%[${lastClient}]`, `{ ${lastClient} -m found }`),
+    supply("x-real-ip", "%[src]"),
+    // Many servers read only the first line of a header.
+    "acl one_line req.fhdr_cnt(x-forwarded-for) eq 1",
+    `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if one_line`,
+    "http-request add-header x-forwarded-for %[src] unless one_line",
+    `http-request add-header forwarded for=%[src] if ${has("forwarded")} !{ src -m sub : }`,
+    `http-request add-header forwarded 'for="[%[src]]"' if ${has("forwarded")} { src -m sub : }`,
+    supply("x-forwarded-proto", scheme),
+    "acl secure req.hdr(x-forwarded-proto,1) -i https",
+    supply("x-forwarded-host", "%[req.fhdr(host)]"),
+    supply("x-forwarded-port", "%[req.fhdr(host),field(2,:)]", "{ req.fhdr(host) -m sub : }"),
+    supply("x-forwarded-port", `${PORTS.https}`, "secure"),
+    supply("x-forwarded-port", `${PORTS.http}`),
+  ];
+}
+
+const REDIRECT =
+  "http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if { var(txn.route) -m sub :https: } !secure";
+
+function sharing(paths: Paths): string[] {
+  const draw = `rand,mod(txn.total),concat(@,txn.target),map_str(${paths.maps.shares},${UNAVAILABLE})`;
+  return [
+    "http-request allow if { var(txn.route) -m sub :1: }",
+    "http-request set-var(txn.target) var(txn.route),field(1,:)",
+    "http-request set-var(txn.total) var(txn.route),field(3,:)",
+    `http-request set-var(txn.route) ${draw}`,
+  ];
+}
