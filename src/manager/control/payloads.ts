@@ -8,6 +8,7 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { routesUsing } from "../ingress/certificates/secret-use.js";
 import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
 import { type CommonFilters, fitsPayloadFilters } from "./filter.js";
@@ -22,6 +23,8 @@ export interface PayloadKind<K extends "secret" | "config"> {
    * @throws StatusError
    */
   readonly check: (spec: Spec<K>) => void;
+  /** Validates a new object against the cluster, in the transaction that has created it. @throws StatusError */
+  readonly checkCreated?: (read: StoreReader, name: string) => void;
   readonly make: (id: string, spec: Spec<K>) => ObjectTypes[K];
 }
 
@@ -55,11 +58,14 @@ export class Payloads<K extends "secret" | "config"> {
    */
   async create(asked: Spec<K> | undefined, cause?: Cause): Promise<ObjectTypes[K]> {
     const { store, random } = this.#context;
-    const { kind, check, make } = this.#kind;
+    const { kind, check, checkCreated, make } = this.#kind;
     const spec = this.#given(asked);
     check(spec);
     const id = newObjectId(random);
-    await store.update((tx) => tx.create(kind, make(id, spec)), cause);
+    await store.update((tx) => {
+      tx.create(kind, make(id, spec));
+      checkCreated?.(tx, spec.annotations!.name);
+    }, cause);
     return this.get(id);
   }
 
@@ -132,14 +138,15 @@ function isSameData(a: Buffer, b: Buffer): boolean {
 const UPDATE_IN_PROGRESS: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.ROLLBACK_STARTED];
 
 /**
- * Refuses the removal of a secret or config that a service uses.
+ * Refuses the removal of a secret or config that a service uses, in its tasks or as the certificate of its routes.
  * @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words
  */
 export function refuseWhileUsed(kind: "secret" | "config", id: string, name: string, read: StoreReader): void {
-  const users = read
+  const mounting = read
     .all("service")
     .filter((service) => uses(service, kind, id))
     .map(({ spec }) => spec?.annotations?.name ?? "");
+  const users = [...new Set([...mounting, ...(kind === "secret" ? routesUsing(read, name) : [])])];
   if (users.length === 0) return;
   const services = users.length > 1 ? "services" : "service";
   throw invalidArgument(`${kind} '${name}' is in use by the following ${services}: ${users.sort().join(", ")}`);

@@ -6,6 +6,7 @@ import { utcText } from "../../api/time.js";
 import { Fields } from "../../model/field-changes.js";
 import { clientCertificates, clientLabel } from "../../model/labels/client-labels.js";
 import type { NewEvent } from "../../store/cause.js";
+import { unlockKeyOf } from "../autolock/cluster-key.js";
 import { changesText, clippedChanges } from "./wording.js";
 
 const TOKEN_LABELS = "tswarm.dashboard-token.";
@@ -43,7 +44,7 @@ function rotations(before: Cluster, cluster: Cluster): readonly FieldChange[] {
   const secrets: Readonly<Record<string, (one: Cluster) => string | undefined>> = {
     "worker join token": ({ rootCa }) => rootCa?.joinTokens?.worker,
     "manager join token": ({ rootCa }) => rootCa?.joinTokens?.manager,
-    "unlock key": ({ unlockKeys }) => keysText(unlockKeys),
+    "unlock key": (one) => unlockKeyOf(one)?.key.toString("base64"),
     "network keys": ({ networkBootstrapKeys }) => keysText(networkBootstrapKeys),
   };
   return Object.entries(secrets).flatMap(([field, read]) => {

@@ -9,12 +9,13 @@ import type { Log } from "../../log/log.js";
 import { unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
+import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
 import type { CauseOf } from "../history/authors.js";
 import { addExtension } from "../resource-records.js";
 import { writing } from "../write-error.js";
-import type { Certificates } from "./contract.js";
+import { LeaderCertificates } from "./certificates/leader-certificates.js";
 import { ProxyFeed } from "./proxy-feed.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { ingressSettings, SETTINGS } from "./settings.js";
@@ -22,6 +23,8 @@ import { checkAgainstCluster, checkedSettings } from "./settings-checks.js";
 
 export interface LeaderIngressOptions {
   readonly store: Store;
+  /** The clock of this host, which decides the validity of certificates. */
+  readonly clock: Clock;
   /** The id of this manager's node. */
   readonly nodeId: string;
   readonly causeOf?: CauseOf | undefined;
@@ -31,26 +34,22 @@ export interface LeaderIngressOptions {
 export class LeaderIngress {
   readonly feed: ProxyFeed;
   readonly #options: LeaderIngressOptions;
-  readonly #certificates: Certificates;
+  readonly #certificates: LeaderCertificates;
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
     this.feed = new ProxyFeed(options.store);
-    this.#certificates = {
-      served: () => new Map(),
-      challenges: () => [],
-      statuses: () => [],
-      privateRoot: () => "",
-      onChange: () => {},
-    };
+    this.#certificates = new LeaderCertificates({ ...options, proxies: this.feed });
   }
 
   start(): void {
+    this.#certificates.start();
     this.feed.start(this.#certificates);
   }
 
   async stop(): Promise<void> {
     this.feed.stop();
+    await this.#certificates.stop();
   }
 
   /** Creates the handlers of tswarm.v1.Ingress. */

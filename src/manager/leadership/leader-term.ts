@@ -140,7 +140,7 @@ export class LeaderTerm implements Term {
     const ping = (id: string) => this.#links.ping(id);
     this.#paths = new PathWatch({ store, clock, registrar: this.registrar, ping, log });
     const onDrift = (id: string, what: string) => void recordEvent(store, (read) => driftRepair(id, what, read), log);
-    this.#ingress = new LeaderIngress({ store, nodeId, causeOf, log });
+    this.#ingress = new LeaderIngress({ store, clock: options.clock, nodeId, causeOf, log });
     const proxies = this.#ingress.feed;
     this.#links = new LinkService({ store, clock, identity, paths: this.#paths, proxies, onDrift, log });
     this.#authority = new LeaderAuthority({

@@ -4,7 +4,7 @@
  */
 
 import { status } from "@grpc/grpc-js";
-import type { Secret, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Cluster, Secret, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   Object as WatchedObject,
   WatchMessage,
@@ -18,6 +18,8 @@ import type { Store } from "../../store/store.js";
 import type { StoredObject } from "../../store/tables.js";
 import { withoutData } from "../control/secrets.js";
 import { HISTORY_KINDS } from "../history/lanes.js";
+import { CERTIFICATE_KINDS } from "../ingress/certificates/records.js";
+import { withoutSealingKey } from "../ingress/certificates/sealed-keys.js";
 import { redactService, redactTask } from "../registry-credentials.js";
 import { ACTION_BITS, compileWatchEntry, type WatchMatcher } from "./filters.js";
 
@@ -81,7 +83,7 @@ export class WatchStream {
   }
 
   #send(events: readonly StoreEvent[], version: number): void {
-    const wanted = events.filter((event) => !isHistory(event) && this.#matchers.some(({ wants }) => wants(event)));
+    const wanted = events.filter((event) => !isInternal(event) && this.#matchers.some(({ wants }) => wants(event)));
     this.#version = version;
     if (wanted.length === 0) return;
     this.#stream.send({ events: wanted.map((event) => this.#message(event)), version: { index: version } });
@@ -98,6 +100,7 @@ export class WatchStream {
   }
 
   #wrapped(kind: StoreEvent["kind"], object: StoredObject): WatchedObject {
+    if (kind === "cluster") return wrapped(kind, withoutSealingKey(object as Cluster));
     const isHidden = this.#hidesSecrets && kind === "secret";
     return wrapped(kind, isHidden ? withoutData(object as Secret) : object);
   }
@@ -108,9 +111,14 @@ export class WatchStream {
   }
 }
 
-/** The history's records come with almost every change, and hold specifications as they are stored. Clients read them through their own service. */
-function isHistory(event: StoreEvent): boolean {
-  return event.kind === "resource" && event.object.kind.startsWith(HISTORY_KINDS);
+/**
+ * The history's records come with almost every change, and hold specifications as they are stored. Those of certificates hold keys. Clients read both
+ * through services of their own.
+ */
+function isInternal(event: StoreEvent): boolean {
+  return (
+    event.kind === "resource" && [HISTORY_KINDS, CERTIFICATE_KINDS].some((kinds) => event.object.kind.startsWith(kinds))
+  );
 }
 
 function wrapped(kind: StoreEvent["kind"], object: StoredObject): WatchedObject {

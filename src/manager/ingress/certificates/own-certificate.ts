@@ -35,7 +35,19 @@ export function checkOwnCertificate(
   return undefined;
 }
 
-export function ownCertificate(read: StoreReader, secretName: string, host: string, nowMs: number): OwnCertificate {
+/** Like {@link checkOwnCertificate}, whatever the names in the certificate are. */
+export function unusableSecret(read: StoreReader, secretName: string, nowMs: number): string | undefined {
+  const { problem } = ownCertificate(read, secretName, undefined, nowMs);
+  return problem && `${problem.text}: ${problem.remedy}`;
+}
+
+/** @param host the name that the certificate has to cover, if any */
+export function ownCertificate(
+  read: StoreReader,
+  secretName: string,
+  host: string | undefined,
+  nowMs: number,
+): OwnCertificate {
   const bad = (text: string, remedy: string) => ({
     problem: problemOf(CertificateCause.CERTIFICATE_BAD_SECRET, `secret ${secretName}${text}`, remedy),
   });
@@ -47,7 +59,7 @@ export function ownCertificate(read: StoreReader, secretName: string, host: stri
     return bad(`: ${reading.message.slice(0, end)}`, reading.message.slice(end + 2));
   }
   const { served, names } = reading;
-  if (!coversHost(names, host)) {
+  if (host !== undefined && !coversHost(names, host)) {
     return bad(`: the certificate is for ${namesText(names)}, not for ${host}`, "use one that covers this name");
   }
   if (served.notAfterMs <= nowMs) {

@@ -1,0 +1,108 @@
+/** Makes one HTTP request to a server outside of the cluster, with limits on its time and on the size of the answer. It follows no redirect. */
+import { type Agent, request as http, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import { request as https } from "node:https";
+import { isIP, type LookupFunction } from "node:net";
+import type { LookUp } from "./look-up.js";
+
+export interface HttpRequest {
+  readonly url: URL;
+  readonly method?: "GET" | "HEAD" | "POST";
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string;
+  readonly lookUp: LookUp;
+  /** Without one, the request has a connection of its own. */
+  readonly agent?: Agent;
+  readonly acceptsAnyCertificate?: boolean;
+  /** From the look-up to the last byte. */
+  readonly timeoutMs: number;
+  /** The body is cut off after this many bytes. */
+  readonly maxBytes: number;
+  readonly signal: AbortSignal;
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: string;
+  readonly isCutOff: boolean;
+}
+
+/** No answer was received. */
+export class NoAnswerError extends Error {
+  override readonly name = "NoAnswerError";
+  /** @param code that of Node.js, such as ECONNREFUSED */
+  constructor(
+    message: string,
+    readonly code: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Node.js goes on to the next address after 250 ms, in which a distant server cannot answer. */
+const CONNECTING = { autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 2500 };
+const WORDS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "connection reset",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "network is unreachable",
+  ETIMEDOUT: "connection timed out",
+};
+
+/** @throws NoAnswerError, or the signal's reason */
+export async function httpRequest(request: HttpRequest): Promise<HttpAnswer> {
+  const { url, method = "GET", headers, body, agent, timeoutMs, maxBytes, signal } = request;
+  signal.throwIfAborted();
+  const ended = new AbortController();
+  const end = () => ended.abort();
+  const timer = setTimeout(end, timeoutMs);
+  signal.addEventListener("abort", end);
+  try {
+    const options = {
+      ...{ ...CONNECTING, method, agent: agent ?? false, signal: ended.signal },
+      headers: { "user-agent": "tswarm", ...headers },
+      lookup: lookupOf(request.lookUp, ended.signal),
+      rejectUnauthorized: !request.acceptsAnyCertificate,
+    };
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      const call = (url.protocol === "https:" ? https : http)(url, options, resolve);
+      // A server that switches protocols ends the call without an answer and without an error.
+      call.on("error", reject).on("close", () => reject(new Error("the connection was closed")));
+      call.end(body);
+    });
+    return await read(answer, maxBytes);
+  } catch (error) {
+    signal.throwIfAborted();
+    if (ended.signal.aborted) throw new NoAnswerError(`no answer within ${timeoutMs / 1000} s`, "ETIMEDOUT");
+    const { code = "", message } = (error instanceof AggregateError ? error.errors[0] : error) as NodeJS.ErrnoException;
+    throw new NoAnswerError(WORDS[code] ?? message, code);
+  } finally {
+    clearTimeout(timer);
+    signal.removeEventListener("abort", end);
+  }
+}
+
+async function read(answer: IncomingMessage, maxBytes: number): Promise<HttpAnswer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of answer as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > maxBytes) break;
+  }
+  const body = Buffer.concat(chunks).toString("utf8", 0, maxBytes);
+  return { status: answer.statusCode ?? 0, headers: answer.headers, body, isCutOff: bytes > maxBytes };
+}
+
+function lookupOf(lookUp: LookUp, signal: AbortSignal): LookupFunction {
+  return (host, _options, done) => {
+    lookUp(host, signal).then(
+      (addresses) =>
+        done(
+          null,
+          addresses.map((address) => ({ address, family: isIP(address) })),
+        ),
+      (error: Error) => done(error, []),
+    );
+  };
+}

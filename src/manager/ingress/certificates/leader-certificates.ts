@@ -1,0 +1,321 @@
+/** Obtains and renews the certificates of all routed hosts for one term: it plans whenever something changes or is due, and starts the jobs. */
+import type { AuthorityFailure, CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
+import {
+  CertificateCause as Cause,
+  type CertificateProblem,
+  type CertificateStatus,
+  type IngressSettings,
+  type ProxyCertificate,
+  type ProxyChallenge,
+} from "../../../api/generated/tswarm/v1/ingress.js";
+import { timestampOf } from "../../../api/time.js";
+import { DeadlineTimer } from "../../../async/deadline-timer.js";
+import type { Log } from "../../../log/log.js";
+import { stackOf } from "../../../log/stack-trace.js";
+import { type CertificateSource, formatCertificateSource } from "../../../model/http-routes.js";
+import type { StoreEvent } from "../../../store/change.js";
+import type { Clock } from "../../../store/clock.js";
+import type { Store } from "../../../store/store.js";
+import type { StoreReader } from "../../../store/tables.js";
+import { recordEvent } from "../../history/recorder.js";
+import { isTermOver } from "../../write-error.js";
+import { directoryOf } from "../acme/directory-url.js";
+import { type LookUp, lookUpIn } from "../acme/look-up.js";
+import type { Certificates, Proxies } from "../contract.js";
+import { changesRoutes, routeTable } from "../route-table.js";
+import { ingressSettings, SETTINGS } from "../settings.js";
+import { failedEvent } from "./events.js";
+import { HostJobs } from "./host-jobs.js";
+import { Setback } from "./job.js";
+import { nextSetback } from "./limits.js";
+import { ownCertificate } from "./own-certificate.js";
+import {
+  type Action,
+  type ClusterFacts,
+  contactDueMs,
+  type HostFacts,
+  type HostPlan,
+  type Memory,
+  planHost,
+  planRemovals,
+} from "./plan.js";
+import { problemOf } from "./problems.js";
+import { ACCOUNTS, authorityKey, CERTIFICATES, keyOf, PRIVATE, PRIVATE_CA } from "./records.js";
+import { RunningJobs } from "./running-jobs.js";
+import type { ServedCertificate } from "./served-certificate.js";
+import { authorityOf, servedHosts } from "./served-hosts.js";
+
+export interface LeaderCertificatesOptions {
+  readonly store: Store;
+  /** The clock of this host, which decides the validity of certificates. */
+  readonly clock: Clock;
+  readonly proxies: Proxies;
+  readonly log: Log;
+  /** By default as this host resolves names. */
+  readonly lookUp?: LookUp | undefined;
+  /** The port at which the CA fetches challenges; by default 80. */
+  readonly httpPort?: number | undefined;
+}
+
+/** The keys of the jobs that belong to no host. */
+const CONTACT = "contact";
+const REMOVAL = "removal";
+/** A setback enters the history when it has happened this often, which takes longer than proxies need to start or to find a new leader. */
+const RECORDED_SETBACK = 6;
+
+export class LeaderCertificates implements Certificates {
+  readonly #options: LeaderCertificatesOptions;
+  readonly #listeners: (() => void)[] = [];
+  readonly #running = new RunningJobs(() => this.#planSoon());
+  readonly #timer: DeadlineTimer;
+  /** By the keys of the jobs. */
+  readonly #memories = new Map<string, Memory>();
+  #jobs: HostJobs | undefined;
+  /** Undefined while they must be read again. */
+  #sources: ReadonlyMap<string, CertificateSource> | undefined;
+  #served: ReadonlyMap<string, ServedCertificate> = new Map();
+  #planning: NodeJS.Immediate | undefined;
+  /** Undefined unless it runs. */
+  #endWatch: (() => void) | undefined;
+
+  constructor(options: LeaderCertificatesOptions) {
+    this.#options = options;
+    this.#timer = new DeadlineTimer(options.clock, () => this.#planSoon());
+  }
+
+  start(): void {
+    const kinds = [SETTINGS, CERTIFICATES, ACCOUNTS].map(({ kind }) => kind);
+    this.#sources = undefined;
+    this.#endWatch = this.#options.store.watch(
+      [
+        { kind: "service" },
+        { kind: "secret" },
+        ...kinds.map((key) => ({ kind: "resource", index: "kind", key }) as const),
+      ],
+      (events) => {
+        if (events.filter((event) => this.#notice(event)).length === 0) return;
+        this.#notify();
+        this.#planSoon();
+      },
+    );
+    this.#planSoon();
+  }
+
+  /** Resolves when no job runs any more. */
+  async stop(): Promise<void> {
+    this.#endWatch?.();
+    this.#endWatch = undefined;
+    clearImmediate(this.#planning);
+    this.#timer.stop();
+    this.#closeJobs();
+    await this.#running.ended();
+  }
+
+  served(): ReadonlyMap<string, ProxyCertificate> {
+    const served = this.#options.store.view((read) => this.#chooseServed(read));
+    return new Map([...served].map(([host, { forProxy }]) => [host, forProxy]));
+  }
+
+  challenges(): readonly ProxyChallenge[] {
+    const hosts = this.#options.store.view((read) => [...this.#hosts(read).values()]);
+    const probe = this.#jobs?.probe;
+    return [...hosts.flatMap(({ record }) => record?.order?.challenge ?? []), ...(probe ? [probe] : [])];
+  }
+
+  statuses(): readonly CertificateStatus[] {
+    return this.#options.store.view((read) => {
+      const cluster = this.#cluster(read);
+      const served = this.#chooseServed(read);
+      const plans = new Map([...this.#hosts(read).values()].map((facts) => [facts.host, planHost(facts, cluster)]));
+      return [...this.#sourcesOf(read)].flatMap(([host, source]) => {
+        if (source.kind === "none") return [];
+        const { problem, attemptMs }: HostPlan =
+          source.kind === "secret" ? ownCertificate(read, source.name, host, cluster.nowMs) : plans.get(host)!;
+        const certificate = served.get(host);
+        return {
+          ...{ host, source: formatCertificateSource(source), issuer: certificate?.issuer ?? "", problem },
+          notBefore: certificate && timestampOf(certificate.notBeforeMs),
+          notAfter: certificate && timestampOf(certificate.notAfterMs),
+          nextAttempt: attemptMs === undefined ? undefined : timestampOf(attemptMs),
+        };
+      });
+    });
+  }
+
+  privateRoot(): string {
+    return this.#options.store.view((read) => PRIVATE_CA.get(read, PRIVATE)?.root ?? "");
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** @returns whether the event matters */
+  #notice(event: StoreEvent): boolean {
+    if (event.kind === "resource") {
+      // Whoever has corrected a setting should not have to wait for the next try.
+      if (event.object.kind === SETTINGS.kind) {
+        for (const [key, { advice }] of this.#memories) this.#memories.set(key, { advice });
+      }
+      return true;
+    }
+    const matters =
+      event.kind === "service"
+        ? changesRoutes(event.object, event.action === "update" ? event.previous : undefined)
+        : [...(this.#sources?.values() ?? [])].some(({ kind }) => kind === "secret");
+    if (matters) this.#sources = undefined;
+    return matters;
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  #planSoon(): void {
+    if (!this.#endWatch) return;
+    this.#planning ??= setImmediate(() => {
+      this.#planning = undefined;
+      this.#plan();
+    });
+  }
+
+  #plan(): void {
+    const { store } = this.#options;
+    const [cluster, hosts] = store.view((read) => [this.#cluster(read), this.#hosts(read)] as const);
+    const isUnwanted = (key: string) => !hosts.has(key) && key !== CONTACT && key !== REMOVAL;
+    this.#running.abort(isUnwanted);
+    for (const key of this.#memories.keys()) if (isUnwanted(key)) this.#memories.delete(key);
+    const jobs = this.#jobsFor(cluster.settings);
+    const planned = [...hosts].map(([key, facts]) => ({ key, facts, ...planHost(facts, cluster) }));
+    // A host that has waited longest goes first, so that hosts that fail again and again cannot take all the room.
+    const waitsSince = ({ facts }: { readonly facts: HostFacts }) => facts.memory.setback?.retryMs ?? 0;
+    for (const { key, facts, action } of planned
+      .filter((one) => one.action)
+      .sort((a, b) => waitsSince(a) - waitsSince(b))) {
+      if (jobs) this.#startHost(key, action!, facts, jobs);
+    }
+    if (!planned.some(({ action, facts }) => action === "test" || action === "order" || facts.memory.setback)) {
+      jobs?.dropProbe();
+    }
+    const unused = store.view((read) => CERTIFICATES.all(read)).filter((record) => !hosts.has(keyOf(record)));
+    const times = [
+      ...planned.map(({ wakeMs }) => wakeMs),
+      this.#keepContact(cluster, jobs),
+      this.#remove(unused, cluster),
+    ];
+    const wakeMs = Math.min(...times.filter((ms) => ms !== undefined));
+    this.#timer.set(Number.isFinite(wakeMs) ? wakeMs : undefined);
+  }
+
+  #startHost(key: string, action: Action, facts: HostFacts, jobs: HostJobs): void {
+    const { store, log } = this.#options;
+    this.#running.start(key, action, async (signal) => {
+      const setback = await this.#attempt(key, signal, () => jobs.run(action, facts, signal));
+      if (setback?.count !== RECORDED_SETBACK) return;
+      const event = failedEvent(facts.host, setback.problem!.text);
+      log(event.message, "warning");
+      void recordEvent(store, () => event, log);
+    });
+  }
+
+  /** @returns when to look again */
+  #keepContact(cluster: ClusterFacts, jobs: HostJobs | undefined): number | undefined {
+    const dueMs = contactDueMs(cluster);
+    if (!jobs || dueMs === undefined) return undefined;
+    return this.#startAt(dueMs, CONTACT, "contact", () => jobs.updateContact());
+  }
+
+  /** @returns when to look again */
+  #remove(unused: readonly CertificateRecord[], { nowMs }: ClusterFacts): number | undefined {
+    const { removed, wakeMs } = planRemovals(unused, nowMs);
+    if (removed.length === 0) return wakeMs;
+    return this.#startAt(0, REMOVAL, "remove", (signal) =>
+      this.#options.store.batch(removed, (tx, record) => {
+        const key = keyOf(record);
+        if (!signal.aborted && CERTIFICATES.get(tx, key) === record) CERTIFICATES.remove(tx, key);
+      }),
+    );
+  }
+
+  /** Starts a job that belongs to no host. @returns the time, if it has not come yet */
+  #startAt(
+    dueMs: number,
+    key: string,
+    kind: "contact" | "remove",
+    run: (signal: AbortSignal) => Promise<void>,
+  ): number | undefined {
+    const startMs = Math.max(dueMs, this.#memories.get(key)?.setback?.retryMs ?? 0);
+    if (startMs > this.#options.clock.now()) return startMs;
+    this.#running.start(key, kind, async (signal) => {
+      await this.#attempt(key, signal, () => run(signal).then(() => ({})));
+    });
+    return undefined;
+  }
+
+  /** Runs a job, and remembers its outcome. It never rejects. @returns the setback, if there was one */
+  async #attempt(key: string, signal: AbortSignal, run: () => Promise<Memory>): Promise<AuthorityFailure | undefined> {
+    try {
+      this.#memories.set(key, await run());
+      return undefined;
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      const memory = this.#memories.get(key);
+      const setback = nextSetback(memory?.setback, this.#problemOf(error), this.#options.clock.now());
+      this.#memories.set(key, { ...memory, setback });
+      return setback;
+    }
+  }
+
+  #problemOf(error: unknown): CertificateProblem {
+    if (error instanceof Setback) return error.problem;
+    if (!isTermOver(error)) this.#options.log(`certificates: ${stackOf(error)}`, "warning");
+    return problemOf(Cause.CERTIFICATE_OTHER, `the leader has failed: ${(error as Error).message}`, "see its log");
+  }
+
+  /** Returns the jobs for the present CA, and ends those of another. @returns undefined while the ingress is off */
+  #jobsFor(settings: IngressSettings): HostJobs | undefined {
+    const [directory, rootsPem] = [directoryOf(settings), settings.acmeRoots];
+    const present = this.#jobs?.options;
+    if (!settings.isEnabled || present?.directory !== directory || present.rootsPem !== rootsPem) this.#closeJobs();
+    if (!settings.isEnabled) return undefined;
+    const { lookUp = lookUpIn(), httpPort = 80 } = this.#options;
+    const onProbe = () => this.#notify();
+    this.#jobs ??= new HostJobs({ ...this.#options, directory, rootsPem, lookUp, httpPort, onProbe });
+    return this.#jobs;
+  }
+
+  #closeJobs(): void {
+    if (this.#jobs || !this.#endWatch) this.#running.abort(() => true);
+    this.#jobs?.close();
+    this.#jobs = undefined;
+  }
+
+  #cluster(read: StoreReader): ClusterFacts {
+    const settings = ingressSettings(read);
+    const account = ACCOUNTS.get(read, authorityKey(directoryOf(settings)));
+    return { settings, account, nowMs: this.#options.clock.now() };
+  }
+
+  /** Returns the hosts for which the cluster obtains certificates, by the keys of their records. */
+  #hosts(read: StoreReader): ReadonlyMap<string, HostFacts> {
+    const directory = directoryOf(ingressSettings(read));
+    const hosts = new Map<string, HostFacts>();
+    for (const [host, source] of this.#sourcesOf(read)) {
+      const authority = authorityOf(source, directory);
+      if (authority === undefined) continue;
+      const key = keyOf({ host, authority });
+      hosts.set(key, { host, authority, record: CERTIFICATES.get(read, key), memory: this.#memories.get(key) ?? {} });
+    }
+    return hosts;
+  }
+
+  #sourcesOf(read: StoreReader): ReadonlyMap<string, CertificateSource> {
+    if (!this.#sources || !this.#endWatch) this.#sources = routeTable(read).sources;
+    return this.#sources;
+  }
+
+  #chooseServed(read: StoreReader): ReadonlyMap<string, ServedCertificate> {
+    this.#served = servedHosts(read, this.#sourcesOf(read), this.#served, this.#options.clock.now());
+    return this.#served;
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Takes one order to its end, from wherever an earlier leader has left it. The CA's view of the order says which step is next, and what a step needs
+ * is committed before the CA hears of it. So a leader that was deposed, and can commit nothing, starts no step that its successor does not know.
+ */
+import type { CertificateOrder, CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
+import { exponentialBackoffMs } from "../../../async/exponential-backoff.js";
+import { CertificateError } from "../../../security/pki/certificate-error.js";
+import { newPrivateKey } from "../../../security/pki/new-key.js";
+import { readServerBundle, type ServerBundle } from "../../../security/pki/server-bundle.js";
+import { BACKDATE_MS } from "../../../security/pki/sign-certificate.js";
+import type { Transaction } from "../../../store/transaction.js";
+import type { Account, AcmeClient } from "../acme/acme-client.js";
+import { AcmeError, type Order } from "../acme/answers.js";
+import { keyAuthorization } from "../acme/signing.js";
+import { refusalProblem } from "./ca-problems.js";
+import { failedEvent, obtainedEvent } from "./events.js";
+import { commit, type Job, pause } from "./job.js";
+import { DAY_MS, MINUTE_MS, nextFailure, withFinalization, withOrder } from "./limits.js";
+import { obtainedOf } from "./obtained.js";
+import { CERTIFICATES, changeAccount, changeRecord, keyOf, type Subject } from "./records.js";
+import { sealKey, unsealKey } from "./sealed-keys.js";
+
+export interface OrderOptions {
+  readonly job: Job;
+  readonly subject: Subject;
+  readonly client: AcmeClient;
+  readonly account: Account;
+  /** Resolves when the CA would find the answer to a stored challenge. @throws Setback */
+  readonly untilReachable: (token: string) => Promise<void>;
+}
+
+/** The type of the error for an order that has ended without one. */
+const LAPSED = "lapsed";
+const POLLS = { firstMs: 100, maxMs: 5000 };
+/** After this time an order makes room for others, and is continued later. */
+const RUN_MS = 3 * MINUTE_MS;
+
+export class OrderRun {
+  readonly #options: OrderOptions;
+  readonly #job: Job;
+  readonly #endMs: number;
+  #polls = 0;
+  /** The requests that this run has made, and does not repeat while the CA is slow to show their effect. */
+  readonly #done = new Set<"order" | "validate" | "finalize">();
+
+  constructor(options: OrderOptions) {
+    this.#options = options;
+    this.#job = options.job;
+    this.#endMs = options.job.clock.now() + RUN_MS;
+  }
+
+  /**
+   * Stores the certificate, or the CA's refusal. It drops an order that has lapsed, so that the plan starts another.
+   * @throws Setback or NoAnswerError, after which the order can be continued
+   */
+  async run(): Promise<void> {
+    try {
+      if (!this.#record()?.order) await this.#begin();
+      for (let waitMs = await this.#step(); waitMs !== undefined; waitMs = await this.#step()) await this.#wait(waitMs);
+    } catch (error) {
+      if (!(error instanceof AcmeError)) throw error;
+      await this.#fail(error);
+    }
+  }
+
+  async #begin(): Promise<void> {
+    const { client, account, subject } = this.#options;
+    const url = await client.newOrder(account, subject.host, this.#record()?.obtained?.chain, this.#job.signal);
+    this.#done.add("order");
+    const [key, startedMs] = [newPrivateKey(), this.#job.clock.now()];
+    await commit(this.#job, (tx) => {
+      const order = { url, sealedKey: sealKey(tx, key), startedMs, challenge: undefined, isFinalized: false };
+      changeRecord(tx, subject, () => ({ order }));
+      changeAccount(tx, subject.authority, ({ orderedMs }) => ({ orderedMs: withOrder(orderedMs, startedMs) }));
+    });
+  }
+
+  /** @returns how long the CA wants to be left alone before the next step; undefined at the end */
+  async #step(): Promise<number | undefined> {
+    const { client, account } = this.#options;
+    const order = await client.order(account, this.#order().url, this.#job.signal);
+    if (order.certificate !== undefined) {
+      await this.#collect(order.certificate);
+      return undefined;
+    }
+    if (order.status === "pending") return (await this.#authorize(order)) ?? order.retryAfterMs ?? 0;
+    if (order.status === "ready") return (await this.#finalize(order)) ?? 0;
+    if (order.status === "processing") return order.retryAfterMs ?? 0;
+    const { error } = await client.authorization(account, order.authorization, this.#job.signal);
+    throw error ?? order.error ?? new AcmeError(`the order is ${order.status}`, { type: LAPSED });
+  }
+
+  async #authorize({ authorization: url }: Order): Promise<number | undefined> {
+    const { client, account, untilReachable } = this.#options;
+    const { status, challenge, error, retryAfterMs } = await client.authorization(account, url, this.#job.signal);
+    if (status === "valid") return undefined;
+    if (status !== "pending" && status !== "processing") {
+      throw error ?? new AcmeError(`the authorization is ${status}`, { type: LAPSED });
+    }
+    if (!challenge) throw new AcmeError("it offers no http-01 challenge", { type: "rejectedIdentifier" });
+    if (status !== "pending" || challenge.status !== "pending" || this.#done.has("validate")) return retryAfterMs;
+    const { token } = challenge;
+    const answer = keyAuthorization(token, account.key);
+    await commit(this.#job, (tx) => this.#changeOrder(tx, { challenge: { token, answer } }));
+    await untilReachable(token);
+    return this.#once("validate", () => client.validate(account, challenge.url, this.#job.signal));
+  }
+
+  async #finalize({ finalize: url, retryAfterMs }: Order): Promise<number | undefined> {
+    if (this.#done.has("finalize")) return retryAfterMs;
+    const { client, account, subject } = this.#options;
+    const { sealedKey, isFinalized } = this.#order();
+    await commit(this.#job, (tx) => {
+      this.#changeOrder(tx, { challenge: undefined, isFinalized: true });
+      if (isFinalized) return;
+      const nowMs = this.#job.clock.now();
+      changeRecord(tx, subject, ({ finalizedMs }) => ({ finalizedMs: withFinalization(finalizedMs, nowMs) }));
+    });
+    const key = this.#job.store.view((read) => unsealKey(read, sealedKey));
+    return this.#once("finalize", () => client.finalize(account, url, { host: subject.host, key }, this.#job.signal));
+  }
+
+  /** Makes a request that the CA refuses when an earlier leader's has arrived just before it. */
+  async #once(step: "validate" | "finalize", request: () => Promise<number | undefined>): Promise<number | undefined> {
+    this.#done.add(step);
+    this.#polls = 0;
+    try {
+      return await request();
+    } catch (error) {
+      if (error instanceof AcmeError && !error.isTemporary && (await this.#hasHappened(step))) return undefined;
+      throw error;
+    }
+  }
+
+  async #hasHappened(step: "validate" | "finalize"): Promise<boolean> {
+    const { client, account } = this.#options;
+    const { status, authorization } = await client.order(account, this.#order().url, this.#job.signal);
+    if (step === "finalize") return status === "processing" || status === "valid";
+    return (await client.authorization(account, authorization, this.#job.signal)).challenge?.status !== "pending";
+  }
+
+  async #collect(url: string): Promise<void> {
+    const { client, account, subject } = this.#options;
+    const { store, clock, signal } = this.#job;
+    const chain = await client.download(account, url, signal);
+    const { sealedKey } = this.#order();
+    const keyPem = store.view((read) => unsealKey(read, sealedKey)).export({ type: "pkcs8", format: "pem" });
+    const obtained = obtainedOf(
+      checkedBundle(`${chain}\n${keyPem}`, subject.host, clock.now()),
+      sealedKey,
+      clock.now(),
+    );
+    const change = () => ({ obtained, order: undefined, failure: undefined });
+    const event = obtainedEvent(subject.host, obtained, this.#record());
+    await commit(this.#job, (tx) => changeRecord(tx, subject, change), event);
+  }
+
+  async #wait(askedMs: number): Promise<void> {
+    const waitMs = Math.max(askedMs, exponentialBackoffMs(POLLS, this.#polls++));
+    if (this.#job.clock.now() + waitMs > this.#endMs) {
+      throw new AcmeError("it has not completed the order yet", { status: 503, retryAfterMs: askedMs });
+    }
+    await pause(this.#job, waitMs);
+  }
+
+  async #fail(error: AcmeError): Promise<void> {
+    const { subject } = this.#options;
+    const { type, status, retryAfterMs } = error.facts;
+    const nowMs = this.#job.clock.now();
+    const record = this.#record();
+    const isForgotten = type === "accountDoesNotExist";
+    // A CA that has lost its data, or an order that has expired, says nothing about the name. This is excused once, so that it cannot go round.
+    const hasLapsed = isForgotten || (!this.#done.has("order") && record?.order && (type === LAPSED || status === 404));
+    const isExcused = hasLapsed && !record?.failure;
+    const problem = refusalProblem(error);
+    const change = ({ order, failure }: CertificateRecord) => ({
+      order: order && error.isTemporary && nowMs < order.startedMs + DAY_MS ? order : undefined,
+      failure: isExcused
+        ? { problem: undefined, count: 0, retryMs: nowMs }
+        : nextFailure(failure, problem, nowMs, retryAfterMs),
+    });
+    const write = (tx: Transaction) => {
+      changeRecord(tx, subject, change);
+      if (isForgotten) changeAccount(tx, subject.authority, () => ({ url: "" }));
+    };
+    await commit(this.#job, write, isExcused ? undefined : failedEvent(subject.host, problem.text));
+  }
+
+  #changeOrder(tx: Transaction, change: Partial<CertificateOrder>): void {
+    changeRecord(tx, this.#options.subject, ({ order }) => ({ order: { ...order!, ...change } }));
+  }
+
+  #record(): CertificateRecord | undefined {
+    return this.#job.store.view((read) => CERTIFICATES.get(read, keyOf(this.#options.subject)));
+  }
+
+  #order(): CertificateOrder {
+    this.#job.signal.throwIfAborted();
+    return this.#record()!.order!;
+  }
+}
+
+/** Checks that the CA has sent a current certificate for the name and the key. @throws AcmeError */
+export function checkedBundle(pem: string, host: string, nowMs: number): ServerBundle {
+  const unusable = (why: string) => new AcmeError(`the certificate that it has sent ${why}`);
+  let bundle: ServerBundle;
+  try {
+    bundle = readServerBundle(Buffer.from(pem));
+  } catch (error) {
+    const fault = error instanceof CertificateError ? error.fault : "malformed";
+    throw unusable(fault === "key-mismatch" ? "is for another key" : `cannot be served (${fault})`);
+  }
+  if (!bundle.names.includes(host)) throw unusable("is for another name");
+  if (!(bundle.notBeforeMs <= nowMs + BACKDATE_MS && nowMs < bundle.notAfterMs)) {
+    throw unusable("is not valid now, by the leader's clock");
+  }
+  return bundle;
+}

@@ -1,0 +1,151 @@
+/** Decides what is due for a host's certificate, and which records are of no more use. The module is pure. */
+import type {
+  AcmeAccount,
+  AuthorityFailure,
+  CertificateRecord,
+  ObtainedCertificate,
+} from "../../../api/generated/tswarm/v1/certificates.js";
+import {
+  CertificateCause as Cause,
+  type CertificateProblem,
+  type IngressSettings,
+} from "../../../api/generated/tswarm/v1/ingress.js";
+import { HTTP_CERTIFICATE_LABEL } from "../../../model/http-routes.js";
+import { isLetsEncrypt, isPublicName } from "../acme/directory-url.js";
+import { countedUntilMs, DAY_MS, HOUR_MS, type Hold, MINUTE_MS, rateHolds } from "./limits.js";
+import { problemOf } from "./problems.js";
+import { PRIVATE, type Subject } from "./records.js";
+
+/** What the CA has said about the renewal of a certificate. */
+export interface Advice {
+  /** Tells which certificate it is about. */
+  readonly obtainedMs: number;
+  readonly suggestedMs: number | undefined;
+  /** When to ask again. */
+  readonly askMs: number;
+}
+
+/** What only the present leader knows of a host. A new leader finds it out again at no cost. */
+export interface Memory {
+  /** The last failure that the CA has not seen. */
+  readonly setback?: AuthorityFailure | undefined;
+  /** When the URL last passed its test. */
+  readonly testedMs?: number | undefined;
+  readonly advice?: Advice | undefined;
+}
+
+export interface HostFacts extends Subject {
+  readonly record: CertificateRecord | undefined;
+  readonly memory: Memory;
+}
+
+export interface ClusterFacts {
+  readonly settings: IngressSettings;
+  /** The account at the directory of the settings. */
+  readonly account: AcmeAccount | undefined;
+  readonly nowMs: number;
+}
+
+/** Sign with the private CA, test the URL, make or continue an order, or ask the CA when to renew. */
+export type Action = "sign" | "test" | "order" | "ask";
+
+export interface HostPlan {
+  readonly action?: Action;
+  /** When something will be due, if nothing is now. */
+  readonly wakeMs?: number;
+  /** When the certificate is next to be obtained or renewed. */
+  readonly attemptMs?: number;
+  readonly problem?: CertificateProblem | undefined;
+}
+
+const TEST_VALID_MS = 5 * MINUTE_MS;
+const MAX_UNUSED_RECORDS = 2000;
+const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the ingress is off", "run 'tsctl ingress enable'");
+
+export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
+  const { host, authority, record, memory } = facts;
+  const { settings, nowMs } = cluster;
+  const obtained = record?.obtained;
+  const advice = memory.advice?.obtainedMs === obtained?.obtainedMs ? memory.advice : undefined;
+  const renewMs = obtained && !record.order ? renewalMs(obtained, advice?.suggestedMs) : 0;
+  if (!settings.isEnabled) return renewMs > nowMs ? {} : { problem: OFF };
+  if (isLetsEncrypt(authority) && !isPublicName(host)) return { problem: notPublic(host) };
+  if (renewMs > nowMs) {
+    const askMs = authority === PRIVATE ? renewMs : Math.max(advice?.askMs ?? 0, memory.setback?.retryMs ?? 0);
+    return { attemptMs: renewMs, ...(askMs <= nowMs ? { action: "ask" } : { wakeMs: Math.min(askMs, renewMs) }) };
+  }
+  const { problem, retryMs = 0 } = lastHold(facts, cluster) ?? {};
+  if (retryMs > nowMs) return { wakeMs: retryMs, attemptMs: retryMs, problem };
+  const canOrder = record?.order !== undefined || !needsTest(memory, settings, nowMs);
+  return { action: authority === PRIVATE ? "sign" : canOrder ? "order" : "test", attemptMs: nowMs, problem };
+}
+
+export function needsTest({ testedMs }: Memory, settings: IngressSettings, nowMs: number): boolean {
+  return !settings.skipsUrlTest && (testedMs === undefined || nowMs - testedMs > TEST_VALID_MS);
+}
+
+/** Returns when a certificate is renewed: at two thirds of its lifetime, or earlier when the CA suggests it. */
+export function renewalMs({ notBeforeMs, notAfterMs, obtainedMs }: ObtainedCertificate, suggestedMs?: number): number {
+  const usualMs = notBeforeMs + ((notAfterMs - notBeforeMs) * 2) / 3;
+  // A CA that backdates much, or calls every certificate due, must not make the leader order without pause.
+  const earliestMs = obtainedMs + Math.min(HOUR_MS, (notAfterMs - obtainedMs) / 10);
+  return Math.max(earliestMs, Math.min(usualMs, suggestedMs ?? usualMs));
+}
+
+/** Returns when to tell the CA of another email address; undefined when it has the present one. */
+export function contactDueMs({ settings, account }: ClusterFacts): number | undefined {
+  if (!settings.isEnabled || !account?.url || account.email === settings.email) return undefined;
+  return accountFailure(account, settings)?.retryMs ?? 0;
+}
+
+/**
+ * Chooses among the records that no route uses. Each is kept while a route that returns would be spared an order, or has to wait.
+ * @returns the records to remove, and when the next one is due
+ */
+export function planRemovals(
+  unused: readonly CertificateRecord[],
+  nowMs: number,
+): { readonly removed: readonly CertificateRecord[]; readonly wakeMs: number | undefined } {
+  const sorted = unused.toSorted((a, b) => keptUntilMs(b) - keptUntilMs(a));
+  const kept = sorted.filter((record) => keptUntilMs(record) > nowMs).slice(0, MAX_UNUSED_RECORDS);
+  const next = kept.at(-1);
+  return { removed: sorted.slice(kept.length), wakeMs: next && keptUntilMs(next) };
+}
+
+function keptUntilMs({ authority, obtained, order, failure, finalizedMs }: CertificateRecord): number {
+  return Math.max(
+    obtained?.notAfterMs ?? 0,
+    order ? order.startedMs + DAY_MS : 0,
+    failure ? failure.retryMs + HOUR_MS : 0,
+    isLetsEncrypt(authority) ? countedUntilMs(finalizedMs) : 0,
+  );
+}
+
+/** Returns the hold that ends last. It is also the latest news when all have ended. */
+function lastHold(
+  { authority, record, memory }: HostFacts,
+  { settings, account, nowMs }: ClusterFacts,
+): Hold | undefined {
+  const isLimited = isLetsEncrypt(authority) && !record?.order;
+  const holds = [
+    memory.setback,
+    record?.failure,
+    authority !== PRIVATE && account?.url === "" ? accountFailure(account, settings) : undefined,
+    ...(isLimited ? rateHolds(account?.orderedMs ?? [], record?.finalizedMs ?? [], nowMs) : []),
+  ];
+  return holds.filter((hold) => hold !== undefined).sort((a, b) => b.retryMs - a.retryMs)[0];
+}
+
+/** The CA may well take another address than the one that it has refused. */
+export function accountFailure(account: AcmeAccount, { email }: IngressSettings): AuthorityFailure | undefined {
+  return account.failedEmail === email ? account.failure : undefined;
+}
+
+function notPublic(host: string): CertificateProblem {
+  const remedy = `set the label ${HTTP_CERTIFICATE_LABEL} to private, or to secret:NAME`;
+  return problemOf(
+    Cause.CERTIFICATE_REFUSED,
+    `${host} is not a public name, so Let's Encrypt cannot certify it`,
+    remedy,
+  );
+}

@@ -1,0 +1,44 @@
+/** Asks the CA when a certificate should be renewed (RFC 9773), as it says before it revokes one. */
+import { createHash } from "node:crypto";
+import type { ObtainedCertificate } from "../../../api/generated/tswarm/v1/certificates.js";
+import { CertificateError } from "../../../security/pki/certificate-error.js";
+import type { AcmeClient } from "../acme/acme-client.js";
+import { AcmeError, type RenewalWindow } from "../acme/answers.js";
+import { NoAnswerError } from "../acme/http-request.js";
+import type { Job } from "./job.js";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "./limits.js";
+import type { Advice } from "./plan.js";
+
+const USUAL_PAUSE_MS = 6 * HOUR_MS;
+
+/** A failure keeps the earlier advice, and is no problem of the certificate: it is renewed at its usual time. */
+export async function askAdvice(
+  { clock, log, signal }: Job,
+  client: AcmeClient,
+  obtained: ObtainedCertificate,
+  before: Advice | undefined,
+): Promise<Advice> {
+  try {
+    return adviceOf(obtained, await client.renewalWindow(obtained.chain, signal), clock.now());
+  } catch (error) {
+    if (!(error instanceof AcmeError || error instanceof NoAnswerError || error instanceof CertificateError))
+      throw error;
+    log.debug?.(`certificates: no renewal information: ${error.message}`);
+    const { obtainedMs } = obtained;
+    const waitMs = Math.max(HOUR_MS, error instanceof AcmeError ? (error.facts.retryAfterMs ?? 0) : 0);
+    const suggestedMs = before?.obtainedMs === obtainedMs ? before.suggestedMs : undefined;
+    return { obtainedMs, suggestedMs, askMs: clock.now() + waitMs };
+  }
+}
+
+/** The time within the window follows from the certificate, so it is spread as the CA wants it, and the same for every leader. */
+export function adviceOf(
+  { chain, obtainedMs }: ObtainedCertificate,
+  window: RenewalWindow | undefined,
+  nowMs: number,
+): Advice {
+  const share = createHash("sha256").update(chain).digest().readUInt16BE() / 0x10000;
+  const pauseMs = Math.min(Math.max(window?.retryAfterMs ?? USUAL_PAUSE_MS, MINUTE_MS), DAY_MS);
+  const suggestedMs = window && window.startMs + share * (window.endMs - window.startMs);
+  return { obtainedMs, suggestedMs, askMs: nowMs + pauseMs };
+}
