@@ -20,10 +20,11 @@ export class RecentRequests {
 
   /** Takes a node's report. Its first one adds nothing, because it may cover any time. */
   add(nodeId: string, services: readonly ServiceRequests[], nowMs: number): void {
+    // An agent that has just started has yet to read the counts of its proxy, which may have run for months.
+    if (services.length === 0) return;
     const before = this.#totals.get(nodeId);
     const totals: ByService = new Map(services.map(({ serviceId, counts = NONE }) => [serviceId, counts]));
-    // A report without counts, as from an agent that has yet to read them, must not make the next one look like growth.
-    if (totals.size > 0 || !before) this.#totals.set(nodeId, totals);
+    this.#totals.set(nodeId, totals);
     if (!before) return;
     const number = Math.floor(nowMs / STEP_MS);
     for (const old of this.#steps.keys()) if (Math.abs(number - old) > STEPS) this.#steps.delete(old);

@@ -10,7 +10,7 @@ const CASES: Readonly<Record<string, readonly [expected: number, ...Report[]]>> 
   "the growth of all nodes is summed": [50, [60, "a", 100], [60, "b", 500], [70, "a", 120], [90, "b", 530]],
   "what is older than a minute is left out": [10, [10, "a", 0], [30, "a", 900], [50, "a", 910]],
   "a proxy that was started again counts from 0": [30, [60, "a", 1000], [70, "a", 30]],
-  "a service's first requests count": [20, [60, "a"], [70, "a", 20]],
+  "the first counts of an agent that was restarted are no growth": [0, [60, "a"], [70, "a", 9000]],
   "a report without counts resets nothing": [10, [60, "a", 1000], [70, "a"], [80, "a", 1010]],
 };
 
