@@ -5,11 +5,11 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { NotFoundError } from "../failure.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
-import type { Description } from "./describe.js";
+import type { Description } from "./description.js";
 import { limited } from "./findings.js";
 import { routeFindings } from "./ingress-findings.js";
 import { ingressProblems } from "./ingress-problems.js";
-import { nodeDiagnosis } from "./node-problems.js";
+import { type NodeTrouble, nodeDiagnosis } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { routeProblems } from "./route-problems.js";
 import {
@@ -62,6 +62,8 @@ export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: num
       ...routeWayProblems(snapshot, routes, nowMs),
       ...diagnoses.flat(),
       ...rivalClaims(snapshot, routes, nowMs),
+      ...proxyNodeProblems(snapshot, "path", nowMs),
+      ...deadProxies(snapshot, nowMs),
     ],
     findings: limited(routeFindings(snapshot, routes, nowMs)),
     isChanging: all.state === "on" && !(hasCertificate && isServed),
@@ -77,11 +79,24 @@ export function routeWayProblems(
   nowMs: number,
 ): readonly Problem[] {
   if (routes.length === 0) return [];
-  const ofProxies = [...routesOf(snapshot).proxies.keys()]
+  return [...proxyNodeProblems(snapshot, "proxy", nowMs), ...ingressProblems(snapshot, routes, nowMs)];
+}
+
+function proxyNodeProblems(snapshot: ClusterSnapshot, wanted: NodeTrouble, nowMs: number): readonly Problem[] {
+  return [...routesOf(snapshot).proxies.keys()]
     .flatMap((id) => snapshot.nodes.get(id) ?? [])
     .flatMap(nodeDiagnosis(snapshot, nowMs))
-    .flatMap(({ trouble, problem }) => (trouble === "proxy" ? problem : []));
-  return [...ofProxies.slice(0, MAX_ALIKE), ...ingressProblems(snapshot, routes, nowMs)];
+    .flatMap(({ trouble, problem }) => (trouble === wanted ? problem : []))
+    .slice(0, MAX_ALIKE);
+}
+
+/** Whether clients still go to a node that is down depends on DNS or a load balancer in front, of which the cluster knows nothing. */
+function deadProxies(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
+  return proxyNodeProblems(snapshot, "down", nowMs).map((problem) => ({
+    ...problem,
+    severity: "warning",
+    summary: `${problem.summary}, so requests that are sent to it may fail`,
+  }));
 }
 
 /** Finds the services that claim one of these routes in vain, which explains why another one answers. */

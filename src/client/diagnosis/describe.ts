@@ -14,8 +14,8 @@ import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
-import type { DriftScope } from "./drift.js";
-import type { Explanation, Target } from "./explanation.js";
+import type { Description } from "./description.js";
+import type { Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import { nodeFindings, serviceFindings, taskFindings, taskSummary } from "./findings.js";
@@ -28,14 +28,6 @@ import { routesOf } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
 import { counted, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
-
-export interface Description extends Pick<Explanation, "subject" | "summary" | "problems" | "findings"> {
-  readonly isChanging: boolean;
-  /** What to ask the data plane about; undefined when the object has nothing there. */
-  readonly driftScope: DriftScope | undefined;
-  /** Whose history to read, if any. */
-  readonly historyOf: { readonly serviceId: string } | { readonly nodeId: string } | undefined;
-}
 
 /** @param leaderlessMs for how long the managers have had no leader @throws NotFoundError */
 export function describe(

@@ -1,8 +1,10 @@
 /** Finds the problems of the ingress as a whole, and those that concern certain routes. This module is pure. */
+
 import { CertificateCause } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { certificateProblems } from "./certificate-problems.js";
+import { isDown } from "./facts.js";
 import { servingProxies } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { type HttpRoute, routesOf, servicesOf, siteName } from "./routes.js";
@@ -13,7 +15,7 @@ export const INGRESS_OFF_KEY = "ingress/off";
 
 /** Whether a problem is one of the ingress: of its routes, certificates or proxies. */
 export function isOfIngress({ key }: Problem): boolean {
-  return key.startsWith("ingress/") || key.endsWith("/proxy");
+  return /^ingress\/|^(cluster|node\/\w+)\/proxy$/.test(key);
 }
 
 /** Lists what is wrong between the clients and the services of some routes. Single proxies have their problems as nodes. */
@@ -39,12 +41,13 @@ export function ingressProblems(
       .filter(({ problem }) => isServed || problem?.cause !== CertificateCause.CERTIFICATE_NO_PROXY),
     nowMs,
   );
-  if (isServed) return ofCertificates;
+  // A node that is up explains its proxy itself.
+  if ([...proxies.keys()].some((id) => !isDown(snapshot.nodes.get(id)))) return ofCertificates;
   const constraints = snapshot.ingress?.settings?.constraints.join(", ") ?? "";
   const why =
     proxies.size === 0
       ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
-      : { cause: "each node that is chosen for it is down, or has a problem with its proxy", command: LIST_INGRESS };
-  const summary = "the ingress is enabled, but has no proxy that is in order";
+      : { cause: "each node that is chosen for it is down", command: LIST_INGRESS };
+  const summary = "the ingress is enabled, but no node runs a proxy";
   return [{ ...about, key: "ingress/unserved", severity: "error", summary, ...why }, ...ofCertificates];
 }

@@ -17,7 +17,7 @@ import { nameList } from "../name-list.js";
 import { diskProblem, networkProblems } from "../node-remarks.js";
 import { engineProblem, isDown, nodeLabel } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
-import { routesOf } from "./routes.js";
+import { routesOf, servicesOf } from "./routes.js";
 import {
   CLUSTER,
   counted,
@@ -62,7 +62,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
   const clashes = networkProblems([...snapshot.networks.values()]);
   const runsContainers = [...snapshot.services.values()].some(({ spec }) => containerOf(spec?.task));
   const quorum = quorumOf(snapshot);
-  const { proxies } = routesOf(snapshot);
+  const { proxies, all: routes } = routesOf(snapshot);
   const hasProxy = servingProxies(snapshot) > 0;
   return (node) => {
     const found: NodeProblem[] = [];
@@ -118,9 +118,9 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     if (clash) add("subnet", "a subnet of the cluster is also in use outside", clash, "tsctl net ls");
     const proxy = proxies.get(node.id)?.problem;
     if (proxy) {
-      const severity = hasProxy ? "warning" : "error";
+      const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
       const command = hasFeature(node.description, "http-routes") ? onHost(node, "tsctl doctor") : LIST_INGRESS;
-      add("proxy", "its proxy does not serve the current routes", proxy, command, { severity });
+      add("proxy", "its proxy does not serve the current routes", proxy, command, outage);
     }
     const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
     if (message.includes("has the identity of this node")) {

@@ -119,15 +119,20 @@ export function parseSite(text: string): Site | undefined {
 
 /** Returns the routes of a host: its own, or else those of the wildcard that stands for it. */
 export function routesOfHost({ byHost }: Routes, host: string): readonly HttpRoute[] {
-  return byHost.get(host) ?? byHost.get(host.replace(/^[^.]+\./, "*.")) ?? [];
+  return byHost.get(host) ?? byHost.get(wildcardOf(host)) ?? [];
 }
 
-/** Returns the route that takes the requests for a path, or all routes of a host. */
+/** Returns all routes of a host, or the one that takes the requests for a path: the host's own with the longest prefix, or else the wildcard's. */
 export function routesOfSite(routes: Routes, { host, path }: Site): readonly HttpRoute[] {
-  const ofHost = routesOfHost(routes, host);
-  if (path === "") return ofHost;
-  const fitting = ofHost.filter((route) => route.path === "/" || `${path}/`.startsWith(`${route.path}/`));
-  return fitting.sort((a, b) => b.path.length - a.path.length).slice(0, 1);
+  if (path === "") return routesOfHost(routes, host);
+  const fits = (route: HttpRoute) => route.path === "/" || `${path}/`.startsWith(`${route.path}/`);
+  return [host, wildcardOf(host)]
+    .flatMap((name) => (routes.byHost.get(name) ?? []).filter(fits).sort((a, b) => b.path.length - a.path.length))
+    .slice(0, 1);
+}
+
+function wildcardOf(host: string): string {
+  return host.replace(/^[^.]+\./, "*.");
 }
 
 export function servicesOf(routes: readonly HttpRoute[]): readonly Service[] {

@@ -115,6 +115,13 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     { ...serving([WEB], { proxies: [SERVING, { nodeId: H2.id, problem: "install haproxy" }] }), nodes: [H1, H2] },
     /^warning h2 \| its proxy does not serve the current routes \| install haproxy \|/,
   ],
+  "the only proxy with a problem, for which a certificate waits": [
+    serving([WEB], {
+      proxies: [{ nodeId: H1.id, problem: "install haproxy" }],
+      certificates: [certificate(undefined, { problem: { cause: Cause.CERTIFICATE_NO_PROXY, text: "no proxy" } })],
+    }),
+    /^error h1 \| its proxy .* \| install haproxy \| ssh 192.0.2.1 tsctl doctor$/,
+  ],
   "a proxy on a node that is down": [
     {
       ...serving([WEB], { proxies: [SERVING, { nodeId: H2.id, problem: "it is down" }] }),
@@ -147,6 +154,8 @@ test("the pages of a host and of its service have the cause that the cluster's l
     const ofService = describe(snapshotOf(objects), { kind: "service", id: WEB.id }, NOW_MS);
     for (const page of [ofHost(objects), ofService]) t.deepEqual(page.problems.map(line), lines(objects), title);
   }
+  const [withDeadProxy] = ONE_PROBLEM["a proxy on a node that is down"]!;
+  t.like(ofHost(withDeadProxy).problems, [{ severity: "warning", subject: { name: "h2" } }]);
   const [contested] = ONE_PROBLEM["a claim that another service holds"]!;
   t.deepEqual(ofHost(contested).problems.map(line), lines(contested));
 });
@@ -161,7 +170,7 @@ test("a URL is explained by the route that takes it", (t) => {
     WEB,
     API,
     routed("any", { host: "*.example.com", certificate: "private" }),
-    routed("docs", { host: "docs.example.com", path: "/v1" }),
+    routed("docs", { host: "docs.example.com,docs.example.org", path: "/v1" }),
   ]);
   const cases = {
     [SHOP]: "routed to api, web, with 2 active tasks",
@@ -169,7 +178,8 @@ test("a URL is explained by the route that takes it", (t) => {
     [`${SHOP}/api/cart`]: "routed to api, with 1 active task",
     [`${SHOP}/apiary`]: "routed to web, with 1 active task",
     "eu.example.com/api": "routed to any, with 1 active task",
-    "docs.example.com/v2": "no service routes it",
+    "docs.example.com/v2": "routed to any, with 1 active task",
+    "docs.example.org/v2": "no service routes it",
     "a.b.example.com": "no service routes it",
     "example.com": "no service routes it",
   };

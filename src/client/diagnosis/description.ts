@@ -1,0 +1,11 @@
+import type { DriftScope } from "./drift.js";
+import type { Explanation } from "./explanation.js";
+
+/** What a snapshot says about an object, and whom to ask for the rest of its explanation. */
+export interface Description extends Pick<Explanation, "subject" | "summary" | "problems" | "findings"> {
+  readonly isChanging: boolean;
+  /** What to ask the data plane about; undefined when the object has nothing there. */
+  readonly driftScope: DriftScope | undefined;
+  /** Whose history to read, if any. */
+  readonly historyOf: { readonly serviceId: string } | { readonly nodeId: string } | undefined;
+}
