@@ -55,7 +55,7 @@ export type PacketAction =
   | { readonly kind: "masquerade" }
   /** Rewrites the source address. Hook postrouting. */
   | { readonly kind: "snat"; readonly address: string }
-  /** Sets the packet's mark before routing. Hooks prerouting and output (where the packet is routed again). */
+  /** Sets the packet's mark. Hooks prerouting (before routing), input, and output (where the packet is routed again). */
   | { readonly kind: "mark"; readonly value: number; readonly mask?: number }
   /** Sets the connection's mark. Hooks prerouting, input and output. */
   | { readonly kind: "connection-mark"; readonly value: number; readonly mask?: number }

@@ -23,7 +23,7 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   redirect: ["prerouting", "output"],
   masquerade: ["postrouting"],
   snat: ["postrouting"],
-  mark: ["prerouting", "output"],
+  mark: ["prerouting", "input", "output"],
   "connection-mark": ["prerouting", "input", "output"],
   "restore-mark": ["prerouting", "output"],
   reject: ["input", "forward", "output"],

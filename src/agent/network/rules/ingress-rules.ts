@@ -32,7 +32,14 @@ export function ingressRules(input: IngressRulesInput): PacketRules {
     match: { inInterface: input.overlayInterface, connectionState: ["new", "invalid"] },
     action: { kind: "drop" },
   };
-  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface), ...closedToTasks(input)];
+  // IPVS balances by mark on input, where it would take the answer to a proxy whose source port is a published one, or a task's own request.
+  const notBalanced: PacketRule = {
+    key: "mesh/not-balanced",
+    hook: "input",
+    match: { inInterface: input.overlayInterface },
+    action: { kind: "mark", value: 0 },
+  };
+  return [snat, answersOnly, forwardedReplyRule(input.overlayInterface), notBalanced, ...closedToTasks(input)];
 }
 
 /** Keeps tasks from calling a restricted port at this sandbox's address. IPVS would serve them, since what it balances is not forwarded. */

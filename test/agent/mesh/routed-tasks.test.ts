@@ -1,0 +1,125 @@
+/** Tests on the real kernel who reaches a routed task over the ingress network, and whom it reaches. */
+import { spawnSync } from "node:child_process";
+import { echo } from "../../../netns/echo.js";
+import { openNamespace } from "../../../netns/index.js";
+import { macFromAddress } from "../../../overlay/mac-address.js";
+import type { LocalTask } from "../../../src/agent/network/local-task.js";
+import { ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
+import { kernelTest } from "../../kernel/kernel-test.js";
+import { endpoint, update } from "../network/rows.js";
+import { ask } from "./ask.js";
+import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
+import { SOURCE, startWeb, WEB } from "./web-mesh.js";
+
+const [SHOP, BLOG, BOTH, PUBLISHED] = ["10.0.0.21", "10.0.0.22", "10.0.0.12", "10.0.0.11"];
+const VAULT = { id: "vault", name: "vault", vni: 4098, subnet: "10.0.2.0/24", gatewayPrefix: "10.0.2.1/24" };
+const http = (port: number) => ({ networkId: "ingress", port, isH2c: false });
+
+/** Starts a task that is routed to port 8000, and that serves UDP there too. */
+async function startRouted(
+  hosts: MeshHosts,
+  host: MeshHost,
+  id: string,
+  address: string,
+  own: LocalTask["attachments"],
+) {
+  const attachments = [{ networkId: "ingress", addressPrefix: `${address}/24` }, ...own];
+  const task = {
+    ...WEB[0]!,
+    id,
+    name: id,
+    serviceId: id,
+    attachments,
+    ingressPorts: [],
+    hostPorts: [],
+    http: http(8000),
+  };
+  await host.change({ kind: "task", task });
+  const place = { nodeId: host.nodeId, tunnelAddress: host.host.address, address, mac: macFromAddress(address) };
+  const row = endpoint({ id: `${id}/ingress`, networkId: "ingress", serviceId: id, ...place });
+  await Promise.all(hosts.hosts.map((one) => one.change({ kind: "rows", update: update({ endpoints: [row] }) })));
+  await hosts.serve(host.inSandbox(id, [process.execPath, `${SOURCE}/echo-server.mjs`, id, "8000"]));
+}
+
+/** Returns the body of an answer; empty when there is none. */
+function curl(host: MeshHost, sandboxId: string, ...args: readonly string[]): string {
+  const [program, ...rest] = host.inSandbox(sandboxId, ["curl", "--silent", "--noproxy", "*", ...args]);
+  return spawnSync(program!, rest, { encoding: "utf8" }).stdout.trim();
+}
+
+async function ping(namespaceName: string, address: string, timeoutMs: number): Promise<string> {
+  using namespace = openNamespace(namespaceName);
+  return await echo(namespace, address, 64, timeoutMs).catch((error: NodeJS.ErrnoException) => `error ${error.code}`);
+}
+
+kernelTest(
+  "a routed task answers the ingress sandboxes on its port, and has no other contact over the ingress network",
+  { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true },
+  async (t) => {
+    await withMeshHosts(t, "h", 2, async (hosts) => {
+      await startWeb(hosts);
+      const [first, second] = hosts.hosts as readonly [MeshHost, MeshHost];
+      await second.change(
+        { kind: "networks", networks: [{ ...VAULT, internal: true, ingress: false }] },
+        { kind: "task", task: { ...WEB[1]!, http: http(80) } },
+      );
+      await Promise.all([
+        startRouted(hosts, first, "shop", SHOP, []),
+        startRouted(hosts, second, "blog", BLOG, [{ networkId: "vault", addressPrefix: "10.0.2.22/24" }]),
+      ]);
+      const once = async (namespace: string, protocol: string, address: string, port: number) =>
+        (await ask(namespace, protocol, address, port, 1)).join();
+
+      for (const [host, own] of [
+        [first, "10.0.0.2"],
+        [second, "10.0.0.3"],
+      ] as const) {
+        const proxy = host.sandbox("ingress");
+        t.is(await once(proxy, "tcp", SHOP, 8000), `shop ${own}`);
+        t.is(await once(proxy, "tcp", BLOG, 8000), `blog ${own}`);
+        t.is(await once(proxy, "tcp", BOTH, 80), `web.2 ${own}`, "a port that is published too");
+        t.is(await once(proxy, "udp", BLOG, 8000), "error ECONNREFUSED", "only TCP is routed");
+        const fromPublished = ["--max-time", "60", "--local-port", "8080", `http://${BLOG}:8000/`];
+        t.is(curl(host, "ingress", ...fromPublished), `blog ${own}`, "the source port is a published one");
+      }
+      for (const protocol of ["tcp", "udp"]) {
+        const answers = await ask(hosts.client.namespace, protocol, first.host.address, 8080, 4);
+        t.true(answers.includes(`web.2 ${hosts.client.address}`), `the published port of a routed task: ${answers}`);
+      }
+
+      const shop = first.sandbox("shop");
+      for (const [address, port] of [
+        [BLOG, 8000],
+        [BOTH, 80],
+        [PUBLISHED, 80],
+        ["10.0.0.2", 8080],
+      ] as const) {
+        t.is(await once(shop, "tcp", address, port), "error ECONNREFUSED", `from a routed task to ${address}`);
+        t.is(await ping(shop, address, 300), "error EPERM", `from a routed task to ${address}`);
+      }
+
+      // This task has no rule that holds its packets back, so the others have to refuse them.
+      const web = first.sandbox("web1");
+      for (const address of [SHOP, BLOG]) {
+        for (const protocol of ["tcp", "udp"]) t.is(await once(web, protocol, address, 8000), "error ECONNREFUSED");
+        t.is(await ping(web, address, 300), "silent");
+      }
+      t.is(await ping(web, "10.0.0.2", 20_000), "answered", "the network does carry pings");
+      hosts.run(web, ["ip", "route", "add", BLOG, "via", "10.0.0.2"]);
+      t.is(
+        curl(first, "web1", "--max-time", "0.5", `http://${BLOG}:8000/`),
+        "",
+        "the ingress sandbox does not forward",
+      );
+      t.is(curl(first, "web1", "--max-time", "0.5", "http://10.0.0.2:8080/"), "", "nor does it balance");
+
+      t.is(await ping(shop, hosts.client.address, 20_000), "answered", "a task without networks keeps its way out");
+      t.is(await ping(second.sandbox("blog"), hosts.client.address, 300), "unreachable", "an internal one gains none");
+      const { items } = await second.observe();
+      t.deepEqual(
+        items.filter(({ state }) => state !== ItemState.ITEM_PRESENT),
+        [],
+      );
+    });
+  },
+);
