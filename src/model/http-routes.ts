@@ -131,7 +131,8 @@ function listOf(label: string, text: string, limit: number, parse: (item: string
   return [...new Set(items.map((item) => parse(item.trim())))];
 }
 
-function parseHost(text: string): string {
+/** @throws HttpLabelError */
+export function parseHost(text: string): string {
   const refuse = (expected: string) => badValue(HTTP_HOST_LABEL, text, expected);
   if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII: write an international name in Punycode (xn--…)");
   const host = text.toLowerCase().replace(/\.$/, "");
@@ -143,7 +144,8 @@ function parseHost(text: string): string {
   return host;
 }
 
-function parsePath(text: string): string {
+/** @throws HttpLabelError */
+export function parsePath(text: string): string {
   if (text === "/") return text;
   const path = text.replace(/\/$/, "");
   const [root, ...segments] = path.split("/");

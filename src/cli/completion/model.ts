@@ -104,6 +104,8 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--load-balancer": DRIVER_CHOICES,
   "--load-balancer-algorithm": ALGORITHMS,
   "--endpoint-mode": ["vip", "dnsrr"],
+  "--http-protocol": ["http", "h2c"],
+  "--http-certificate": ["acme", "private", "none"],
   "--restart-condition": ["none", "on-failure", "any"],
   "--update-order": ["start-first", "stop-first"],
   "--rollback-order": ["start-first", "stop-first"],

@@ -18,6 +18,7 @@ import { nodesOf } from "../task/nodes.js";
 import { formatPorts, publishModeName } from "../values/port.js";
 import { PAYLOADS, runtimeSections, taskSpecSections, updateText } from "./describe.js";
 import { servicePorts } from "./list.js";
+import { routeSections } from "./route-text.js";
 
 /** Implements `tsctl service inspect SERVICE…`. */
 export const inspectServices: Action = async (invocation) => {
@@ -65,6 +66,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
     ["Algorithm", spec?.annotations?.labels[ALGORITHM_LABEL] ?? ""],
     ["Ports", portLines(service)],
+    ...routeSections(spec),
     ["Virtual addresses", (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkOf(networkId)} ${addr}`)],
     ["Runs", runtimeSections(spec?.task)],
     ...taskSpecSections(spec?.task, networkOf),

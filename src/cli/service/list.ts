@@ -18,6 +18,7 @@ import { updateState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
 import { portWarnings } from "./port-warnings.js";
+import { hostsCell, routedHosts } from "./route-text.js";
 import { runtimeCell, runtimeText } from "./runtime-text.js";
 
 interface Row {
@@ -66,6 +67,8 @@ export async function printServices(
   const isList = invocation.flags.quiet !== true;
   const nodes = isList && services.some(publishes) ? await listNodes(connection) : [];
   const portProblems = (service: Service) => portWarnings(servicePorts(service), service.spec, nodes);
+  const hostsText = ({ service: { spec } }: Row) =>
+    invocation.flags.trunc === false ? routedHosts(spec).join(", ") : hostsCell(spec);
   await printList(invocation, {
     rows,
     id: ({ service }) => service.id,
@@ -83,8 +86,10 @@ export async function printServices(
         title: "PORTS",
         value: ({ service }) => formatPorts(servicePorts(service), restrictionOf(service.spec).addressesOf).join(", "),
       },
+      ...(services.some(({ spec }) => routedHosts(spec).length > 0) ? [{ title: "HOSTS", value: hostsText }] : []),
     ],
     fields: {
+      Hosts: ({ service }) => routedHosts(service.spec).join(", "),
       Image: ({ service }) => {
         const image = containerOf(service.spec?.task)?.image ?? "";
         return invocation.flags.trunc === false ? image : image.replace(/@.*$/, "");

@@ -16,6 +16,7 @@ import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behavio
 import { addContainerFlags } from "./container.js";
 import { addFileFlags, type FileFlag, readFilesToAdd } from "./files.js";
 import { addHealthFlags } from "./health.js";
+import { addHttpFlags, readHttpLabels } from "./http-routes.js";
 import { type ImageEdit, parseImageFlag, readImageEdit } from "./image.js";
 import { readLogDriverEdit } from "./log-driver.js";
 import { addModeFlags, readMode } from "./mode.js";
@@ -71,6 +72,7 @@ export function addCreateFlags(command: Command): void {
     )
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr; default: vip)");
   addTrafficFlags(command);
+  addHttpFlags(command, "create");
   command
     .optionsGroup("Command:")
     .option(
@@ -107,7 +109,8 @@ export function draftService(
   const networks = flags.values("--network", parseNetworkFlag);
   const publish = flags.texts("--publish").flatMap((text) => parseAskedPorts(text, "--publish"));
   const mode = flags.value("--endpoint-mode", oneOf("vip", "dnsrr"));
-  const labels = readBehaviourLabels(flags)(parseLabels(flags.texts("--label"), "--label"));
+  const routed = readHttpLabels(flags, "create")(parseLabels(flags.texts("--label"), "--label"));
+  const labels = readBehaviourLabels(flags)(routed);
   const named = ServiceSpecCodec.fromPartial({ annotations: { name, labels }, task: {} });
   const spec = editPorts(named, { mode, publish, unpublish: [] }, "--publish");
   return {

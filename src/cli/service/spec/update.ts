@@ -15,6 +15,7 @@ import { addPreStartFlag, addTrafficFlags, readBehaviourLabels } from "./behavio
 import { addContainerFlags } from "./container.js";
 import { addFileFlags, type FileFlag, readFilesToAdd, readFilesToRemove } from "./files.js";
 import { addHealthFlags } from "./health.js";
+import { addHttpFlags, readHttpLabels } from "./http-routes.js";
 import { type ImageEdit, readImageEdit } from "./image.js";
 import { addListEditFlags, readListEdits } from "./lists.js";
 import { readLogDriverEdit } from "./log-driver.js";
@@ -88,6 +89,7 @@ export function addChangeFlags(command: Command): void {
     .option("--network-rm <network>", "Detach from a network (repeatable)", repeated)
     .option("--endpoint-mode <mode>", "Endpoint mode (vip, dnsrr)");
   addTrafficFlags(command);
+  addHttpFlags(command, "update");
   command
     .optionsGroup("Command:")
     .option("--env-add <name=value>", "Add or update an environment variable (repeatable)", repeated)
@@ -129,6 +131,7 @@ export function readServiceUpdate(
   };
   const labels = readNamedValues(flags, "--label");
   const behaviour = readBehaviourLabels(flags);
+  const routes = readHttpLabels(flags, "update");
   const logDriver = readLogDriverEdit(flags);
   const mode = readModeEdit(flags);
   const placement = readPlacementEdit(flags);
@@ -156,7 +159,7 @@ export function readServiceUpdate(
         annotations: {
           name: spec.annotations?.name ?? "",
           indices: spec.annotations?.indices ?? [],
-          labels: behaviour(labels(spec.annotations?.labels ?? {}, "label")),
+          labels: behaviour(routes(labels(spec.annotations?.labels ?? {}, "label"))),
         },
         task: {
           ...task,

@@ -1,0 +1,105 @@
+import test from "ava";
+import fc from "fast-check";
+import { HttpLabelError, hasSameHttpLabels, httpRoutingOf, parseHttpRouting } from "../../src/model/http-routes.js";
+import "../seed.js";
+
+function labels(values: Readonly<Record<string, string | undefined>>): Record<string, string> {
+  const all = Object.entries({ host: "shop.example.com", port: "8000", ...values });
+  return Object.fromEntries(all.flatMap(([name, text]) => (text === undefined ? [] : [[`tswarm.http.${name}`, text]])));
+}
+
+const many = (count: number, item: (at: number) => string) => Array.from({ length: count }, (_, at) => item(at)).join();
+
+test("two labels are a route, and the rest has defaults", (t) => {
+  t.is(parseHttpRouting({ tier: "front", "tswarm.httpd": "x" }), undefined);
+  t.deepEqual(parseHttpRouting(labels({})), {
+    hosts: ["shop.example.com"],
+    paths: ["/"],
+    target: { port: 8000, isH2c: false },
+    certificate: { kind: "acme" },
+  });
+});
+
+test("hosts and paths get one spelling each", (t) => {
+  const values = {
+    host: "Shop.Example.COM., *.example.com,shop.example.com,xn--bcher-kva.example",
+    path: "/api/, /api,/v1.2/~a_b-c",
+    protocol: "h2c",
+    weight: "0",
+    certificate: "secret:shop.pem",
+  };
+  t.deepEqual(parseHttpRouting(labels(values)), {
+    hosts: ["shop.example.com", "*.example.com", "xn--bcher-kva.example"],
+    paths: ["/api", "/v1.2/~a_b-c"],
+    target: { port: 8000, isH2c: true },
+    weight: 0,
+    certificate: { kind: "secret", name: "shop.pem" },
+  });
+});
+
+const SYNTAX = ["\n", "\r", "\t", "\0", " ", '"', "'", "#", "$", "%", "\\", ";", "{", "[", "(", "?", "\u2028"];
+const REFUSED: Readonly<Record<string, readonly string[]>> = {
+  host: [
+    ...SYNTAX.map((sign) => `a${sign}b.example.com`),
+    ...["", ",", "a.example.com,", "a..com", "-a.com", "a_b.com", "*", "*.", "a.*.com", "*a.com", "**.a.com"],
+    ...["https://a.com", "a.com:443", "a.com/api", "10.0.0.1", "10.0.0.1.", "::1", "bücher.example", "\u212a.com"],
+    ...[`${"a".repeat(64)}.com`, `${"a.".repeat(126)}com`, "a".repeat(1e6), many(101, (at) => `h${at}.com`)],
+  ],
+  path: [
+    ...SYNTAX.map((sign) => `/a${sign}b`),
+    ...["", "api", "//", "/a//b", "/a/../b", "/.", "/a*", "/a,", `/${"a".repeat(200)}`, many(21, (at) => `/${at}`)],
+  ],
+  port: ["", "0", "65536", "-1", "80.0", "0x50", "1e3", " 80", "80\n", "80,81", "80/tcp", "9".repeat(1e6)],
+  weight: ["", "101", "-1", "50%", "0.5"],
+  protocol: ["", "https", "HTTP", "grpc", "h2c\n"],
+  certificate: ["", "ACME", "secret", "secret:", "secret:../a", "secret:a b", "secret:a\n", `secret:${"a".repeat(65)}`],
+};
+
+for (const [name, texts] of Object.entries(REFUSED)) {
+  test(`a bad ${name} is refused in one short line that names the label`, (t) => {
+    for (const text of texts) {
+      const about = JSON.stringify(text.slice(0, 40));
+      const error = t.throws(() => parseHttpRouting(labels({ [name]: text })), { instanceOf: HttpLabelError }, about);
+      t.regex(error.message, new RegExp(`^label tswarm\\.http\\.${name}: [^\\n\\r\\0]{1,250}$`), about);
+      t.is(httpRoutingOf(labels({ [name]: text })), undefined, "a stored one routes nothing");
+    }
+  });
+}
+
+test("labels that are missing, unknown or do not fit together are named", (t) => {
+  const cases = [
+    [{ port: undefined }, /^label tswarm.http.port is missing: /],
+    [{ host: undefined }, /^label tswarm.http.host is missing: /],
+    [{ hosts: "a.com" }, /^label "tswarm.http.hosts" is unknown: tswarm.http.\* has host, port, path, /],
+    [{ ["x".repeat(1e6)]: "" }, /^label ".{80}" is unknown/],
+    [{ host: "*.example.com" }, /cannot prove the wildcard \*.example.com by HTTP: set .* to secret:NAME or private$/],
+  ] as const;
+  for (const [values, message] of cases) t.throws(() => parseHttpRouting(labels(values)), { message });
+});
+
+test("only the labels of routes count as their change", (t) => {
+  t.true(hasSameHttpLabels({ ...labels({}), tier: "a" }, labels({})));
+  t.true(hasSameHttpLabels({ tier: "a" }, undefined));
+  t.false(hasSameHttpLabels(labels({}), labels({ weight: "1" })));
+  t.false(hasSameHttpLabels(labels({ weight: "1" }), labels({})));
+});
+
+test("whatever is accepted has only harmless characters, and reads the same when it is written again", (t) => {
+  const sign = fc.oneof(
+    { arbitrary: fc.constantFrom(..."abZ09"), weight: 12 },
+    fc.constantFrom(..."./,*-_~", ...SYNTAX),
+  );
+  const text = fc.string({ unit: sign, minLength: 1, maxLength: 8 });
+  let accepted = 0;
+  const property = fc.property(text, text, (host, path) => {
+    const routing = httpRoutingOf(labels({ host, path: `/${path}`, certificate: "private" }));
+    if (!routing) return;
+    accepted++;
+    for (const one of routing.hosts) t.regex(one, /^(\*\.)?[a-z0-9][a-z0-9.-]*$/);
+    for (const one of routing.paths) t.regex(one, /^\/[\w.~/-]*$/);
+    const again = labels({ host: routing.hosts.join(), path: routing.paths.join(), certificate: "private" });
+    t.deepEqual(parseHttpRouting(again), routing);
+  });
+  fc.assert(property, { numRuns: 1000 });
+  t.true(accepted > 100, `${accepted} of 1000 were accepted`);
+});
