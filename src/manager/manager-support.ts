@@ -7,6 +7,7 @@ import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
+import { HTTP_HOST_LABEL, serviceRouting } from "../model/http-routes.js";
 import { type Feature, hasFeature, isDockerNode } from "../model/labels/node-labels.js";
 import { ALGORITHM_LABEL, algorithmOf, driverChoiceOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
@@ -64,6 +65,7 @@ export function checkPromotion(read: StoreReader, node: Node): void {
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
     (hasFeature(node.description, "publish-address") ? undefined : useOfPublishLabel(read)) ??
+    (hasFeature(node.description, "http-routes") ? undefined : useOfRoutes(read)) ??
     (hasFeature(node.description, "task-sockets") ? undefined : useOfReadOnlySocket(read)) ??
     (hasFeature(node.description, "load-balancing") ? undefined : useOfLoadBalancing(read));
   if (what === undefined) return;
@@ -87,6 +89,11 @@ function useOfSteps(read: StoreReader): string | undefined {
 function useOfPublishLabel(read: StoreReader): string | undefined {
   const service = read.all("service").find(({ spec }) => restrictsPorts(spec));
   return service && `the label ${PUBLISH_LABEL} of service ${serviceName(service)}`;
+}
+
+function useOfRoutes(read: StoreReader): string | undefined {
+  const service = read.all("service").find(({ spec }) => serviceRouting(spec));
+  return service && `the label ${HTTP_HOST_LABEL} of service ${serviceName(service)}`;
 }
 
 function useOfReadOnlySocket(read: StoreReader): string | undefined {

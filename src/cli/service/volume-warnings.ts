@@ -1,6 +1,8 @@
-/** Says what a change of a service means for volumes, before the change is made. */
+/** Says what a change of a service means for volumes and HTTP routes, before the change is made. */
+
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { routeWarnings } from "../../client/route-warnings.js";
 import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -11,7 +13,8 @@ export async function warnOfVolumes(
   connection: Connection,
   change: ServiceChange,
 ): Promise<readonly string[]> {
-  const warnings = await volumeWarnings(connection, change, checkOptions(invocation));
+  const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
+  const warnings = (await Promise.all(found)).flat();
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

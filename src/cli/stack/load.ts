@@ -106,7 +106,7 @@ export function readOrRefuse<T>(read: () => T): T {
 export interface PlannedStack {
   readonly plan: Plan;
   readonly live: LiveObjects;
-  /** What the deployment means for volumes; the lines are printed already. */
+  /** What the deployment means for volumes and HTTP routes; the lines are printed already. */
   readonly warnings: readonly string[];
 }
 
@@ -131,11 +131,12 @@ export async function planStack(invocation: Invocation, connection: Connection, 
     preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
   const plan = withRebuilds(planDeployment(stack, live, images.specs), images);
-  await checkChanges(connection, plan, live, flags.isFalse("--wait-order"));
+  const ofRoutes = await checkChanges(connection, plan, live, flags.isFalse("--wait-order"), flags.isSet("--prune"));
   const warnings = (
     await Promise.all([
       checkVolumes(connection, plan, live, checkOptions(invocation)),
       missingExternalVolumes(connection, stack, plan),
+      ofRoutes,
     ])
   ).flat();
   printWarnings(terminal, warnings);

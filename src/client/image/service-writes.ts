@@ -1,4 +1,5 @@
 /** Creates and updates services, and learns what the leader has found out about their images. */
+
 import {
   ControlService,
   UpdateServiceRequest_Rollback as Rollback,
@@ -12,12 +13,13 @@ import {
   ServiceImagesService,
   type ServiceWrite,
 } from "../../api/generated/tswarm/v1/service_images.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
 import { Status } from "../rpc/status.js";
 
-export type ImageOptions = Partial<Pick<ServiceWrite, "resolve" | "restoredSpecVersion">>;
+export type ImageOptions = Partial<Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">>;
 
 export interface Written {
   readonly service: Service | undefined;
@@ -38,7 +40,8 @@ export async function writeNewService(
   options: ImageOptions = {},
 ): Promise<Written> {
   const write = { serviceId: "", serviceVersion: undefined, spec, resolve: ResolveImages.WHEN_NEW, ...options };
-  const written = hasTags(spec) && (await connection.call(ServiceImagesService.create, write).catch(ifOutdated));
+  const written =
+    needsOptions(spec, options) && (await connection.call(ServiceImagesService.create, write).catch(ifOutdated));
   return written || connection.call(ControlService.createService, { spec });
 }
 
@@ -49,7 +52,8 @@ export async function writeService(
   options: ImageOptions = {},
 ): Promise<Written> {
   const write = { ...change, resolve: ResolveImages.WHEN_NEW, ...options };
-  const written = hasTags(change.spec) && (await connection.call(ServiceImagesService.update, write).catch(ifOutdated));
+  const written =
+    needsOptions(change.spec, options) && (await connection.call(ServiceImagesService.update, write).catch(ifOutdated));
   return written || connection.call(ControlService.updateService, { ...change, rollback: Rollback.NONE });
 }
 
@@ -68,6 +72,11 @@ export async function previewImages(
   } catch (error) {
     return error instanceof RpcError && error.code === Status.PERMISSION_DENIED ? undefined : ifOutdated(error);
   }
+}
+
+/** Returns whether a write needs more than the Control API has. */
+function needsOptions(spec: ServiceSpec, { takesOverRoutes }: ImageOptions): boolean {
+  return hasTags(spec) || (takesOverRoutes === true && serviceRouting(spec) !== undefined);
 }
 
 /** A change that no manager supports, such as a new name, is refused with the same code. Control then refuses it again. */

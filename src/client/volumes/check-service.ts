@@ -4,6 +4,7 @@ import { posix } from "node:path";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
@@ -102,7 +103,10 @@ function plainPath(path: string): string {
 function misplacedLabels({ spec }: ServiceChange): readonly string[] {
   const ofContainers = containerOf(spec.task)?.labels ?? {};
   const ofService = spec.annotations?.labels ?? {};
-  return LABELS.filter((label) => Object.hasOwn(ofContainers, label) && !Object.hasOwn(ofService, label)).map(
-    (label) => `${label} has no effect as a container label: make it a service label (deploy.labels in a Compose file)`,
-  );
+  return [...LABELS, HTTP_HOST_LABEL]
+    .filter((label) => Object.hasOwn(ofContainers, label) && !Object.hasOwn(ofService, label))
+    .map(
+      (label) =>
+        `${label} has no effect as a container label: make it a service label (deploy.labels in a Compose file)`,
+    );
 }

@@ -1,5 +1,7 @@
 /** Finds the `Warnings` of a response that creates or updates a service. */
+
 import { declaredVolumes } from "../../client/image/declared-volumes.js";
+import { routeWarnings } from "../../client/route-warnings.js";
 import { type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import { parseImage } from "../../model/image-reference.js";
 import type { ApiCall } from "../route.js";
@@ -25,7 +27,7 @@ export async function warningsOf(
   call: ApiCall,
   change: ServiceChange,
 ): Promise<readonly string[] | null> {
-  const warnings = await volumeWarnings(cluster.manager(), change, {
+  const ofVolumes = await volumeWarnings(cluster.manager(), change, {
     declaredVolumes: (image) =>
       declaredVolumes(image, {
         engineSockets: cluster.engineSocket === undefined ? [] : [cluster.engineSocket],
@@ -33,5 +35,6 @@ export async function warningsOf(
         credentials: async () => credentialsOf(call.headers),
       }),
   });
+  const warnings = [...ofVolumes, ...(await routeWarnings(cluster.manager(), change))];
   return warnings.length > 0 ? warnings : null;
 }

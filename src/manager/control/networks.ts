@@ -9,6 +9,7 @@ import type {
   RemoveNetworkResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -73,6 +74,12 @@ async function removeNetwork(
     if (publishing) {
       throw failedPrecondition(
         `ingress network ${name} cannot be removed: service ${publishing.spec?.annotations?.name} publishes ports on it`,
+      );
+    }
+    const routed = network.spec?.ingress ? tx.all("service").find(({ spec }) => serviceRouting(spec)) : undefined;
+    if (routed) {
+      throw failedPrecondition(
+        `ingress network ${name} cannot be removed: service ${routed.spec?.annotations?.name} has HTTP routes over it`,
       );
     }
     const [service] = tx.find("service", "network", network.id);

@@ -2,6 +2,7 @@
  * Returns a service to one of its revisions. A client cannot do this with an update: it does not see the digests that the revision ran, and an update
  * would run the pre-start steps again and follow the update's settings instead of the rollback's.
  */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -11,6 +12,8 @@ import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkServiceUnderDocker } from "../docker-support.js";
+import { checkRoutes } from "../ingress/route-checks.js";
+import { queueClaims } from "../ingress/route-claims.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { nextJobStatus } from "../orchestrator/new-task.js";
@@ -46,6 +49,8 @@ export async function rollBackToSpec(
     checkServiceUnderDocker(tx, serviceId, spec);
     for (const check of [checkSteps, checkReadOnlySocket, checkAlgorithm]) check(tx, serviceId, spec, nodeId);
     const nowMs = store.clock.now();
+    checkRoutes(tx, { spec, stored: service }, nowMs, nodeId);
+    queueClaims(tx, { id: serviceId, spec }, service);
     const jobStatus = nextJobStatus({ spec }, service, nowMs);
     const revised = atVersion({ ...returnedTo(service, spec, revision.number, nowMs), jobStatus }, serviceVersion);
     // As every rollback, this one skips the steps, unless the revision never passed them.

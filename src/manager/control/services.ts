@@ -31,6 +31,8 @@ import { checkServiceUnderDocker, dockerManagers } from "../docker-support.js";
 import type { ImageWrite, Resolution } from "../images/image-resolver.js";
 import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
 import { checkProxyPorts } from "../ingress/proxy-ports.js";
+import { checkRoutes, type RouteWrite } from "../ingress/route-checks.js";
+import { forgetClaims, queueClaims } from "../ingress/route-claims.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
 import { holdForSteps } from "../pre-start/pending-runs.js";
@@ -57,6 +59,8 @@ import { checkServiceSpec, hasSameRuntime } from "./validation/service-spec.js";
 import { checkNamedTemplates } from "./validation/templates.js";
 import { checkWireguardPort } from "./validation/wireguard-port.js";
 import { checkEffect } from "./validation/without-effect.js";
+
+type WriteOptions = ResolveOptions & Pick<RouteWrite, "takesOverRoutes">;
 
 export function serviceMethods(context: ControlContext): Methods {
   return {
@@ -90,7 +94,7 @@ function listServices({ store }: ControlContext, { filters }: ListServicesReques
 export async function createService(
   context: ControlContext,
   request: CreateServiceRequest,
-  options: ResolveOptions = DEFAULT_RESOLVE,
+  options: WriteOptions = DEFAULT_RESOLVE,
 ): Promise<ServiceWriteResponse> {
   const { store, random, cause } = context;
   if (!request.spec) throw invalidArgument("invalid argument: service spec is missing");
@@ -107,6 +111,8 @@ export async function createService(
   await store.update((tx) => {
     const spec = checkReferences(id, withSocketMark(withRecords(asked, records), undefined), tx);
     const nowMs = store.clock.now();
+    checkRoutes(tx, { spec, stored: undefined, takesOverRoutes: options.takesOverRoutes }, nowMs, context.nodeId);
+    queueClaims(tx, { id, spec }, undefined);
     tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
   }, cause);
   return { service: shownService(store, id), report };
@@ -131,7 +137,7 @@ function newService(id: string, spec: ServiceSpec, nowMs: number): Service {
 export async function updateService(
   context: ControlContext,
   request: UpdateServiceRequest,
-  options: ResolveOptions = DEFAULT_RESOLVE,
+  options: WriteOptions = DEFAULT_RESOLVE,
 ): Promise<ServiceWriteResponse> {
   const { store, cause } = context;
   const { serviceId, serviceVersion, rollback } = request;
@@ -169,6 +175,9 @@ export async function updateService(
     if (isRollback) checkPublishAddresses(tx, serviceId, checked, context.nodeId);
     const spec = !isRollback && dockerManagers(tx).length > 0 ? withStoredForm(checked, service.spec) : checked;
     const nowMs = store.clock.now();
+    const { takesOverRoutes } = options;
+    if (!isRollback) checkRoutes(tx, { spec, stored: service, takesOverRoutes }, nowMs, context.nodeId);
+    queueClaims(tx, { id: serviceId, spec }, service);
     const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
     const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
     const revise = isRollback ? rolledBack : isRefresh ? refreshed : updated;
@@ -212,6 +221,7 @@ async function removeService(
     const service = tx.get("service", serviceId);
     if (!service) throw notFound(`service ${serviceId} not found`);
     removeSteps(tx, service);
+    forgetClaims(tx, serviceId);
     tx.remove("service", serviceId);
   }, cause);
   return {};

@@ -4,7 +4,12 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
-import { formatCertificateSource, type HttpRouting, serviceRouting } from "../../model/http-routes.js";
+import {
+  formatCertificateSource,
+  type HttpRouting,
+  hasSameHttpLabels,
+  serviceRouting,
+} from "../../model/http-routes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
 
@@ -57,7 +62,7 @@ export function queueClaims(
   before: Service | undefined,
 ): void {
   const [routing, earlier] = [serviceRouting(service.spec), serviceRouting(before?.spec)];
-  if (!routing && !earlier) return;
+  if (hasSameHttpLabels(service.spec?.annotations?.labels, before?.spec?.annotations?.labels)) return;
   const kept = new Set(routeNames(earlier));
   if (
     routing &&

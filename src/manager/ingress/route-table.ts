@@ -104,9 +104,12 @@ function sharesOf(route: string, queue: readonly RoutedService[], unmet: UnmetCl
       text: `route ${route} stays with service ${nameOf(holder)}, which had it first`,
     });
   }
-  return queue
-    .filter(isServed)
-    .map(({ service, routing }) => ({ serviceId: service.id, weight: routing.weight ?? MAX_WEIGHT }));
+  const served = queue.filter(isServed);
+  if (served.every(({ routing }) => routing.weight === 0)) {
+    const text = `route ${route} sends no requests to any task: all of its services have the weight 0`;
+    for (const { service } of served) unmet.push({ serviceId: service.id, text });
+  }
+  return served.map(({ service, routing }) => ({ serviceId: service.id, weight: routing.weight ?? MAX_WEIGHT }));
 }
 
 function inQueue(services: readonly RoutedService[], claim: string): readonly RoutedService[] {

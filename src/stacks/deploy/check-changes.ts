@@ -1,10 +1,12 @@
 /** Has the leader validate everything that a deployment would write, before its first change. */
+
 import { Network, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { type CheckChangesRequest, PlannerService } from "../../api/generated/tswarm/v1/planner.js";
-import { type Connection, RpcError } from "../../client/connection.js";
+import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
+import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { Status } from "../../client/rpc/status.js";
+import { asksForRoutes, tryChanges } from "../../client/route-warnings.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { PayloadKind } from "./payload-versions.js";
 import { changesAnything, type Plan, type ServicePlan } from "./plan.js";
@@ -17,6 +19,8 @@ const MAX_SHOWN = 10;
 /**
  * Checks a plan. A leader of an earlier release cannot, and a client that may only read may not ask; then each change is checked as it is made.
  * @param ignoreOrder whether services are written without waiting for those that they depend on
+ * @param isPruned whether the services that are not in the file are removed afterwards
+ * @returns the warnings about HTTP routes
  * @throws ClientError that names the objects that would be refused
  */
 export async function checkChanges(
@@ -24,16 +28,14 @@ export async function checkChanges(
   plan: Plan,
   live: LiveObjects,
   ignoreOrder = false,
-): Promise<void> {
-  if (!changesAnything(plan)) return;
-  const { refusals } = await connection
-    .call(PlannerService.checkChanges, changesOf(plan, live, ignoreOrder))
-    .catch((error: unknown) => {
-      const code = error instanceof RpcError ? error.code : undefined;
-      if (code !== Status.UNIMPLEMENTED && code !== Status.PERMISSION_DENIED) throw error;
-      return { refusals: [] };
-    });
-  if (refusals.length === 0) return;
+  isPruned = false,
+): Promise<readonly string[]> {
+  if (!changesAnything(plan)) return [];
+  const serviceIds = isPruned ? plan.orphans.filter(({ kind }) => kind === "service").map(({ id }) => id) : [];
+  const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
+  const needsRoutes = plan.services.some((one) => asksForRoutes(one.wanted.spec, one.live?.spec));
+  const { refusals, routes } = await tryChanges(connection, request, needsRoutes);
+  if (refusals.length === 0) return routes?.warnings ?? [];
   const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
   const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
   throw new ClientError(`nothing was changed: ${[...shown, ...more].join("; ")}`);
@@ -49,12 +51,19 @@ function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckCh
   const networks = plan.networks.map((spec) =>
     Network.fromPartial({ id: newId("network", spec.annotations?.name), spec }),
   );
+  const certificates = new Set(
+    plan.services.flatMap(({ wanted }) => {
+      const source = serviceRouting(wanted.spec)?.certificate;
+      return source?.kind === "secret" ? [source.name, `${plan.stack}_${source.name}`] : [];
+    }),
+  );
   const [secrets = [], configs = []] = (["secret", "config"] satisfies PayloadKind[]).map((wanted) =>
     plan.payloads
       .filter(({ kind, action }) => kind === wanted && action === "create")
-      .map(({ kind, name, spec }) => {
-        // The size was checked when the file was read, so only the content of a template matters.
-        const data = spec.templating ? spec.data : Buffer.alloc(Math.min(1, spec.data.length));
+      .map(({ kind, name, fileName, spec }) => {
+        // The size was checked when the file was read, so only the content of a template or a certificate matters.
+        const data =
+          spec.templating || certificates.has(fileName) ? spec.data : Buffer.alloc(Math.min(1, spec.data.length));
         return { id: newId(kind, name), meta: undefined, internal: false, spec: { ...(spec as SecretSpec), data } };
       }),
   );

@@ -30,7 +30,10 @@ export async function rollBack(
     changes.some((change) => change.kind === "service" && change.action === "updated" && change.id === id),
   );
   for (const service of before) {
-    await changeService(connection, service, () => service.spec!, { restoredSpecVersion: service.specVersion });
+    await changeService(connection, service, () => service.spec!, {
+      restoredSpecVersion: service.specVersion,
+      takesOverRoutes: true,
+    });
   }
   if (created.length > 0) await untilRemovedTasksStop(connection, stack, options);
   await untilAsBefore(connection, stack, before, options);

@@ -223,7 +223,9 @@ export class Rollout {
     return next.length > 0;
   }
 
-  async #apply({ wanted, name, live, images }: ServicePlan): Promise<string> {
+  async #apply({ wanted, name, live, images: ofImages }: ServicePlan): Promise<string> {
+    // The leader has checked who has each route when the deployment is over.
+    const images = { ...ofImages, takesOverRoutes: true };
     const spec = withIds(wanted.spec, this.#references);
     if (live === undefined) return this.#create(wanted.name, name, spec, images);
     const change = (present: ServiceSpec) => {

@@ -1,6 +1,7 @@
 /** Computes the minimal update of an existing service. The module is pure. */
 
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL } from "../../model/http-routes.js";
 import { PUBLISH_LABEL } from "../../model/publish-label.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
@@ -29,7 +30,19 @@ const IN_PLACE_PARTS: ReadonlySet<Part> = new Set(["labels", "placement", "mode"
 
 /** Tells whether tasks have to be replaced for a change. */
 export function replacesTasks(changes: readonly FieldChange[]): boolean {
-  return changes.some(({ part, field }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}`);
+  return (
+    changes.some(({ part, field }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}`) ||
+    changesHttpTarget(changes)
+  );
+}
+
+/** The port and protocol of HTTP routes belong to the tasks, which stay when the routes are removed. */
+function changesHttpTarget(changes: readonly FieldChange[]): boolean {
+  const [port, protocol] = [HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL].map((label) =>
+    changes.find(({ field }) => field === `label ${label}`),
+  );
+  if (port) return port.after !== undefined;
+  return protocol !== undefined && [protocol.before, protocol.after].includes("h2c");
 }
 
 /**

@@ -1,6 +1,9 @@
 /** Services use these labels for settings that SwarmKit has no field for. A bad value is refused, not silently ignored. */
 
+import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { HTTP_HOST_LABEL, HttpLabelError, hasSameHttpLabels, parseHttpRouting } from "../../../model/http-routes.js";
 import { ALGORITHM_LABEL, parseAlgorithm } from "../../../model/load-balancing.js";
+import { isJob } from "../../../model/service-spec.js";
 import {
   DNS_STARTING_TASKS_LABEL,
   DRAIN_TIMEOUT_FORM,
@@ -50,4 +53,16 @@ export function checkServiceLabels(
       throw invalidArgument(`label ${label}: ${JSON.stringify(text)} is not ${expected}`);
     }
   }
+}
+
+/** Validates the labels of HTTP routes together, when one of them changes. @throws StatusError (INVALID_ARGUMENT) */
+export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const labels = spec.annotations?.labels ?? {};
+  if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
+  try {
+    if (!parseHttpRouting(labels) || !isJob(spec)) return;
+  } catch (error) {
+    throw error instanceof HttpLabelError ? invalidArgument(error.message) : error;
+  }
+  throw invalidArgument(`label ${HTTP_HOST_LABEL}: a job cannot have HTTP routes: use the mode replicated or global`);
 }

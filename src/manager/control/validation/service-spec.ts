@@ -11,7 +11,7 @@ import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";
 import { checkRuntime } from "./runtime-spec.js";
-import { checkServiceLabels } from "./service-labels.js";
+import { checkHttpLabels, checkServiceLabels } from "./service-labels.js";
 import { checkServiceTemplates } from "./templates.js";
 
 /** The smallest CPU and memory amounts are SwarmKit's: a thousandth of a CPU, and 4 MiB. */
@@ -28,6 +28,7 @@ const MAX_REPLICAS = 1_000_000;
 export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly ClusterPort[], stored?: ServiceSpec): void {
   checkName(spec.annotations);
   checkServiceLabels(spec.annotations?.labels, stored?.annotations?.labels);
+  checkHttpLabels(spec, stored);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");
   // What Docker or an earlier release has stored may break a rule, and must not keep the service from being scaled or placed.

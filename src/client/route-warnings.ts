@@ -1,0 +1,54 @@
+/** Finds what users should know about HTTP routes before a service is created or changed. */
+import { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../api/generated/tswarm/v1/planner.js";
+import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/http-routes.js";
+import { type Connection, RpcError } from "./connection.js";
+import { Status } from "./rpc/status.js";
+import type { ServiceChange } from "./volumes/check-service.js";
+
+/**
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routed services.
+ * @throws RpcError, also when the leader would ignore new routes
+ */
+export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
+  const { current, spec, isRollback = false } = change;
+  if (!hasHost(spec)) return [];
+  // No object's id has a space in it.
+  const services = [{ ...Service.fromPartial({ id: current?.id ?? "new service" }), spec }];
+  const request = { ...CheckChangesRequest.fromPartial({ isRollback }), services };
+  const answer = await tryChanges(connection, request, !isRollback && asksForRoutes(spec, current?.spec));
+  return answer.refusals.length > 0 ? [] : (answer.routes?.warnings ?? []);
+}
+
+/** Returns whether a specification has routes that differ from the stored ones. */
+export function asksForRoutes(spec: ServiceSpec | undefined, stored: ServiceSpec | undefined): boolean {
+  return hasHost(spec) && !hasSameHttpLabels(spec?.annotations?.labels, stored?.annotations?.labels);
+}
+
+/**
+ * Has the leader try changes. A leader of an earlier release cannot, and a client that may only read may not ask; the answer is then empty.
+ * @param needsRoutes whether the changes ask for routes
+ * @throws RpcError, also when the leader would ignore those routes
+ */
+export async function tryChanges(
+  connection: Connection,
+  request: CheckChangesRequest,
+  needsRoutes: boolean,
+): Promise<CheckChangesResponse> {
+  let answer = CheckChangesResponse.fromPartial({});
+  try {
+    answer = await connection.call(PlannerService.checkChanges, request);
+  } catch (error) {
+    const code = error instanceof RpcError ? error.code : undefined;
+    if (code === Status.PERMISSION_DENIED) return answer;
+    if (code !== Status.UNIMPLEMENTED) throw error;
+  }
+  if (answer.routes || !needsRoutes) return answer;
+  const text = `the label ${HTTP_HOST_LABEL} needs this release of tswarm on all managers: upgrade them first`;
+  throw new RpcError(text, Status.FAILED_PRECONDITION);
+}
+
+function hasHost(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[HTTP_HOST_LABEL] !== undefined;
+}

@@ -1,0 +1,160 @@
+/**
+ * Checks the routes of a service against the cluster, in the transaction that writes it. Only what differs from the stored service can be refused.
+ * The form of the labels is checked before, with the rest of the specification.
+ */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  formatCertificateSource,
+  HTTP_CERTIFICATE_LABEL,
+  HTTP_HOST_LABEL,
+  HTTP_WEIGHT_LABEL,
+  type HttpRouting,
+  hasSameHttpLabels,
+  serviceRouting,
+} from "../../model/http-routes.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { serviceNetworks } from "../../model/service-spec.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { checkManagers } from "../manager-support.js";
+import { checkOwnCertificate } from "./certificates/own-certificate.js";
+import { type RoutedService, routedServices, routeNames } from "./route-claims.js";
+import { resolvedSource } from "./route-secrets.js";
+import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable } from "./route-table.js";
+import { ingressSettings } from "./settings.js";
+
+export interface RouteWrite {
+  /** The specification to store, with its networks by id. */
+  readonly spec: ServiceSpec;
+  /** The service as it is stored; undefined for a new one. */
+  readonly stored: Service | undefined;
+  /** The id of the service in the reader, if a new one is there already. */
+  readonly serviceId?: string;
+  /** Whether the services of its own stack may still have its routes, because their deployment is under way. */
+  readonly takesOverRoutes?: boolean | undefined;
+}
+
+/** @param selfId this manager's node @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION) */
+export function checkRoutes(read: StoreReader, write: RouteWrite, nowMs: number, selfId = ""): void {
+  const { spec, stored, serviceId = stored?.id } = write;
+  const routing = serviceRouting(spec);
+  if (!routing) return;
+  const before = serviceRouting(stored?.spec);
+  checkNetworks(read, spec, before && stored?.spec);
+  if (hasSameHttpLabels(spec.annotations?.labels, stored?.spec?.annotations?.labels)) return;
+  if (!before) checkManagers(read, selfId, "http-routes", `the label ${HTTP_HOST_LABEL}`);
+  const others = routedServices(read).filter(({ service }) => service.id !== serviceId);
+  const stack = write.takesOverRoutes ? stackOf(spec) : undefined;
+  const rivals = others.filter(({ service }) => stack === undefined || stackOf(service.spec) !== stack);
+  checkClaims(routing, before, rivals);
+  const newHosts = routing.hosts.filter((host) => !before?.hosts.includes(host));
+  checkSources(read, spec, newHosts, rivals);
+  checkLimits(routing, before, others);
+  const isSameSource =
+    before && formatCertificateSource(before.certificate) === formatCertificateSource(routing.certificate);
+  if (newHosts.length > 0 || !isSameSource) checkSecret(read, spec, nowMs);
+}
+
+/** Checks the secret that a service's certificate comes from, if any. @throws StatusError (INVALID_ARGUMENT) */
+export function checkSecret(read: StoreReader, spec: ServiceSpec | undefined, nowMs: number): void {
+  const routing = serviceRouting(spec);
+  const source = routing && resolvedSource(read, spec, routing.certificate);
+  const problem = source?.kind === "secret" && checkOwnCertificate(read, source.name, routing!.hosts, nowMs);
+  if (problem) throw invalidArgument(`label ${HTTP_CERTIFICATE_LABEL}: ${problem}`);
+}
+
+/** Lists what keeps the routes of these services from working as their labels say. */
+export function routeWarnings(read: StoreReader, serviceIds: readonly string[]): readonly string[] {
+  const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
+  if (routed.size === 0) return [];
+  const unmet = routeTable(read).unmet.filter(({ serviceId }) => routed.has(serviceId));
+  const lines = unmet.map(({ serviceId, text }) => `service ${nameOf(read.get("service", serviceId)!)}: ${text}`);
+  const more = lines.length > MAX_WARNINGS ? [`and ${lines.length - MAX_WARNINGS} more warnings about routes`] : [];
+  return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...lines.slice(0, MAX_WARNINGS), ...more];
+}
+
+/** A service may have thousands of routes. */
+const MAX_WARNINGS = 10;
+const INGRESS_OFF = 'HTTP routes are not served while the ingress is off: run "tsctl ingress enable --email ADDRESS"';
+
+/** @param before the stored specification, if that is routed too */
+function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec | undefined): void {
+  const known = serviceNetworks(before).map(({ target }) => target);
+  for (const { target } of serviceNetworks(spec)) {
+    const network = read.get("network", target);
+    if (!network || nodeLocalDriver(network) === undefined || known.includes(target)) continue;
+    throw invalidArgument(
+      `label ${HTTP_HOST_LABEL}: the proxies cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
+    );
+  }
+  if (before || read.all("network").some((network) => network.spec?.ingress)) return;
+  throw failedPrecondition(
+    `label ${HTTP_HOST_LABEL} needs the ingress network, but there is none: run "tsctl network create --ingress ingress"`,
+  );
+}
+
+function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, rivals: readonly RoutedService[]): void {
+  const [wanted, known] = [new Set(routeNames(routing)), new Set(routeNames(before))];
+  for (const { service, routing: other } of rivals) {
+    if (canShare(routing, other)) continue;
+    // A rollback may have stored the conflict, which must not block every other change.
+    const isNew = (route: string) => wanted.has(route) && !(before && known.has(route) && !canShare(before, other));
+    const route = routeNames(other).find(isNew);
+    if (route === undefined) continue;
+    throw invalidArgument(
+      `route ${route} is already in use by service ${nameOf(service)}: remove it there, or set ${HTTP_WEIGHT_LABEL} on both services to share it`,
+    );
+  }
+}
+
+function canShare(a: HttpRouting, b: HttpRouting): boolean {
+  return a.weight !== undefined && b.weight !== undefined;
+}
+
+/** Services that have a host in common already may change its source one after the other, or none of them could be the first. */
+function checkSources(
+  read: StoreReader,
+  spec: ServiceSpec,
+  newHosts: readonly string[],
+  rivals: readonly RoutedService[],
+): void {
+  const sourceOf = (one: ServiceSpec | undefined) =>
+    formatCertificateSource(resolvedSource(read, one, serviceRouting(one)!.certificate));
+  const wanted = sourceOf(spec);
+  for (const host of newHosts) {
+    const present = rivals.filter(({ routing }) => routing.hosts.includes(host)).map(({ service }) => service);
+    if (present.length === 0 || present.some((service) => sourceOf(service.spec) === wanted)) continue;
+    throw invalidArgument(
+      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${nameOf(present[0]!)}, not ${wanted}: give both services the same ${HTTP_CERTIFICATE_LABEL}`,
+    );
+  }
+}
+
+function checkLimits(routing: HttpRouting, before: HttpRouting | undefined, others: readonly RoutedService[]): void {
+  const withOthers = (own: HttpRouting | undefined) => [...others.map((one) => one.routing), ...(own ? [own] : [])];
+  const limits = [
+    ["hosts", MAX_CLUSTER_HOSTS, (all: readonly HttpRouting[]) => new Set(all.flatMap(({ hosts }) => hosts)).size],
+    [
+      "routes",
+      MAX_CLUSTER_ROUTES,
+      (all: readonly HttpRouting[]) => all.reduce((sum, one) => sum + one.hosts.length * one.paths.length, 0),
+    ],
+  ] as const;
+  for (const [what, limit, countOf] of limits) {
+    const count = countOf(withOthers(routing));
+    if (count <= limit || count <= countOf(withOthers(before))) continue;
+    throw failedPrecondition(
+      `label ${HTTP_HOST_LABEL}: the cluster would have ${count} ${what}, but the limit is ${limit}: remove some, or use wildcards`,
+    );
+  }
+}
+
+function stackOf(spec: ServiceSpec | undefined): string | undefined {
+  return spec?.annotations?.labels[STACK_LABEL];
+}
+
+function nameOf({ spec }: Service): string {
+  return spec?.annotations?.name ?? "";
+}

@@ -1,0 +1,125 @@
+/** Tests how `tsctl` deploys and shows HTTP routes, against a real manager. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { routeTable } from "../../../src/manager/ingress/route-table.js";
+import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
+import { replacesTasks } from "../../../src/stacks/deploy/service-change.js";
+import { execute } from "../../cli/run.js";
+import { TestCluster } from "../../manager/test-cluster.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
+import { deployed, plan, shop } from "./shop.js";
+
+type Values = Readonly<Record<string, string>>;
+
+/** Writes a Compose file whose services have these routes. */
+function compose(services: Readonly<Record<string, Values | undefined>>, more: object = {}): string {
+  const all = Object.entries(services).map(([name, values]) => {
+    const labels = Object.entries(values ? { port: "80", ...values } : {}).map(
+      ([key, text]) => `tswarm.http.${key}=${text}`,
+    );
+    return [name, { image: "a", deploy: { replicas: 0, labels } }];
+  });
+  return JSON.stringify({ services: Object.fromEntries(all), ...more });
+}
+
+async function start(t: ExecutionContext) {
+  const cluster = await TestCluster.start(t, 0);
+  const folder = temporaryDirectory(t);
+  const tsctl = (...args: readonly string[]) => execute(["-s", cluster.socket, ...args]);
+  const deploy = (text: string, ...flags: readonly string[]) => {
+    writeFileSync(join(folder, "compose.yaml"), text);
+    return tsctl(
+      "stack",
+      "deploy",
+      "--resolve-image",
+      "never",
+      "-d",
+      "-c",
+      join(folder, "compose.yaml"),
+      ...flags,
+      "shop",
+    );
+  };
+  const table = () => cluster.manager.store.view(routeTable);
+  const name = (id: string) => cluster.service(id)?.spec?.annotations?.name;
+  const holders = () =>
+    table().routes.map(({ host, shares }) => `${host} ${shares.map(({ serviceId }) => name(serviceId))}`);
+  return { cluster, folder, tsctl, deploy, table, holders };
+}
+
+const [A, B] = [{ host: "a.test" }, { host: "b.test" }];
+
+test("one deployment swaps hosts, adds a canary or renames a service, but a route has one holder in the end", async (t) => {
+  const { deploy, holders } = await start(t);
+  const first = await deploy(compose({ one: A, two: B }));
+  t.regex(first.stderr, /^tsctl: warning: HTTP routes are not served while the ingress is off: /m);
+  await deploy(compose({ one: B, two: A }));
+  t.deepEqual(holders(), ["a.test shop_two", "b.test shop_one"]);
+  await deploy(compose({ canary: { ...A, weight: "1" }, one: B, two: { ...A, weight: "9" } }));
+  t.deepEqual(holders(), ["a.test shop_two,shop_canary", "b.test shop_one"]);
+  const renamed = compose({ three: B, two: A });
+  t.like(await deploy(renamed), { status: 1, stdout: "" });
+  const twice = await deploy(compose({ three: A, two: A }), "--prune");
+  t.regex(
+    twice.stderr,
+    /nothing was changed: service shop_three: route a.test\/ is already in use by service shop_two/,
+  );
+  t.is((await deploy(renamed, "--prune")).status, 0);
+  t.deepEqual(holders(), ["a.test shop_two", "b.test shop_three"]);
+});
+
+test("a certificate in a stack's secret is checked before the deployment, also when only its file changes", async (t) => {
+  const { cluster, folder, deploy, table } = await start(t);
+  const file = compose({ web: { ...A, certificate: "secret:tls" } }, { secrets: { tls: { file: "tls.pem" } } });
+  const deployFor = (host: string) => {
+    const { certificatePem, keyPem } = selfSignedCertificate(
+      { commonName: host, dnsNames: [host] },
+      Math.min(Date.now(), cluster.clock.now()),
+    );
+    writeFileSync(join(folder, "tls.pem"), certificatePem + keyPem);
+    return deploy(file);
+  };
+  t.is((await deployFor("a.test")).status, 0);
+  t.regex(
+    (await deployFor("b.test")).stderr,
+    /nothing was changed: service shop_web: .* is for b.test, not for a.test/,
+  );
+  t.is((await deployFor("a.test")).status, 0);
+  t.deepEqual(table().sources.get("a.test"), { kind: "secret", name: "shop_tls.2" });
+});
+
+test("tsctl warns of routes that are not served, and shows hosts beside ports", async (t) => {
+  const { tsctl } = await start(t);
+  const flags = [
+    "--name",
+    "web",
+    "--replicas",
+    "0",
+    "--http-host",
+    "a.test,b.test",
+    "--http-port",
+    "80",
+    "--http-weight",
+    "0",
+  ];
+  const { stderr } = await tsctl("service", "create", "-d", ...flags, "--", "true");
+  t.regex(stderr, /while the ingress is off: .*\n.* service web: route a.test\/ sends no requests to any task: /);
+  t.regex((await tsctl("service", "ls")).stdout, /PORTS +HOSTS\n.* a.test \(\+1\)\n$/);
+  t.regex((await tsctl("service", "inspect", "--pretty", "web")).stdout, /HTTP routes:\n +Hosts:\s+a.test\s+b.test\n/);
+});
+
+test("a plan says which changes of routes replace tasks", (t) => {
+  const cases: readonly (readonly [Values | undefined, Values | undefined, boolean])[] = [
+    [undefined, A, true],
+    [A, { ...A, port: "81" }, true],
+    [A, { ...A, protocol: "h2c" }, true],
+    [{ ...A, protocol: "h2c" }, A, true],
+    [A, { ...B, protocol: "http", path: "/x", weight: "1", certificate: "none" }, false],
+    [{ ...A, protocol: "h2c" }, undefined, false],
+  ];
+  for (const [before, after, isReplaced] of cases) {
+    const [web] = plan(shop(compose({ web: after })), deployed(shop(compose({ web: before })))).services;
+    t.deepEqual([web!.action, replacesTasks(web!.changes)], ["update", isReplaced], JSON.stringify([before, after]));
+  }
+});
