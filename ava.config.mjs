@@ -53,7 +53,7 @@ function soakWithoutHistory() {
   const git = spawnSync("git", ["cat-file", "-e", "b1ce8b26^{commit}"], { cwd: new URL(".", import.meta.url) });
   if (git.status === 0) return [];
   console.log("  - upgrades are not tested: this clone lacks the commit b1ce8b26");
-  return ["!build/test/**/{volume,standalone,gossip}-upgrade.test.js"];
+  return ["!build/test/**/{volume,standalone,gossip,publish}-upgrade.test.js"];
 }
 
 /** In `npm test` and `npm run test:unit`, most files share a process with others: see scripts/joined/join-tests.ts. */

@@ -2,6 +2,7 @@
  * Decides whether a task asks for access to its host, which a node with `--no-host-access` refuses. Agents enforce it, and the scheduler uses it to avoid
  * such nodes. Settings are checked against lists of what is harmless, so that an unknown one is refused. The module is pure.
  */
+
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -15,6 +16,7 @@ import {
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { networkOfNode } from "./node-local-networks.js";
+import { assignedPorts } from "./publish-rows.js";
 import { containerOf, runtimeName } from "./workload.js";
 
 /** The plugin that such a node lists. */
@@ -71,7 +73,7 @@ function* accesses(task: Task, spec: ContainerSpec): Iterable<string> {
   yield* spec.mounts.flatMap((mount) => mountAccess(mount) ?? []);
   const network = networkOfNode(task);
   if (network) yield `the ${network} network`;
-  if (task.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST)) yield "host-mode ports";
+  if (assignedPorts(task).some(({ publishMode }) => publishMode === PublishMode.HOST)) yield "host-mode ports";
   for (const name of spec.capabilityAdd) if (!DEFAULT_CAPABILITY.test(name)) yield `the capability ${name}`;
   const { seccomp, apparmor, selinuxContext } = spec.privileges ?? {};
   if (seccomp && seccomp.mode !== SeccompMode.DEFAULT) yield "seccomp options";

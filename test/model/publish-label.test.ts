@@ -1,4 +1,5 @@
 /** Tests the label that restricts published ports, from its text to what nodes are told. */
+
 import test from "ava";
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
@@ -7,6 +8,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { serviceLimits } from "../../src/model/docker-limits.js";
+import { hostAccessOf } from "../../src/model/host-access.js";
 import { PUBLISH_LABEL, publishesAlike, readRestriction, writeLabel } from "../../src/model/publish-label.js";
 import { assignedPorts, rowPorts, withoutRestrictedHostPorts, withPublishLabel } from "../../src/model/publish-rows.js";
 import { serviceRow, serviceRowOfTask } from "../../src/model/service-row.js";
@@ -113,6 +115,9 @@ test("a restricted port in host mode is assigned where older agents do not look"
   t.deepEqual(assigned.endpoint?.ports, [ports[0]]);
   t.deepEqual(assignedPorts(assigned), ports);
   t.deepEqual(assignedPorts(task), ports);
+  const { spec } = Task.fromPartial({ spec: { runtime: { $case: "container", value: { image: "postgres" } } } });
+  const endpoint = { ...assigned.endpoint!, ports: [] };
+  t.is(hostAccessOf({ ...assigned, spec, endpoint }), "host-mode ports", "a node without host access still sees it");
 });
 
 test("only another meaning replaces tasks, and only a restriction is beyond Docker", (t) => {

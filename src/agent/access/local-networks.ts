@@ -1,4 +1,5 @@
 /** Tells callers on this host about the networks that the node takes part in, because a worker node has no local manager to ask. */
+
 import { isIpv6 } from "../../../overlay/ipv6.js";
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -12,8 +13,11 @@ import type {
   TaskNetworks,
 } from "../../api/generated/tswarm/v1/local_networks.js";
 import { bareAddress, formatIp, rangeAround } from "../../model/address.js";
+import { isInterface } from "../../model/host-address.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
+import { publishingOf, restrictionOf } from "../../model/publish-label.js";
+import { assignedPorts } from "../../model/publish-rows.js";
 import type { ClusterView } from "../cluster-view.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";
@@ -98,13 +102,22 @@ function containerOf(task: Task): AttachedContainer {
   // The aliases of a task's attachments are names of its service.
   const attached = attachedNetworks(task).map((one) => ({ ...one, aliases: [] }));
   const mode = networkOfNode(task);
-  const ports = (mode ? [] : (task.endpoint?.ports ?? []))
+  const { addressesOf } = restrictionOf(publishingOf(task));
+  const ports = (mode ? [] : assignedPorts(task))
     .filter(({ publishMode, publishedPort }) => publishMode === PortConfig_PublishMode.HOST && publishedPort > 0)
-    .map(({ protocol, targetPort, publishedPort }) => ({
-      protocol: protocolName(protocol),
-      targetPort,
-      publishedPort,
-    }));
+    .flatMap((port) => {
+      const { protocol, targetPort, publishedPort } = port;
+      // Docker's clients parse the address, so they get no name of an interface, and a prefix without its length.
+      const addresses = addressesOf(port)
+        ?.filter((address) => !isInterface(address))
+        .map(bareAddress) ?? [""];
+      return addresses.map((hostAddress) => ({
+        protocol: protocolName(protocol),
+        targetPort,
+        publishedPort,
+        hostAddress,
+      }));
+    });
   return AttachedContainer.fromPartial({
     containerId: task.status?.runtimeStatus?.value.containerId,
     name: taskName(task),

@@ -31,6 +31,9 @@ const MAX_CLIENTS = 1024;
 /** The idle timeout of a UDP client, which lies between conntrack's defaults for UDP flows (30 and 120 seconds). */
 const CLIENT_IDLE_MS = 60_000;
 
+/** The address or its interface has just gone, or the kernel is too old to bind a socket to an interface. The other ports are still served. */
+const STAYS_CLOSED: ReadonlySet<string | undefined> = new Set(["EADDRNOTAVAIL", "ENODEV", "ENOPROTOOPT"]);
+
 interface Listener {
   close(): void;
 }
@@ -62,8 +65,7 @@ export class PortProxy {
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
         if (code === "EADDRINUSE") taken.push(key);
-        // The address or its interface has just gone, which the next update says too.
-        else if (code !== "EADDRNOTAVAIL" && code !== "ENODEV") throw error;
+        else if (!STAYS_CLOSED.has(code)) throw error;
       }
     }
     return taken;

@@ -24,6 +24,7 @@ import { atVersion, type ControlContext } from "./context.js";
 import { returnedTo } from "./service-revision.js";
 import { checkReferences } from "./services.js";
 import { checkAlgorithm } from "./validation/load-balancing.js";
+import { checkPublishAddresses } from "./validation/publish-addresses.js";
 
 export interface KeptRevision {
   readonly number: number;
@@ -48,6 +49,7 @@ export async function rollBackToSpec(
     const spec = checkReferences(serviceId, restoredSpec(tx, service, revision.spec), tx);
     checkServiceUnderDocker(tx, serviceId, spec);
     for (const check of [checkSteps, checkReadOnlySocket, checkAlgorithm]) check(tx, serviceId, spec, nodeId);
+    checkPublishAddresses(tx, serviceId, spec, nodeId);
     const nowMs = store.clock.now();
     checkRoutes(tx, { spec, stored: service }, nowMs, nodeId);
     queueClaims(tx, { id: serviceId, spec }, service);

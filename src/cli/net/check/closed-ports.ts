@@ -14,7 +14,8 @@ export function closedPortWarnings({ nodes, services, tasks }: ClusterFacts): re
   const lines = services.flatMap((service) => {
     const { addressesOf, problem } = restrictionOf(service.spec);
     const name = serviceName(service);
-    if (problem !== undefined) return [`all ports of ${name} are closed: ${problem}`];
+    if (problem !== undefined && servicePorts(service).length > 0)
+      return [`all ports of ${name} are closed: ${problem}`];
     const hasTask = ({ id }: Node) =>
       tasks.some((task) => task.serviceId === service.id && task.nodeId === id && isRunning(task));
     return servicePorts(service).flatMap((port) => {
