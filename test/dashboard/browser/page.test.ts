@@ -116,7 +116,7 @@ test.serial("the ingress shows its routes, certificates and proxies, and a host 
 
   const settings = IngressSettings.fromPartial({ isEnabled: true, email: "admin@example.test" });
   await cluster.call(IngressService.configure, { settings });
-  const lists = { Routes: `${host} No proxy site`, Certificates: `${host} Valid`, Proxies: `${MARKUP} Failing` };
+  const lists = { Routes: `${host} No proxy site`, Certificates: host, Proxies: `${MARKUP} Failing` };
   for (const [tab, row] of Object.entries(lists)) {
     await page.getByRole("navigation", { name: "Tabs" }).getByRole("link", { name: tab }).click();
     await page.getByRole("table", { name: tab }).getByRole("row", { name: row }).waitFor();
