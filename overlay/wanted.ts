@@ -65,6 +65,8 @@ export interface OverlayInterface {
   /** The interface's IPv6 address, only on a network with {@link OverlayNetwork.gatewayPrefix6}. */
   readonly addressPrefix6?: string;
   readonly mac: string;
+  /** Whether the network takes only IPv4 and ARP from the interface, with its own addresses as their source; see source-guard.ts. */
+  readonly isGuarded?: boolean;
 }
 
 /** A sandbox's interface on the gateway bridge, which has the default route. */

@@ -1,8 +1,14 @@
 /** Tests on the real kernel who reaches a routed task over the ingress network, and whom it reaches. */
+
 import { spawnSync } from "node:child_process";
+import type { ExecutionContext } from "ava";
+import { ipToBytes, macToBytes } from "../../../native-bindings/address-text.js";
+import { close, SOCK_CLOEXEC, SOCK_RAW, sendto, socket } from "../../../native-bindings/libc.js";
 import { echo } from "../../../netns/echo.js";
-import { openNamespace } from "../../../netns/index.js";
+import { inNamespace, openNamespace } from "../../../netns/index.js";
 import { macFromAddress } from "../../../overlay/mac-address.js";
+import { networkNamespace } from "../../../overlay/names.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { LocalTask } from "../../../src/agent/network/local-task.js";
 import { ItemState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
@@ -52,6 +58,37 @@ async function ping(namespaceName: string, address: string, timeoutMs: number): 
   return await echo(namespace, address, 64, timeoutMs).catch((error: NodeJS.ErrnoException) => `error ${error.code}`);
 }
 
+const AF_PACKET = 17;
+
+/** Broadcasts an ARP request for {@link PUBLISHED} from a packet socket, as any container with Docker's default rights can. */
+function askByArp(hosts: MeshHosts, namespaceName: string, frameSource: string, sender: string): void {
+  const macOf = (address: string) => macToBytes(macFromAddress(address));
+  const frame = Buffer.concat([
+    ...[Buffer.alloc(6, 0xff), macOf(frameSource), Buffer.from("08060001080006040001", "hex")],
+    ...[macOf(SHOP), ipToBytes(sender), Buffer.alloc(6), ipToBytes(PUBLISHED)],
+  ]);
+  const link = Buffer.alloc(20);
+  link.writeUInt16LE(AF_PACKET);
+  link.writeUInt32LE(Number.parseInt(hosts.run(namespaceName, ["ip", "-oneline", "link", "show", "eth0"]), 10), 4);
+  using namespace = openNamespace(namespaceName);
+  const fd = inNamespace(namespace, () => socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0));
+  try {
+    sendto(fd, frame, frame.length, 0, link);
+  } finally {
+    close(fd);
+  }
+}
+
+/** Checks that a routed task's frames arrive only with its own addresses. */
+async function checkSources(t: ExecutionContext, hosts: MeshHosts, host: MeshHost): Promise<void> {
+  const neighbours = () => hosts.run(host.sandbox("web1"), ["ip", "neighbour", "show", "dev", "eth0"]);
+  askByArp(hosts, host.sandbox("shop"), SHOP, "10.0.0.99");
+  askByArp(hosts, host.sandbox("shop"), "10.0.0.3", SHOP);
+  t.false(neighbours().includes(macFromAddress(SHOP)), "forged frames are dropped");
+  askByArp(hosts, host.sandbox("shop"), SHOP, SHOP);
+  await until("an honest frame arrives", () => neighbours().includes(`${SHOP} lladdr`));
+}
+
 kernelTest(
   "a routed task answers the ingress sandboxes on its port, and has no other contact over the ingress network",
   { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true },
@@ -67,6 +104,8 @@ kernelTest(
         startRouted(hosts, first, "shop", SHOP, []),
         startRouted(hosts, second, "blog", BLOG, [{ networkId: "vault", addressPrefix: "10.0.2.22/24" }]),
       ]);
+      const isGuarded = first.facts.packetFilter === "nftables";
+      if (isGuarded) await checkSources(t, hosts, first);
       const once = async (namespace: string, protocol: string, address: string, port: number) =>
         (await ask(namespace, protocol, address, port, 1)).join();
 
@@ -120,6 +159,11 @@ kernelTest(
         items.filter(({ state }) => state !== ItemState.ITEM_PRESENT),
         [],
       );
+      await first.change({ kind: "task-gone", taskId: "shop" });
+      if (isGuarded) {
+        const rules = hosts.run(networkNamespace(first.nodeId, "ingress"), ["nft", "list", "ruleset"]);
+        t.notRegex(rules, /chain/, "the guard goes with its task");
+      }
     });
   },
 );

@@ -1,4 +1,5 @@
 /** Implements {@link KernelPort} with the node's namespaces, overlay, packet filter and load balancer. */
+
 import { accessSync, constants } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
@@ -27,6 +28,7 @@ import type { PlanPart } from "../../../../overlay/plan-removal.js";
 import { reconcile } from "../../../../overlay/reconcile.js";
 import { removeAll } from "../../../../overlay/remove-all.js";
 import type { Scope } from "../../../../overlay/scope.js";
+import { SourceGuards } from "../../../../overlay/source-guard.js";
 import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underlay.js";
 import type { NodeWanted } from "../../../../overlay/wanted.js";
 import type { ObservedItem } from "../../../api/generated/tswarm/v1/link.js";
@@ -68,7 +70,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
     debug,
     repairs,
-    overlay: overlayPort(options, debug, repairs),
+    overlay: overlayPort(options, debug, repairs, facts.packetFilter === "nftables"),
     ...(tunnel && { tunnel }),
     ...(filter.choice ? { packetFilter: filter.choice.filter } : {}),
     hostFirewall: hostFirewallPort(options, filter.choice?.filter.name),
@@ -187,7 +189,21 @@ function overlayPort(
   { nodeId }: DataPlaneOptions,
   debug: KernelPort["debug"],
   repairs: Repairs | undefined,
+  hasNftables: boolean,
 ): OverlayPort {
+  const guards = hasNftables ? new SourceGuards(nodeId) : undefined;
+  const guard = (wanted: NodeWanted, scope: OverlayScope): readonly DataPlaneProblem[] => {
+    try {
+      const changed = scope === "all" || scope.sandboxIds.size > 0 ? guards?.apply(wanted) : 0;
+      repairs?.note("rules", changed ?? 0);
+      return [];
+    } catch (error) {
+      // No task may start unguarded.
+      const guarded = wanted.sandboxes.filter(({ interfaces }) => interfaces.some(({ isGuarded }) => isGuarded));
+      const places = guarded.length > 0 ? guarded.map(({ id }) => id) : ["host"];
+      return places.map((place) => ({ place, text: (error as Error).message }));
+    }
+  };
   const own = trackedConnections();
   const applied = new Map<PlanPart, NodeWanted>();
   const pass = (wanted: NodeWanted, scope: OverlayScope, part: PlanPart): readonly DataPlaneProblem[] => {
@@ -216,8 +232,9 @@ function overlayPort(
     }
   };
   return {
-    extend: (wanted, scope) => pass(wanted, scope, "extend"),
-    trim: (wanted, scope) => pass(wanted, scope, "trim"),
+    extend: (wanted, scope) => [...pass(wanted, scope, "extend"), ...guard(wanted, scope)],
+    // Only this scope has the sandboxes that go.
+    trim: (wanted, scope) => [...pass(wanted, scope, "trim"), ...(scope === "all" ? [] : guard(wanted, scope))],
     observe: (wanted) => {
       const all = { ...wanted, ...own };
       return drift(observe(expectedNode(all, nodeId)), all).map(overlayItem);

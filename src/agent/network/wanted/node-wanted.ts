@@ -208,9 +208,10 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
     : { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) };
   return {
     id: task.id,
-    interfaces: task.attachments.map((attachment, index) =>
-      overlayInterface(attachment, names.overlays[index]!, ipv6PrefixOf(attachment)),
-    ),
+    interfaces: task.attachments.map((attachment, index) => ({
+      ...overlayInterface(attachment, names.overlays[index]!, ipv6PrefixOf(attachment)),
+      ...(attachment.networkId === task.http?.networkId && { isGuarded: true }),
+    })),
     ...(gatewayPrefix === undefined
       ? {}
       : {
