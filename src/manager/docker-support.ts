@@ -7,6 +7,7 @@ import { isDockerNode } from "../model/labels/node-labels.js";
 import { hostnamesText } from "../model/load-balancing.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
+import { ingressSettings } from "./ingress/settings.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
 
@@ -56,6 +57,7 @@ function* harmfulUses(read: StoreReader): Iterable<string> {
   for (const [object, limits] of objects) {
     for (const { what, effect, isHarmless } of limits) if (!isHarmless) yield `${object} uses ${what}: ${effect}`;
   }
+  if (ingressSettings(read).isEnabled) yield "the ingress is enabled: a Docker leader renews no certificates";
   for (const { volumes } of MOVES.all(read).filter(isUnderWay)) yield `volume ${volumes[0]?.name} is moving`;
 }
 

@@ -17,6 +17,7 @@ import { containerOf } from "../model/workload.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
 import { checkDockerManager, checkNoDockerManager } from "./docker-support.js";
+import { ingressSettings } from "./ingress/settings.js";
 import { isDrained } from "./task-life.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
@@ -61,7 +62,9 @@ export function checkPromotion(read: StoreReader, node: Node): void {
     checkDockerManager(read, node);
     return;
   }
+  const ignoresIngress = ingressSettings(read).isEnabled && !hasFeature(node.description, "http-routes");
   const what =
+    (ignoresIngress ? "the ingress" : undefined) ??
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
     (hasFeature(node.description, "publish-address") ? undefined : useOfPublishLabel(read)) ??

@@ -6,6 +6,7 @@ import {
   UpdateConfig,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
@@ -97,6 +98,9 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   peer.clusters = peer.clusters.map((one) =>
     Cluster.fromPartial({ ...one, spec: { ...one.spec, annotations: { ...one.spec?.annotations, labels } } }),
   );
+  const routes = [{ route: { host: "shop.test", path: "/", shares: [{ weight: 100 }] }, backends: [{}] }];
+  peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes }));
+  t.teardown(() => peer.overrides.delete("getIngress"));
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

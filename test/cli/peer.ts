@@ -22,6 +22,7 @@ import {
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
+import { IngressService } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
@@ -94,6 +95,7 @@ export class Peer {
       VolumeAccessService,
       VolumePinsService,
       NodeMembersService,
+      IngressService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

@@ -16,6 +16,7 @@ import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../docker-support.js";
+import { ingressSettings } from "../ingress/settings.js";
 import { isOver, isWanted } from "../task-life.js";
 import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
@@ -80,6 +81,11 @@ async function removeNetwork(
     if (routed) {
       throw failedPrecondition(
         `ingress network ${name} cannot be removed: service ${routed.spec?.annotations?.name} has HTTP routes over it`,
+      );
+    }
+    if (network.spec?.ingress && ingressSettings(tx).isEnabled) {
+      throw failedPrecondition(
+        `ingress network ${name} cannot be removed: the ingress proxy needs it; run "tsctl ingress disable" first`,
       );
     }
     const [service] = tx.find("service", "network", network.id);

@@ -85,12 +85,7 @@ export class ProxyFeed implements Proxies {
     this.#checkWaiters();
   }
 
-  /** Ends the feed of a link, which may still take a last message. */
   unlinked(nodeId: string): void {
-    // A removed node cannot link again, so this is the last chance to make it drop the keys.
-    const isRemoved = this.#certificates !== undefined && !this.#node(nodeId);
-    const farewell = isRemoved && this.#machine.next(nodeId, false, this.#store.clock.now());
-    if (farewell) this.#streams.get(nodeId)?.send(farewell);
     this.#streams.delete(nodeId);
     this.#machine.linkDown(nodeId);
   }

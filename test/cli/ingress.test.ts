@@ -1,0 +1,269 @@
+/** `tsctl ingress` against real managers. The test plays the agents' ends of the links; test/https has real proxies. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
+import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import {
+  NodeRole,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  IngressService,
+  IngressSettings,
+  type ProxyConfig,
+  ProxyReport,
+} from "../../src/api/generated/tswarm/v1/ingress.js";
+import { AgentLinkService, AgentMessage, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
+import { openChannel } from "../../src/rpc/client-call.js";
+import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
+import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
+import { admit, agentIdentity } from "../manager/admitted-nodes.js";
+import { FakeAgent } from "../manager/fake-agent.js";
+import { THIS_RELEASE } from "../manager/ingress/proxy-world.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager/manager-group.js";
+import { nodeId, processService } from "../manager/test-cluster.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+import { Peer } from "./peer.js";
+import { execute, tsctl as tsctlOfPeer } from "./run.js";
+
+const ENABLE = ["ingress", "enable", "--email", "admin@example.com", "--acme-directory", "https://ca.invalid/dir"];
+
+/** A node that confirms each config, or reports its problem instead. */
+class ProxyNode {
+  readonly configs: ProxyConfig[] = [];
+  problem = "";
+  report: (more?: Partial<ProxyReport>) => void = () => {};
+
+  /** Connects node `number` to a manager: by the socket if it is that manager's own node, else as a worker. */
+  static async start(t: ExecutionContext, group: ManagerGroup, number: number, host: ManagerHost): Promise<ProxyNode> {
+    const id = nodeId(number);
+    const isOwn = host.nodeId === id;
+    const { store } = (await group.leader()).manager;
+    if (!isOwn) await admit(store, id, NodeRole.WORKER);
+    const address = isOwn ? host.socket : host.address;
+    const credentials = isOwn ? skipVerifyCredentials() : agentIdentity(store, id).channelCredentials();
+    const agent = new FakeAgent(address, id, `host${number}`, credentials);
+    agent.more = { engine: THIS_RELEASE };
+    group.agents.push(agent);
+    await agent.start();
+
+    const node = new ProxyNode();
+    const client = openChannel(grpcTarget(address), credentials, true);
+    const { path, requestSerialize, responseDeserialize } = AgentLinkService.link;
+    const link = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+    t.teardown(() => {
+      link.cancel();
+      client.close();
+    });
+    node.report = (more) => {
+      const { revision, isEnabled } = node.configs.at(-1)!;
+      const state = isEnabled && node.problem ? { problem: node.problem } : { revision, version: "2.6.12" };
+      link.write({ message: { $case: "proxy", value: ProxyReport.fromPartial({ ...state, ...more }) } });
+    };
+    link.on("error", () => {});
+    link.on("data", ({ message }: ManagerMessage) => {
+      if (message?.$case !== "proxy" || !message.value.config) return;
+      node.configs.push(message.value.config);
+      node.report();
+    });
+    link.write(AgentMessage.fromPartial({ message: { $case: "hello", value: { nodeId: id, runsProxy: true } } }));
+    await group.until("the link begins with a config", () => node.configs.length > 0);
+    return node;
+  }
+
+  get isServing(): boolean {
+    return this.configs.at(-1)!.isEnabled;
+  }
+}
+
+/** Starts a manager, host1, and a worker, host2. */
+async function twoNodes(t: ExecutionContext) {
+  const group = await ManagerGroup.start(t, 1, WITHOUT_HEARTBEATS);
+  const host = await group.leader();
+  const nodes = [await ProxyNode.start(t, group, 1, host), await ProxyNode.start(t, group, 2, host)] as const;
+  const tsctl = (...args: readonly string[]) => execute(args, { SWARM_SOCKET: host.socket });
+  const output = async (...args: readonly string[]) => {
+    const { status, stdout, stderr } = await tsctl(...args);
+    t.is(status, 0, stderr);
+    return stdout;
+  };
+  return { group, host, nodes, tsctl, output };
+}
+
+function routed(name: string, replicas: number, labels: Readonly<Record<string, string>>) {
+  const route = { "tswarm.http.host": "shop.test", "tswarm.http.port": "8000", "tswarm.http.certificate": "none" };
+  return { spec: processService(name, replicas, { annotations: { name, labels: { ...route, ...labels } } }) };
+}
+
+test("enable keeps what it does not name, waits for the nodes, and is recorded with its author", async (t) => {
+  const { nodes, tsctl, output, host } = await twoNodes(t);
+  t.is(await output("ingress", "inspect"), "Ingress:  disabled\n");
+  t.like(await tsctl("ingress", "enable"), { status: 2, stdout: "" });
+  t.regex((await tsctl("ingress", "ca")).stderr, /^tsctl: there is no private CA yet/);
+  const roots = join(temporaryDirectory(t), "roots.pem");
+  const { certificatePem, keyPem } = selfSignedCertificate(
+    { commonName: "test root", dnsNames: ["ca.invalid"] },
+    Date.now(),
+  );
+  writeFileSync(roots, keyPem + certificatePem);
+
+  const first = await tsctl(...ENABLE, "--acme-roots", roots, "--skip-url-test", "--trusted-proxy", "10.1.0.0/16,::1");
+  t.like(first, { status: 0, stdout: "Ingress enabled on host1, host2.\n" });
+  t.regex(first.stderr, /^Enabling accepts the terms of service of ca.invalid/);
+  t.like(nodes[1].configs.at(-1), { isEnabled: true, trustedProxies: ["10.1.0.0/16", "::1"] });
+
+  t.is(await output("ingress", "enable", "--constraint", "node.role==manager"), "Ingress enabled on host1.\n");
+  t.false(nodes[1].isServing);
+  t.is(
+    await output("ingress", "inspect"),
+    `Ingress:         enabled
+Email:           admin@example.com
+ACME directory:  https://ca.invalid/dir
+URL test:        skipped
+ACME roots:
+  CN=test root
+Constraints:
+  node.role==manager
+Trusted proxies:
+  10.1.0.0/16
+  ::1
+
+NODE    STATE     HAPROXY
+host1   Serving   2.6.12
+`,
+  );
+  t.is(
+    await output("ingress", "inspect", "--format", "{{.Enabled}}{{range .Proxies}} {{.State}}{{end}}"),
+    "true serving\n",
+  );
+
+  const cleared = ["--constraint", "", "--trusted-proxy", "", "--acme-roots", "", "--skip-url-test=false"];
+  t.like(JSON.parse(await output("ingress", "enable", ...cleared, "--format", "json")), {
+    ...{ email: "admin@example.com", constraints: [], trustedProxies: [], acmeRoots: "", skipUrlTest: false },
+    proxies: [{ state: "serving" }, { state: "serving" }],
+  });
+  const stale = { settings: IngressSettings.create(), previous: IngressSettings.create() };
+  await t.throwsAsync(host.call(IngressService.configure, stale), { message: /update out of sequence/ });
+  t.regex((await tsctl("network", "rm", "ingress")).stderr, /the ingress proxy/);
+
+  await output("ingress", "disable");
+  t.deepEqual([nodes[0].isServing, nodes[1].isServing], [false, false]);
+  const events = await output(
+    "events",
+    "--since",
+    "1h",
+    "--until",
+    "0s",
+    "--filter",
+    "type=ingress",
+    "--format",
+    "json",
+  );
+  const recorded = events
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  t.deepEqual(
+    recorded.map(({ Action }) => Action),
+    ["enable", "update", "update", "disable"],
+  );
+  t.true(recorded.every(({ Actor }) => Actor.Attributes.author));
+});
+
+test("enable fails when no node matches, or with the problem of a node that does not serve", async (t) => {
+  const { nodes, tsctl } = await twoNodes(t);
+  const none = await tsctl(...ENABLE, "--constraint", "node.labels.edge==true");
+  t.is(none.status, 1);
+  t.regex(none.stderr, /tsctl: the ingress is enabled, but no node matches node.labels.edge==true/);
+  nodes[1].problem = "HAProxy is not installed";
+  t.like(await tsctl("ingress", "enable", "--constraint", "", "--detach"), { status: 0, stdout: "Ingress enabled.\n" });
+  const { status, stdout, stderr } = await tsctl("ingress", "enable", "--quiet");
+  t.deepEqual([status, stdout], [1, ""]);
+  t.regex(stderr, /^host2: HAProxy is not installed\ntsctl: the ingress is enabled, but 1 of 2 nodes serve/);
+  t.is((await tsctl("ingress", "ls")).stderr, "proxy on host2: HAProxy is not installed\n");
+});
+
+test("ls shows routes with their backends and requests, and disable protects them", async (t) => {
+  const { host, nodes, tsctl, output } = await twoNodes(t);
+  const { service } = await host.call(ControlService.createService, routed("web", 2, { "tswarm.http.weight": "9" }));
+  await host.call(ControlService.createService, routed("canary", 0, { "tswarm.http.weight": "1" }));
+  await host.call(ControlService.createService, routed("api", 0, { "tswarm.http.path": "/api" }));
+  t.regex((await tsctl("ingress", "ls")).stderr, /^the ingress is disabled: run "tsctl ingress enable --email/);
+  await output(...ENABLE);
+  const counts = { requests: 10, clientErrors: 3, serverErrors: 1 };
+  for (const node of nodes) node.report({ services: [{ serviceId: service!.id, counts }] });
+  const table = `ROUTE           SERVICE      BACKENDS   REQUESTS   ERRORS   CERTIFICATE
+shop.test       web 90%             2         20        2   none
+shop.test       canary 10%          0          0        0   none
+shop.test/api   api                 0          0        0   none
+`;
+  await until("the tasks run and the counts have arrived", async () => {
+    const { routes } = await host.call(IngressService.getIngress, {});
+    const web = routes.flatMap(({ backends }) => backends).find(({ serviceName }) => serviceName === "web");
+    return web?.activeTasks === 2 && web.counts?.requests === 20;
+  });
+  t.is(await output("ingress", "ls"), table);
+  t.is(await output("ingress", "ls", "-q"), "shop.test\nshop.test/api\n");
+  t.is(await output("ingress", "ls", "--format", "{{.Service}}={{.Weight}}"), "web=9\ncanary=1\napi=100\n");
+
+  const refusal = "tsctl: shop.test would no longer be served: use --force to disable the ingress anyway\n";
+  t.like(await tsctl("ingress", "disable"), { status: 1, stderr: refusal });
+  t.true(nodes[0].isServing);
+  await output("ingress", "disable", "--force");
+  t.false(nodes[0].isServing);
+});
+
+test("a service gets ports 80 and 443 in host mode only beside the proxies, and in the mesh only without them", async (t) => {
+  const { group, host, output } = await twoNodes(t);
+  await output(...ENABLE, "--constraint", "node.role==manager");
+  const create = (name: string, publishMode: PublishMode) => {
+    const endpoint = { ports: [{ publishedPort: 443, targetPort: 443, publishMode }] };
+    return host.call(ControlService.createService, { spec: processService(name, 2, { endpoint }) });
+  };
+  await t.throwsAsync(create("mesh", PublishMode.INGRESS), { message: /port 443 is used by the ingress proxy/ });
+  await create("traefik", PublishMode.HOST);
+  const tasks = () => host.manager.store.view((read) => read.all("task"));
+  const running = () => tasks().flatMap((task) => (task.status?.state === TaskState.RUNNING ? [task.nodeId] : []));
+  const isRefused = () => tasks().some(({ status }) => status?.err.includes("used by the ingress proxy on 1 node"));
+  await group.until("one task runs and one waits", () => running().length === 1 && isRefused());
+  t.deepEqual(running(), [nodeId(2)]);
+  await output("ingress", "disable");
+  await group.until("both tasks run", () => running().length === 2);
+});
+
+test("a follower forwards the calls, and a read-only certificate may only read", async (t) => {
+  const group = await ManagerGroup.start(t, 2, WITHOUT_HEARTBEATS);
+  await group.followers();
+  for (const { socket, nodeId, number } of group.hosts) {
+    const agent = new FakeAgent(socket, nodeId, `host${number}`);
+    agent.more = { engine: THIS_RELEASE };
+    group.agents.push(agent);
+    await agent.start();
+  }
+  const [follower] = await group.followers();
+  const local = (...args: readonly string[]) => execute(args, { SWARM_SOCKET: follower!.socket });
+  const remote = async (name: string, ...flags: readonly string[]) => {
+    const file = join(temporaryDirectory(t), "client.pem");
+    t.is((await local("cluster", "client-certificate", name, "--output", file, ...flags)).status, 0);
+    const isKnown = ({ cluster }: ManagerHost) => `tswarm.client.${name}` in cluster!.spec!.annotations!.labels;
+    await group.until("all managers know the certificate", () => group.hosts.every(isKnown));
+    return (...args: readonly string[]) => execute(["--socket", follower!.address, "--certificate", file, ...args]);
+  };
+  const [admin, viewer] = [await remote("alice"), await remote("bob", "--read-only")];
+  t.like(await viewer(...ENABLE, "-d"), { status: 1, stderr: "tsctl: this client certificate is read-only\n" });
+  t.is((await admin(...ENABLE, "-d")).status, 0);
+  for (const run of [local, viewer])
+    t.is((await run("ingress", "inspect", "--format", "{{.Enabled}}")).stdout, "true\n");
+});
+
+test("a manager of an earlier release is named as the reason", async (t) => {
+  const peer = await Peer.start();
+  t.teardown(() => peer.stop());
+  for (const args of [ENABLE, ["ingress", "ls"]]) {
+    const stderr =
+      "tsctl: a manager runs an earlier release of tswarm, which has no ingress: upgrade all managers first\n";
+    t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
+  }
+});

@@ -1,0 +1,162 @@
+import test from "ava";
+import { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeRole,
+  PortConfig,
+  PortConfig_Protocol as Protocol,
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import type { IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { checkProxyPorts } from "../../../src/manager/ingress/proxy-ports.js";
+import { proxyStatuses } from "../../../src/manager/ingress/proxy-status.js";
+import { checkAgainstCluster, checkedSettings } from "../../../src/manager/ingress/settings-checks.js";
+import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
+import type { Transaction } from "../../../src/store/transaction.js";
+import { change } from "../history/recorded-store.js";
+import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
+
+const many = (count: number, text: string) => Array.from({ length: count }, () => text);
+
+const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
+  [{ email: "" }, /needs an email address/],
+  [{ email: "admin" }, /^email "admin" is not an address such as/],
+  [{ email: "a@example.com,b@example.com" }, /is not an address/],
+  [{ email: "a@example.com\n" }, /^email "a@example.com\\n" is not/],
+  [{ email: `${"a".repeat(300)}@example.com` }, /a…" is not an address/],
+  [{ constraints: ["edge"] }, /^constraint "edge" is invalid: .*one operator/],
+  [{ constraints: ["node.label.edge==true"] }, /is invalid: use node.labels.\*/],
+  [{ constraints: ["node.id==a\nb"] }, /write one line/],
+  [{ constraints: many(33, EDGE) }, /^33 constraints are too many/],
+  [{ acmeDirectory: "http://ca.test/dir" }, /is not a URL such as https:/],
+  [{ acmeDirectory: "ca.test" }, /is not a URL/],
+  [{ acmeDirectory: "https://me:swordfish@ca.test/" }, /^the ACME directory's URL must have no user or password$/],
+  [{ acmeRoots: "hello" }, /contain no certificate/],
+  [{ acmeRoots: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----" }, /^certificate 1 .* is damaged/],
+  [{ acmeRoots: "x".repeat(70_000) }, /more than 64 KiB/],
+  [{ trustedProxies: ["lb.example.com"] }, /is not an address, or a prefix/],
+  [{ trustedProxies: ["10.0.0.0/33"] }, /is not an address/],
+  [{ trustedProxies: ["fe80::1%eth0"] }, /is not an address/],
+  [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],
+  [{ trustedProxies: ["10.0.0.1/8"] }, /has host bits: write the address alone, or 10.0.0.0\/8$/],
+  [{ trustedProxies: many(1001, "10.0.0.1") }, /the limit is 1000/],
+];
+
+test("invalid settings are refused by name", (t) => {
+  for (const [more, message] of INVALID) t.throws(() => checkedSettings(enabled(more)), { message });
+});
+
+test("settings are stored in one form, and without a key that came with the roots", (t) => {
+  const { certificatePem, keyPem } = selfSignedCertificate({ commonName: "root", dnsNames: ["ca.test"] }, Date.now());
+  const asked = enabled({
+    ...{
+      constraints: [` ${EDGE}`, EDGE],
+      acmeDirectory: "HTTPS://CA.test:443/dir",
+      acmeRoots: keyPem + certificatePem,
+    },
+    trustedProxies: ["10.0.0.1/32", "10.0.0.1", "FD00:0::/64"],
+  });
+  const stored = enabled({
+    ...{ constraints: [EDGE], acmeDirectory: "https://ca.test/dir", acmeRoots: certificatePem },
+    trustedProxies: ["10.0.0.1", "fd00::/64"],
+  });
+  t.deepEqual(checkedSettings(asked), stored);
+  t.deepEqual(checkedSettings(stored), stored);
+});
+
+function publishing(publishedPort: number, publishMode: PublishMode, protocol = Protocol.TCP): ServiceSpec {
+  const ports = [PortConfig.fromPartial({ publishedPort, targetPort: 80, publishMode, protocol })];
+  return ServiceSpec.fromPartial({ annotations: { name: "traefik" }, endpoint: { ports } });
+}
+
+type Setup = (tx: Transaction) => void;
+
+function traefik(spec: ServiceSpec, nodeId = "n1", state = TaskState.RUNNING): Setup {
+  return (tx) => {
+    tx.create("service", Service.fromPartial({ id: "s1", spec }));
+    const task = { id: "t1", serviceId: "s1", nodeId, desiredState: state, status: { state }, endpoint: spec.endpoint };
+    tx.create("task", Task.fromPartial(task));
+  };
+}
+
+function withEngine(engineVersion: string, role: NodeRole): Setup {
+  return (tx) =>
+    change(tx, "node", "n3", (node) => ({
+      ...{ ...node, role },
+      description: { ...node.description!, engine: { engineVersion, labels: {}, plugins: [] } },
+    }));
+}
+
+const MESH = publishing(443, PublishMode.INGRESS);
+const HOST = publishing(80, PublishMode.HOST);
+const ON_EDGE = enabled({ constraints: [EDGE] });
+const on: Setup = (tx) => putSettings(tx, ON_EDGE);
+
+const CHANGES: readonly (readonly [string, readonly Setup[], IngressSettings, RegExp?])[] = [
+  ["a port in the mesh", [traefik(MESH)], ON_EDGE, /^service traefik publishes port 443 in the routing mesh/],
+  ["UDP in the mesh", [traefik(publishing(443, PublishMode.INGRESS, Protocol.UDP))], ON_EDGE],
+  ["a host port on a chosen node", [traefik(HOST)], ON_EDGE, /^service traefik publishes port 80 in host mode on h1/],
+  ["a host port on another node", [traefik(HOST, "n3")], ON_EDGE],
+  ["a host port of a task that has ended", [traefik(HOST, "n1", TaskState.SHUTDOWN)], ON_EDGE],
+  ["a host port on a newly chosen node", [on, traefik(HOST, "n3")], enabled(), /in host mode on h3/],
+  ["a clash that exists already", [on, traefik(HOST)], { ...ON_EDGE, skipsUrlTest: true }],
+  ["an older manager", [withEngine("0.1.0", NodeRole.MANAGER)], ON_EDGE, /all managers: upgrade h3 first/],
+  ["a manager of Docker", [withEngine("28.5.2", NodeRole.MANAGER)], ON_EDGE, /"tsctl migrate host" on h3/],
+  ["an older worker", [withEngine("0.1.0", NodeRole.WORKER)], enabled()],
+  ["no ingress network", [(tx) => tx.remove("network", "in")], ON_EDGE, /needs the ingress network/],
+  ["constraints that would stop all proxies", [on], enabled({ constraints: ["node.id==x"] }), /every proxy would stop/],
+  ["constraints for nodes that are labeled later", [], enabled({ constraints: ["node.id==x"] })],
+  [
+    "disabling, whatever is wrong",
+    [on, traefik(MESH), withEngine("28.5.2", NodeRole.MANAGER)],
+    enabled({ isEnabled: false }),
+  ],
+];
+
+async function storeWith(...setups: readonly Setup[]) {
+  const { store } = await proxyWorld();
+  for (const setup of setups) await store.update(setup);
+  return store;
+}
+
+for (const [what, setups, settings, message] of CHANGES) {
+  test(`settings are ${message ? "refused" : "accepted"} with ${what}`, async (t) => {
+    const store = await storeWith(...setups);
+    const check = () => store.view((read) => checkAgainstCluster(read, settings, "n1"));
+    if (message) t.throws(check, { message });
+    else t.notThrows(check);
+  });
+}
+
+test("the proxy's ports cannot be newly published in the mesh while the ingress is enabled", async (t) => {
+  const [off, running] = [await storeWith(), await storeWith(on)];
+  t.throws(() => running.view((read) => checkProxyPorts(MESH, HOST, read)), {
+    message: /^port 443 is used by the ingress/,
+  });
+  t.notThrows(() => running.view((read) => checkProxyPorts(MESH, MESH, read)));
+  t.notThrows(() => running.view((read) => checkProxyPorts(HOST, undefined, read)));
+  t.notThrows(() => off.view((read) => checkProxyPorts(MESH, undefined, read)));
+});
+
+test("a clash that came about all the same is the problem of the nodes that it concerns", async (t) => {
+  const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "" };
+  const problems = async (spec: ServiceSpec) =>
+    (await storeWith(on, traefik(spec)))
+      .view((read) => proxyStatuses(read, () => progress, 0))
+      .map(({ isCurrent, problem }) => isCurrent || problem.split(",")[0]);
+  t.deepEqual(await problems(HOST), ["service traefik publishes port 80 in host mode", true]);
+  t.deepEqual(await problems(MESH), many(2, "service traefik publishes port 443 in the routing mesh"));
+});
+
+test("neither an older node nor one of Docker's is promoted while the ingress is enabled", async (t) => {
+  for (const version of ["0.1.0", "28.5.2"]) {
+    const promote = async (...setups: readonly Setup[]) =>
+      (await storeWith(withEngine(version, NodeRole.WORKER), ...setups)).view((read) =>
+        checkPromotion(read, read.get("node", "n3")!),
+      );
+    await t.notThrowsAsync(promote());
+    await t.throwsAsync(promote(on), { message: /^node h3 runs .*the ingress/ });
+  }
+});
