@@ -20,7 +20,8 @@ export function withNewUnlockKey(cluster: Cluster, random: RandomBytes): Cluster
   const lamportTime = cluster.encryptionKeyLamportClock + 1;
   const key = Buffer.from(random(KEY_BYTES));
   const unlockKey = { subsystem: SUBSYSTEM, algorithm: Algorithm.AES_128_GCM, key, lamportTime };
-  return { ...withoutUnlockKey(cluster), unlockKeys: [unlockKey], encryptionKeyLamportClock: lamportTime };
+  const unlockKeys = [unlockKey, ...withoutUnlockKey(cluster).unlockKeys];
+  return { ...cluster, unlockKeys, encryptionKeyLamportClock: lamportTime };
 }
 
 export function withoutUnlockKey(cluster: Cluster): Cluster {

@@ -20,8 +20,8 @@ export interface ServerBundle {
 }
 
 const MAX_CERTIFICATES = 16;
-/** HAProxy takes a certificate at run time only in one buffer of 16 KiB. A chain of three with an RSA key of 4096 bits has 10 KiB. */
-export const MAX_BUNDLE_BYTES = 15_000;
+/** A chain of three with an RSA key of 4096 bits has 10 KiB; the rest is for hundreds of names. */
+const MAX_BUNDLE_BYTES = 32 * 1024;
 const DER_SEQUENCE = 0x30;
 const LONG_LENGTHS: readonly (number | undefined)[] = [0x80, 0x81, 0x82];
 const UTF16_MARK = Buffer.from([0xff, 0xfe]);

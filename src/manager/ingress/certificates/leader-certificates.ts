@@ -40,7 +40,7 @@ import {
   planRemovals,
 } from "./plan.js";
 import { problemOf } from "./problems.js";
-import { ACCOUNTS, authorityKey, CERTIFICATES, keyOf, PRIVATE, PRIVATE_CA } from "./records.js";
+import { ACCOUNTS, authorityKey, CERTIFICATES, keyOf, lostRecords, PRIVATE, PRIVATE_CA } from "./records.js";
 import { RunningJobs } from "./running-jobs.js";
 import type { ServedCertificate } from "./served-certificate.js";
 import { authorityOf, servedHosts } from "./served-hosts.js";
@@ -180,6 +180,14 @@ export class LeaderCertificates implements Certificates {
   }
 
   #plan(): void {
+    const lost = this.#options.store.view(lostRecords);
+    const times = lost.length > 0 ? [this.#removeLost(lost)] : this.#startDue();
+    const wakeMs = Math.min(...times.filter((ms) => ms !== undefined));
+    this.#timer.set(Number.isFinite(wakeMs) ? wakeMs : undefined);
+  }
+
+  /** @returns the times at which more is due */
+  #startDue(): readonly (number | undefined)[] {
     const { store } = this.#options;
     const [cluster, hosts] = store.view((read) => [this.#cluster(read), this.#hosts(read)] as const);
     const isUnwanted = (key: string) => !hosts.has(key) && key !== CONTACT && key !== REMOVAL;
@@ -187,24 +195,15 @@ export class LeaderCertificates implements Certificates {
     for (const key of this.#memories.keys()) if (isUnwanted(key)) this.#memories.delete(key);
     const jobs = this.#jobsFor(cluster.settings);
     const planned = [...hosts].map(([key, facts]) => ({ key, facts, ...planHost(facts, cluster) }));
-    // A host that has waited longest goes first, so that hosts that fail again and again cannot take all the room.
-    const waitsSince = ({ facts }: { readonly facts: HostFacts }) => facts.memory.setback?.retryMs ?? 0;
-    for (const { key, facts, action } of planned
-      .filter((one) => one.action)
-      .sort((a, b) => waitsSince(a) - waitsSince(b))) {
-      if (jobs) this.#startHost(key, action!, facts, jobs);
-    }
-    if (!planned.some(({ action, facts }) => action === "test" || action === "order" || facts.memory.setback)) {
-      jobs?.dropProbe();
-    }
+    // The host that has waited longest goes first, so that hosts that fail again and again cannot take all the room.
+    planned.sort((a, b) => (a.facts.memory.setback?.retryMs ?? 0) - (b.facts.memory.setback?.retryMs ?? 0));
+    for (const { key, facts, action } of planned) if (jobs && action) this.#startHost(key, action, facts, jobs);
+    const mayTest = planned.some(
+      ({ action, facts }) => action === "test" || action === "order" || facts.memory.setback,
+    );
+    if (!mayTest) jobs?.dropProbe();
     const unused = store.view((read) => CERTIFICATES.all(read)).filter((record) => !hosts.has(keyOf(record)));
-    const times = [
-      ...planned.map(({ wakeMs }) => wakeMs),
-      this.#keepContact(cluster, jobs),
-      this.#remove(unused, cluster),
-    ];
-    const wakeMs = Math.min(...times.filter((ms) => ms !== undefined));
-    this.#timer.set(Number.isFinite(wakeMs) ? wakeMs : undefined);
+    return [...planned.map(({ wakeMs }) => wakeMs), this.#keepContact(cluster, jobs), this.#remove(unused, cluster)];
   }
 
   #startHost(key: string, action: Action, facts: HostFacts, jobs: HostJobs): void {
@@ -235,6 +234,15 @@ export class LeaderCertificates implements Certificates {
         if (!signal.aborted && CERTIFICATES.get(tx, key) === record) CERTIFICATES.remove(tx, key);
       }),
     );
+  }
+
+  /** @returns when to look again */
+  #removeLost(ids: readonly string[]): number | undefined {
+    const { store, log } = this.#options;
+    return this.#startAt(0, REMOVAL, "remove", async () => {
+      await store.batch(ids, (tx, id) => tx.get("resource", id) && tx.remove("resource", id));
+      log("certificates: their sealing key is lost, so all of them and the private CA are made anew", "warning");
+    });
   }
 
   /** Starts a job that belongs to no host. @returns the time, if it has not come yet */

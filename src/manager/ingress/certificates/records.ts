@@ -1,7 +1,9 @@
 /** The records of certificates, ACME accounts and the private CA in the store. */
 import { createHash } from "node:crypto";
 import { AcmeAccount, CertificateRecord, PrivateAuthority } from "../../../api/generated/tswarm/v1/certificates.js";
+import type { StoreReader } from "../../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../../resource-records.js";
+import { hasSealingKey } from "./sealed-keys.js";
 
 /** The prefix of the kinds of all these records. */
 export const CERTIFICATE_KINDS = "tswarm.certificates.";
@@ -43,6 +45,14 @@ export function authorityKey(authority: string): string {
     last = { directory: authority, key: createHash("sha256").update(authority).digest("hex").slice(0, 16) };
   }
   return last.key;
+}
+
+/** Lists the ids of all records when their keys cannot be unsealed: a leader of an earlier release drops the sealing key when it makes an unlock key. */
+export function lostRecords(read: StoreReader): readonly string[] {
+  if (hasSealingKey(read)) return [];
+  return [CERTIFICATES, ACCOUNTS, PRIVATE_CA].flatMap(({ kind }) =>
+    read.find("resource", "kind", kind).map(({ id }) => id),
+  );
 }
 
 /** Changes some fields of a host's record, which it creates if there is none. */

@@ -1,6 +1,6 @@
 /**
  * Seals private keys before they go into records. Managers of earlier releases, and Docker's, show any record to whoever may watch or list them.
- * The sealing key is among the cluster's unlock keys, under a subsystem of its own: all of those managers keep that entry, and hide it as they hide
+ * The sealing key is among the cluster's unlock keys, under a subsystem of its own: all of those managers hide that entry as they hide
  * the key of the cluster's root.
  */
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
@@ -31,6 +31,10 @@ export function unsealKey(read: StoreReader, sealed: Buffer): KeyObject {
   const key = unsealedDer(read, sealed);
   if (!key) throw new Error("a stored private key cannot be unsealed");
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
+}
+
+export function hasSealingKey(read: StoreReader): boolean {
+  return sealingKeyOf(read) !== undefined;
 }
 
 export function withoutSealingKey(cluster: Cluster): Cluster {
