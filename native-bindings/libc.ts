@@ -12,6 +12,7 @@ const libc = koffi.load("libc.so.6");
 const c = {
   socket: libc.func("int socket(int domain, int type, int protocol)"),
   bind: libc.func("int bind(int fd, const void *address, unsigned int length)"),
+  listen: libc.func("int listen(int fd, int backlog)"),
   getsockname: libc.func("int getsockname(int fd, void *address, void *length)"),
   setsockopt: libc.func("int setsockopt(int fd, int level, int name, const void *value, unsigned int length)"),
   getsockopt: libc.func("int getsockopt(int fd, int level, int name, void *value, void *length)"),
@@ -98,6 +99,14 @@ export function socket(domain: number, type: number, protocol: number): number {
  */
 export function bind(fd: number, address: Uint8Array): void {
   if ((c.bind(fd, address, address.length) as number) < 0) fail("bind", fd, describeAddress(address));
+}
+
+/**
+ * Calls listen(2).
+ * @throws SystemCallError
+ */
+export function listen(fd: number, backlog: number): void {
+  if ((c.listen(fd, backlog) as number) < 0) fail("listen", fd, backlog);
 }
 
 /**

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Sets up the host after tswarm's files are installed, and cleans up before they are removed. The Debian package uses the first three commands.
-#   host-setup prepare    create the manager's user and the state directory, and register the OCI runtime
+#   host-setup prepare    create the users and the state directory, and register the OCI runtime
 #   host-setup engine     register only the OCI runtime, after Docker Engine was installed or replaced
-#   host-setup forget     stop the node's tasks and remove its networks; keep its cluster state in /var/lib/swarmd
+#   host-setup forget     stop the node's tasks and proxy, and remove its networks; keep its cluster state in /var/lib/swarmd
 #   host-setup start      start the units after the first installation
 #   host-setup restart    restart the units after an upgrade; tasks keep running
 #   host-setup clear      stop the units and clean up before removal
@@ -20,11 +20,16 @@ set_up_engine() {
   case "$outcome" in *'another state directory'*) echo "tswarm: $outcome" >&2 ;; esac
 }
 
+add_user() { # name, home
+  getent passwd "$1" >/dev/null || useradd --system --user-group --home-dir "$2" --no-create-home --shell /usr/sbin/nologin "$1"
+}
+
 prepare() {
   if command -v systemd-sysusers >/dev/null; then
     systemd-sysusers tswarm.conf
-  elif ! getent passwd tswarm-manager >/dev/null; then
-    useradd --system --user-group --home-dir /var/lib/swarmd/manager --no-create-home --shell /usr/sbin/nologin tswarm-manager
+  else
+    add_user tswarm-manager /var/lib/swarmd/manager
+    add_user tswarm-proxy /nonexistent
   fi
   [ -d /var/lib/swarmd ] || mkdir -m 0711 /var/lib/swarmd
   # Version 0.1.0 created these code caches during its installation.

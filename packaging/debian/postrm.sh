@@ -36,9 +36,11 @@ if [ -d /run/netns ] && [ -z "$(ls -A /run/netns)" ]; then
   umount /run/netns 2>/dev/null || :
   rmdir /run/netns 2>/dev/null || :
 fi
-if command -v userdel >/dev/null && getent passwd tswarm-manager >/dev/null; then
-  userdel tswarm-manager || echo "tswarm: the user tswarm-manager could not be removed" >&2
-fi
-if command -v groupdel >/dev/null && getent group tswarm-manager >/dev/null; then
-  groupdel tswarm-manager || echo "tswarm: the group tswarm-manager could not be removed" >&2
-fi
+for name in tswarm-manager tswarm-proxy; do
+  if command -v userdel >/dev/null && getent passwd $name >/dev/null; then
+    userdel $name || echo "tswarm: the user $name could not be removed" >&2
+  fi
+  if command -v groupdel >/dev/null && getent group $name >/dev/null; then
+    groupdel $name || echo "tswarm: the group $name could not be removed" >&2
+  fi
+done

@@ -1,7 +1,7 @@
 /** Finds processes of a host in /proc. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-/** Returns all processes of a node's tasks, including their supervisors, which keep running without the daemon. */
+/** Returns all processes of a node's tasks, including their supervisors and its ingress proxy, which keep running without the daemon. */
 export function taskProcesses(nodeId: string, stateDir: string): readonly number[] {
   return readdirSync("/proc")
     .filter((entry) => /^\d+$/.test(entry) && isTaskProcess(entry, nodeId.slice(0, 8), stateDir))
@@ -17,11 +17,13 @@ export function killIfThere(pid: number, signal: NodeJS.Signals = "SIGKILL"): vo
   }
 }
 
-/** Returns whether a process belongs to a task: it is in a cgroup of the node's tasks, or its working folder is a task's. */
+/** Returns whether a process belongs to a task: it is in a cgroup of the node's tasks, or its working folder is a task's or the proxy's. */
 function isTaskProcess(entry: string, nodeId: string, stateDir: string): boolean {
   try {
     const groups = readFileSync(`/proc/${entry}/cgroup`, "utf8");
-    return groups.includes(`/tswarm/${nodeId}/`) || readlinkSync(`/proc/${entry}/cwd`).startsWith(`${stateDir}/tasks/`);
+    if (groups.includes(`/tswarm/${nodeId}/`)) return true;
+    const folder = readlinkSync(`/proc/${entry}/cwd`);
+    return folder.startsWith(`${stateDir}/tasks/`) || folder === `/run/tswarm/${nodeId}/proxy/root`;
   } catch (error) {
     // The process has ended meanwhile, or is a kernel thread.
     if (["ENOENT", "ESRCH", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;

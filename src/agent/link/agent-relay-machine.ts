@@ -74,10 +74,11 @@ export class AgentRelayMachine {
     this.#linked = true;
     this.#isComplete = this.#hasNamedDockerNodes = false;
     this.rows.revision = 0;
+    const abilities = { takesCalls: true, countsTraffic: true, runsProxy: true };
     return {
       ...NOTHING,
       send: [
-        { message: { $case: "hello", value: { ...this.identity, takesCalls: true, countsTraffic: true } } },
+        { message: { $case: "hello", value: { ...this.identity, ...abilities } } },
         subscriptionMessage(this.#subscription),
         { message: { $case: "update", value: { complete: true, endpoints: [...this.#own.values()], removedIds: [] } } },
       ],

@@ -1,4 +1,5 @@
 /** Implements EndpointDirectory with the manager's relay: a shell around {@link AgentRelayMachine}. */
+import type { ProxyReport, ProxyUpdate } from "../../api/generated/tswarm/v1/ingress.js";
 import type {
   AgentMessage,
   DockerNodes_Node,
@@ -19,6 +20,12 @@ export interface RelayLink {
   send(message: AgentMessage): void;
 }
 
+/** The node's ingress proxy, as the link uses it. */
+export interface LinkedProxy {
+  linkUp(): void;
+  received(update: ProxyUpdate): void;
+}
+
 type TrafficSource = (query: TrafficQuery) => Omit<TrafficReport, "broken">;
 
 interface Publication {
@@ -37,6 +44,7 @@ export class RelayDirectory implements EndpointDirectory {
   #appliedRevision = 0;
   #pathReport: (() => PathReport) | undefined;
   #trafficReport: TrafficSource | undefined;
+  #proxy: LinkedProxy | undefined;
   /** The last repair that no leader could be told of. */
   #unsentDrift: Drift | undefined;
 
@@ -82,6 +90,7 @@ export class RelayDirectory implements EndpointDirectory {
   linkUp(link: RelayLink): void {
     this.#link = link;
     this.#appliedRevision = 0;
+    this.#proxy?.linkUp();
     this.#perform(this.#machine.linkUp());
     this.reportPaths();
   }
@@ -96,6 +105,7 @@ export class RelayDirectory implements EndpointDirectory {
     this.#perform(this.#machine.received(message));
     if (message.message?.$case === "dockerNodes") this.#notifyStanding();
     if (message.message?.$case === "traffic") this.#reportTraffic(message.message.value);
+    if (message.message?.$case === "proxy") this.#proxy?.received(message.message.value);
     if (this.#unsentDrift) this.reportDrift(this.#unsentDrift);
   }
 
@@ -135,7 +145,8 @@ export class RelayDirectory implements EndpointDirectory {
   }
 
   applied(revision: number): void {
-    if (revision <= this.#appliedRevision) return;
+    // A higher revision is a late one of the link before, and would keep those of this link from being reported.
+    if (revision <= this.#appliedRevision || revision > this.#machine.rows.revision) return;
     this.#appliedRevision = revision;
     this.#perform(this.#machine.applied(revision));
   }
@@ -153,6 +164,16 @@ export class RelayDirectory implements EndpointDirectory {
   /** Sets the source of the answers to the leader's questions about traffic. */
   followTraffic(report: TrafficSource): void {
     this.#trafficReport = report;
+  }
+
+  /** Sets the receiver of the leader's routes and certificates. */
+  followProxy(proxy: LinkedProxy): void {
+    this.#proxy = proxy;
+  }
+
+  /** Tells the leader what the proxy serves, if there is a link. */
+  reportProxy(report: ProxyReport): void {
+    this.#link?.send({ message: { $case: "proxy", value: report } });
   }
 
   /** Tells the leader of a repair, now or once there is a leader. */

@@ -62,6 +62,8 @@ export interface AgentNetworkOptions extends SandboxSockets {
   readonly names: SandboxResolver;
   /** Returns the path of a sandbox's namespace file. */
   readonly namespacePath: (sandboxId: string) => string;
+  /** Resolves when the node's ingress proxy, if it has one, has the rows of the view. */
+  readonly proxyCaughtUp?: () => Promise<void>;
   /** Fills in the placeholders of a task. @throws TaskError */
   readonly expand: (task: Task) => Task;
   /** Returns the wall-clock time in milliseconds since 1970. */
@@ -97,14 +99,16 @@ export class AgentNetwork implements TaskNetwork {
 
   /** Restores what an earlier run left: sandboxes, rows, resolvers. */
   async start(): Promise<void> {
-    const { directory, dataPlane } = this.#options;
+    const { directory, dataPlane, proxyCaughtUp } = this.#options;
     this.#unsubscribe = directory.onChange((update) => {
       const { revision } = update;
       this.#checkpoint.rowsChanged(update);
       this.#change({ kind: "rows", update }, (problems) => {
         // The data plane retries a row that the kernel refused; a drain must not wait for it for ever.
         this.#report(problems);
-        if (revision > 0) directory.applied(revision);
+        const acknowledge = () => revision > 0 && directory.applied(revision);
+        if (proxyCaughtUp) void proxyCaughtUp().then(acknowledge);
+        else acknowledge();
       });
       this.#reportPorts(update);
     });
@@ -244,8 +248,9 @@ export class AgentNetwork implements TaskNetwork {
     const context = { ...this.#waitContext(id), ...options };
     const isConfirmed = await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
     if (!isConfirmed) context.onLimit?.("timed out waiting for all nodes to stop sending new connections");
-    // The managers confirm only for the other nodes. This one balances too, for its own tasks and published ports.
+    // The managers confirm only for the other nodes. This one balances too, for its own tasks, published ports and routes.
     await this.#options.dataPlane.flushed();
+    await this.#options.proxyCaughtUp?.();
     // Requests that arrived before every node had applied the row are answered first.
     await untilServed(() => this.#tasks.get(id)?.task, this.#options, context);
   }
@@ -292,6 +297,11 @@ export class AgentNetwork implements TaskNetwork {
 
   get networks(): ReadonlyMap<string, NetworkFacts> {
     return this.#networks.all;
+  }
+
+  /** The ingress network; undefined until the node has an address on it. */
+  get ingress(): NetworkFacts | undefined {
+    return this.#networks.all.get(this.#networks.ingress?.networkId ?? "");
   }
 
   get tasks(): readonly LocalTask[] {

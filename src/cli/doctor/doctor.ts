@@ -29,7 +29,7 @@ export const doctor: Action = async (invocation) => {
   const { info, daemon } = isPreflight ? NOT_INSTALLED : await inspectDaemon(invocation);
   const checks = (info && (await probeByDaemon(invocation))) ?? (await probe(invocation));
   const { usable, text } = assessHost(checks);
-  const { checkFirewall, checkGossipFirewall } = await import("./firewall.js");
+  const { checkFirewall, checkGossipFirewall, checkProxyFirewall } = await import("./firewall.js");
   const firewall = checkFirewall(info);
   const { checkGossip } = await import("./gossip.js");
   const engineSocket = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
@@ -40,6 +40,8 @@ export const doctor: Action = async (invocation) => {
   const security = isPreflight ? await preflight(isInSwarm(engine)) : await inspectSecurity(invocation, info);
   const { checkVolumes } = await import("./volumes.js");
   const volumes = await checkVolumes(invocation, info ? info.controlAvailable : daemon.error === "");
+  const { checkProxy } = await import("./ingress.js");
+  const ingress = info?.proxy ? [checkProxy(info.proxy), ...checkProxyFirewall()] : [];
   const failed = security.filter(({ state }) => state === "fail");
   const connections = trackedConnections();
   const host = { kernel: release(), node: process.version, user: process.getuid?.() ?? -1, connections };
@@ -55,6 +57,7 @@ export const doctor: Action = async (invocation) => {
       gossip,
       containers,
       volumes,
+      ingress,
       ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
     });
   } else {
@@ -64,6 +67,7 @@ export const doctor: Action = async (invocation) => {
       { title: "FIREWALL", findings: firewall },
       { title: "GOSSIP", findings: gossip },
       { title: "VOLUMES", findings: volumes },
+      { title: "INGRESS", findings: ingress },
       { title: isPreflight ? "INSTALLATION" : "SECURITY", findings: security },
     ];
     const width = Math.min(invocation.terminal.outputColumns() || MAX_WIDTH, MAX_WIDTH);

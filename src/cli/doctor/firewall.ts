@@ -35,14 +35,23 @@ export function checkFirewall(info: NodeInfoResponse | undefined): readonly Secu
 
 /** Checks the gossip port in the host's firewalls. @returns nothing where they cannot be read, which {@link checkFirewall} reports */
 export function checkGossipFirewall(): readonly SecurityResult[] {
+  return (["tcp", "udp"] as const).flatMap((protocol) =>
+    checkIncoming("gossip", "gossip from other nodes", protocol, GOSSIP_PORT),
+  );
+}
+
+/** Does the same for the ports of the ingress proxy, whose packets are not forwarded as those of published ports are. */
+export function checkProxyFirewall(): readonly SecurityResult[] {
+  return [
+    ...checkIncoming("HTTP", "clients of the proxy, and the CA's validation", "tcp", 80),
+    ...checkIncoming("HTTPS", "clients of the proxy", "tcp", 443),
+  ];
+}
+
+function checkIncoming(name: string, describe: string, protocol: "tcp" | "udp", port: number): SecurityResult[] {
   try {
-    return (["tcp", "udp"] as const).map((protocol) =>
-      judgePath({
-        name: `gossip ${GOSSIP_PORT}/${protocol}`,
-        describe: "gossip from other nodes",
-        obstacles: checkPort(GATEWAY_BRIDGE, protocol, GOSSIP_PORT),
-      }),
-    );
+    const obstacles = checkPort(GATEWAY_BRIDGE, protocol, port);
+    return [judgePath({ name: `${name} ${port}/${protocol}`, describe, obstacles })];
   } catch {
     return [];
   }

@@ -2,6 +2,7 @@
 
 import type { TakenPorts } from "../../agent/attachments/node-ports.js";
 import type { ClusterView } from "../../agent/cluster-view.js";
+import { PROXY_PORTS } from "../../agent/ingress/proxy-ports.js";
 import type { ProxiedPorts } from "../../agent/ipv6-clients/port-proxy.js";
 import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel/listening-ports.js";
 import type { LocalTask } from "../../agent/network/local-task.js";
@@ -14,6 +15,8 @@ export interface PortSources {
   readonly tasks: () => readonly LocalTask[];
   /** Returns the ports of the proxy for IPv6 clients, which is not one of the host's own programs. */
   readonly proxied: () => ProxiedPorts;
+  /** Returns the state of the ingress proxy, which is not one of them either; undefined on a node without one. */
+  readonly ingress?: () => { readonly isRunning: boolean } | undefined;
   readonly dataPathPort: number;
 }
 
@@ -38,7 +41,9 @@ export class PortsInUse {
   /** The ports that a standalone container cannot publish. */
   get taken(): TakenPorts {
     const own = (protocol: "tcp" | "udp") => new Set(this.#withoutProxied(protocol, hostListeningPorts(protocol)));
-    return { published: this.published, listening: { tcp: own("tcp"), udp: own("udp") } };
+    // The ingress proxy keeps its ports while it restarts.
+    const tcp = new Set([...own("tcp"), ...(this.#sources.ingress?.() ? PROXY_PORTS : [])]);
+    return { published: this.published, listening: { tcp, udp: own("udp") } };
   }
 
   /** The ports on which the host's own programs listen, as the node reports them. */
@@ -61,8 +66,13 @@ export class PortsInUse {
   }
 
   #withoutProxied(protocol: "tcp" | "udp", ports: Iterable<number>): number[] {
+    const ofIngress = protocol === "tcp" && this.#sources.ingress?.()?.isRunning ? PROXY_PORTS : [];
     const { [protocol]: open, bound = [] } = this.#sources.proxied();
-    const proxied = [...open, ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port)];
+    const proxied = [
+      ...open,
+      ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port),
+      ...ofIngress,
+    ];
     return [...ports].filter((port) => !proxied.includes(port));
   }
 }

@@ -19,6 +19,7 @@ import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
 import { imageAccess, namedImagesCall } from "../../agent/images/image-calls.js";
 import { DEFAULT_IMAGE_THRESHOLDS } from "../../agent/images/thresholds.js";
+import type { NodeProxy } from "../../agent/ingress/node-proxy.js";
 import { Ipv6Clients } from "../../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../../agent/link/link-client.js";
 import { RelayDirectory } from "../../agent/link/relay-directory.js";
@@ -59,6 +60,7 @@ import { PortsInUse } from "../addresses/ports-in-use.js";
 import { describeAgent } from "./agent-description.js";
 import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
+import { agentProxy } from "./agent-proxy.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
 
@@ -74,6 +76,7 @@ export class Agent {
   readonly attachments: ContainerAttachments | undefined;
   /** What the node's load balancers have counted, and what it has repaired. */
   readonly traffic: NodeTraffic;
+  readonly proxy: NodeProxy;
   readonly #options: AgentOptions;
   readonly #dataPlane: DataPlaneClient;
   readonly #managers: Managers;
@@ -174,6 +177,7 @@ export class Agent {
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
       servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
       loopbackPorts: (sandboxId, ports) => loopbackPorts(sandboxNamespace(nodeId, sandboxId), ports),
+      proxyCaughtUp: () => this.proxy.caughtUp(),
       expand: (task) => expandTask(task, templateNode),
       now: Date.now,
       log,
@@ -192,8 +196,11 @@ export class Agent {
       view: () => directory.view(),
       tasks: () => this.#network.tasks,
       proxied: () => this.#ipv6Clients.ports,
+      ingress: () => this.proxy.state,
       dataPathPort: settings.dataPathPort,
     });
+    const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.#ports };
+    this.proxy = agentProxy(options, neighbours);
     const { stateDir, containers } = settings;
     this.#disk = new DiskPressure(stateDir);
     const { runDir } = options;
@@ -248,6 +255,7 @@ export class Agent {
       assignments: this.#worker,
       onNode: (node) => {
         this.#network.onNode(node);
+        this.proxy.onNode(node);
         this.tasks.networks.onNode(node);
         ingress = nodeIngress(node);
         options.onNode(node);
@@ -390,6 +398,7 @@ export class Agent {
     await this.#transfers.stop();
     await this.#logs.stop();
     await this.#worker.stop();
+    await this.proxy.stop();
     await this.#network.stop();
     await this.#names.stop();
     await this.#processes.stop();
@@ -403,6 +412,7 @@ export class Agent {
 
   async #begin(): Promise<void> {
     await this.#network.start();
+    this.proxy.start();
     this.traffic.start();
     this.#transfers.start();
     this.#processes.start();

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { hasRuntime, rememberedEngine } from "../../agent/engine/oci-runtime.js";
+import { removeProxy } from "../../agent/ingress/proxy-process.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import { DockerExecutor } from "../../agent/runtime/docker/docker-executor.js";
 import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js";
@@ -11,11 +12,15 @@ import type { Log } from "../../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { removeRunFolder, runFolder } from "../state/run-folder.js";
 
+/** How long the ingress proxy may finish its requests. It is short, since a caller waits, and the node's own tasks are drained already. */
+const PROXY_GRACE_MS = 5000;
+
 /**
- * Ends the node's tasks and removes its networks. Its membership in the cluster is kept, so a daemon that starts later continues with it.
+ * Ends the node's proxy and tasks, and removes its networks. Its membership in the cluster is kept, so a daemon that starts later continues with it.
  */
 export async function clearHost(stateDir: string, nodeId: string, log: Log): Promise<void> {
   const runDir = runFolder(nodeId);
+  await removeProxy(runDir, PROXY_GRACE_MS);
   const executor = new ProcessExecutor({ stateDir, runDir, nodeId, log });
   const taskIds = await executor.list();
   await Promise.all(taskIds.map((id) => executor.purge(id)));

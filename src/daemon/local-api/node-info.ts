@@ -59,6 +59,7 @@ export async function nodeInfo(
     dataPathPort: node.dataPathPort,
     networkProblems: [...node.networkProblems],
     knowsPeers: node.knowsPeers,
+    proxy: node.agent?.proxy.state,
     encryptions: [...node.encryptions],
     engine: node.engineLabels[ENGINE_LABEL] ?? "",
     engineProblem: node.engineLabels[ENGINE_PROBLEM_LABEL] ?? "",

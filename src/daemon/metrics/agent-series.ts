@@ -1,5 +1,6 @@
-/** The series of the node's agent: its name server and its data plane. */
+/** The series of the node's agent: its name server, its data plane and its ingress proxy. */
 import type { NameServerStats } from "../../agent/dns/name-server.js";
+import type { ProxyMetrics } from "../../agent/ingress/node-proxy.js";
 import type { NodeCounters } from "../../agent/traffic/node-traffic.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 
@@ -20,4 +21,14 @@ export function addDataPlane(page: Exposition, { services, driftRepairs, unreach
   }
   for (const [kind, count] of Object.entries(driftRepairs)) page.add("tswarm_drift_repairs_total", count, { kind });
   page.add("tswarm_unreachable_peers", unreachablePeers);
+}
+
+export function addProxy(page: Exposition, { isUp, isCurrent, services }: ProxyMetrics): void {
+  page.add("tswarm_ingress_proxy_up", isUp);
+  page.add("tswarm_ingress_proxy_current", isCurrent);
+  for (const [service, { requests, clientErrors, serverErrors }] of services) {
+    page.add("tswarm_ingress_requests_total", requests, { service });
+    page.add("tswarm_ingress_errors_total", clientErrors, { service, class: "4xx" });
+    page.add("tswarm_ingress_errors_total", serverErrors, { service, class: "5xx" });
+  }
 }

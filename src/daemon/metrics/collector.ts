@@ -7,7 +7,7 @@ import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { Timeout } from "../../async/timeout.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { Exposition } from "../../model/metrics/exposition.js";
-import { addDataPlane, addDns } from "./agent-series.js";
+import { addDataPlane, addDns, addProxy } from "./agent-series.js";
 import { EngineProbe } from "./engine-probe.js";
 import { addCertificates, addDisk, addTrackedConnections } from "./host-series.js";
 import { addCounts, addStatus, askStore } from "./manager-series.js";
@@ -125,6 +125,8 @@ export class MetricsCollector {
     const agent = this.#sources.agent?.();
     if (!agent) return;
     addDns(page, agent.dnsStats);
+    const proxy = agent.proxy?.metrics;
+    if (proxy) addProxy(page, proxy);
     // The agent limits its own wait for the data plane's thread, and then gives the last counts.
     const counters = await agent.traffic.counters();
     page.add("tswarm_scrape_source_up", counters.isCurrent, { source: "data_plane" });

@@ -298,6 +298,7 @@ export class ClusterNode {
   #onSessionError(reason: string): void {
     const isRemoved = REMOVED_TEXT.test(reason);
     if (isRemoved && !this.isRemoved) this.#context.log(REMOVED);
+    if (isRemoved) this.#agent?.proxy.dismiss();
     this.#sessionError = isRemoved ? REMOVED : reason;
   }
 

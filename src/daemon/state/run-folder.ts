@@ -3,7 +3,7 @@
  * start of a task creates a dozen files there. Where /run itself is on a disk, the folder gets a file system of its own.
  */
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, statfsSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
   MNT_DETACH,
@@ -14,11 +14,9 @@ import {
   UMOUNT_NOFOLLOW,
   umount2,
 } from "../../../native-bindings/libc.js";
+import { isInMemory } from "../../host/in-memory.js";
 import type { Log } from "../../log/log.js";
 import { RUNTIME_FOLDER } from "../../model/local-sockets.js";
-
-/** The file system types that statfs reports for tmpfs and ramfs: TMPFS_MAGIC and RAMFS_MAGIC of include/uapi/linux/magic.h. */
-const IN_MEMORY: ReadonlySet<number> = new Set([0x01021994, 0x858458f6]);
 
 export function runFolder(nodeId: string): string {
   return join(RUNTIME_FOLDER, nodeId.slice(0, 8));
@@ -66,10 +64,6 @@ function isSeenByHost(folder: string): boolean {
 function isMount(folder: string): boolean {
   const found = statSync(folder, { throwIfNoEntry: false });
   return found !== undefined && found.dev !== statSync(dirname(folder)).dev;
-}
-
-function isInMemory(folder: string): boolean {
-  return IN_MEMORY.has(statfsSync(folder).type);
 }
 
 /** Whether the folder holds any file; empty folders do not count. */

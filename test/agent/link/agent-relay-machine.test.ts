@@ -13,7 +13,7 @@ test("a new link sends the node's identity, its subscription and all its own row
   t.deepEqual(
     machine.linkUp().send.map(({ message }) => message),
     [
-      { $case: "hello", value: { ...identity, takesCalls: true, countsTraffic: true } },
+      { $case: "hello", value: { ...identity, takesCalls: true, countsTraffic: true, runsProxy: true } },
       { $case: "subscription", value: { networkIds: ["n1", "n2"] } },
       { $case: "update", value: { complete: true, endpoints: [own], removedIds: [] } },
     ],

@@ -121,6 +121,7 @@ function isNewer(endpoint: Endpoint, before: Endpoint): boolean {
   if (endpoint.revision !== before.revision) return endpoint.revision > before.revision;
   return (
     (before.address6 === "" && endpoint.address6 !== "") ||
+    (before.http === undefined && endpoint.http !== undefined) ||
     (before.networkKey === 0 && endpoint.networkKey !== 0) ||
     (before.wireguardKey.length === 0 && endpoint.wireguardKey.length > 0)
   );

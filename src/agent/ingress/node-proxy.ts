@@ -1,0 +1,280 @@
+/**
+ * The ingress proxy of a node: it brings HAProxy to the leader's newest config and to the rows of the ingress network, and reports to the leader.
+ * On a node without a proxy it has no timer and reads no row.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { type ProxyReport, ProxyUpdate, type RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import { type BackoffRange, exponentialBackoffMs } from "../../async/exponential-backoff.js";
+import { Timeout } from "../../async/timeout.js";
+import type { Log } from "../../log/log.js";
+import { logLine } from "../../log/log-line.js";
+import type { EndpointDirectory } from "../cluster-view.js";
+import { WriteCoalescer } from "../concurrency.js";
+import type { NetworkFacts } from "../network/network-facts.js";
+import { serviceKey } from "../network/rows/row-table.js";
+import type { RowContext } from "../network/wanted/usable-rows.js";
+import { ProxyFeed, type ProxySettings, type ReceivedConfig } from "./proxy-feed.js";
+import { PROXY_PORTS } from "./proxy-ports.js";
+import type { ProxyRunner } from "./proxy-runner.js";
+import { proxyServers, type Servers } from "./proxy-servers.js";
+import type { ProxyWanted } from "./wanted.js";
+
+export interface NodeProxyOptions {
+  readonly node: Omit<RowContext, "network">;
+  readonly runner: Pick<ProxyRunner, keyof ProxyRunner>;
+  readonly directory: Pick<EndpointDirectory, "view" | "onChange">;
+  /** Returns the ingress network; undefined while the node is on none. */
+  readonly ingress: () => NetworkFacts | undefined;
+  /** Resolves when the kernel has all rows of the view. */
+  readonly flushed: () => Promise<void>;
+  /** Returns the TCP ports that services and containers publish on this node. */
+  readonly publishedPorts: () => readonly number[];
+  readonly report: (report: ProxyReport) => void;
+  readonly log: Log;
+}
+
+export interface ProxyState {
+  /** Whether HAProxy has the ports. */
+  readonly isRunning: boolean;
+  /** Whether it also answers. */
+  readonly isUp: boolean;
+  /** Whether it serves the newest config that the node has got. */
+  readonly isCurrent: boolean;
+  /** What is wrong, with what to do about it; empty when nothing is. */
+  readonly problem: string;
+  readonly version: string;
+}
+
+export interface ProxyMetrics extends ProxyState {
+  /** The counts by service name. They are up to five seconds old. */
+  readonly services: ReadonlyMap<string, RequestCounts>;
+}
+
+/** How often the proxy is looked at. It bounds the time until a crash is noticed, and a look reads a few files of /proc and /run. */
+const LOOK_MS = 250;
+const RETRY: BackoffRange = { firstMs: 100, maxMs: 4000 };
+/** After this long without a failure, the backoff begins anew. */
+const HEALTHY_MS = 30_000;
+/** How long an acknowledgement, or an agent that stops, waits for HAProxy. It is below the 5 s that a drain waits for all nodes. */
+const WAIT_LIMIT_MS = 3000;
+const NO_INGRESS =
+  'the node is on no ingress network: create one with "tsctl network create --driver overlay --ingress ingress"';
+
+export class NodeProxy {
+  readonly #options: NodeProxyOptions;
+  readonly #rounds = new WriteCoalescer(() => this.#round());
+  #feed = new ProxyFeed();
+  /** The newest config of the present link, and the newest one that is served. */
+  #received: ReceivedConfig | undefined;
+  #served: ReceivedConfig | undefined;
+  /** What the proxy is to serve: "adopt" until it is read from an earlier agent's files, and "unknown" where they do not say. */
+  #settings: ProxySettings | "off" | "adopt" | "unknown" = "off";
+  #servers: Servers = new Map();
+  #hasNewRows = true;
+  /** What the last round has tried to apply. */
+  #tried: { readonly settings: ProxySettings; readonly wanted: ProxyWanted } | undefined;
+  /** The servers that no acknowledgement has to wait for. */
+  #settled: Servers | undefined;
+  /** Whether HAProxy has missed the limit of an acknowledgement, and has not caught up since. */
+  #isStalled = false;
+  #lacksIngress = false;
+  #problem = "";
+  #failures = { count: 0, lastMs: 0, retryMs: 0 };
+  #lastReport: ProxyReport | undefined;
+  #stopWatching: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(options: NodeProxyOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined on a node that is not chosen to run the proxy. */
+  get state(): ProxyState | undefined {
+    if (this.#settings === "off") return undefined;
+    const { isRunning, isAnswering, version } = this.#options.runner;
+    const isUp = isRunning && isAnswering;
+    const isCurrent = isUp && this.#problem === "" && this.#tried?.settings === this.#settings;
+    return { isRunning, isUp, isCurrent, problem: this.#problem, version };
+  }
+
+  get metrics(): ProxyMetrics | undefined {
+    const { state } = this;
+    if (!state) return undefined;
+    const { runner, directory, ingress } = this.#options;
+    const named = [...runner.counts].flatMap(([serviceId, counts]) => {
+      const row = directory.view().services.get(serviceKey({ serviceId, networkId: ingress()?.id ?? "" }));
+      return row ? [[row.name, counts] as const] : [];
+    });
+    return { ...state, services: new Map(named) };
+  }
+
+  /** Adopts the proxy of an earlier agent. The rows of that agent must have been restored. */
+  start(): void {
+    if (!this.#options.runner.hasFiles) return;
+    this.#settings = this.#options.runner.isEnding ? "off" : "adopt";
+    this.#watch();
+  }
+
+  /** HAProxy runs on. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#unwatch();
+    this.#options.runner.close();
+    await isLate(this.#rounds.request());
+  }
+
+  onNode({ attachments }: Node): void {
+    this.#lacksIngress = !attachments.some(({ network }) => network?.spec?.ingress);
+  }
+
+  /** Must be called when a link begins, since revisions and certificates belong to one link. */
+  linkUp(): void {
+    this.#feed = new ProxyFeed();
+    this.#received = this.#served = this.#lastReport = undefined;
+  }
+
+  received(update: ProxyUpdate): void {
+    const config = this.#feed.take(update);
+    if (!config || this.#isStopped) return;
+    this.#received = config;
+    this.#settings = config.settings ?? "off";
+    this.#failures.retryMs = 0;
+    this.#watch();
+  }
+
+  /** Ends the proxy of a node that the cluster has removed, to which no leader sends anything any more. */
+  dismiss(): void {
+    if (this.#settings !== "off") this.received(ProxyUpdate.fromPartial({ config: { isEnabled: false } }));
+  }
+
+  /** Resolves when HAProxy sends new requests only to the tasks that are active in the view, when it cannot be made to, or at a time limit. */
+  async caughtUp(): Promise<void> {
+    if (this.#settings === "off" || this.#currentServers() === this.#settled) return;
+    const round = this.#rounds.request();
+    if (this.#isStalled || !(await isLate(round))) return;
+    this.#isStalled = true;
+    this.#options.log("the ingress proxy is slow to take changes: tasks stop without waiting for it", "warning");
+  }
+
+  #watch(): void {
+    void this.#rounds.request();
+    if (this.#stopWatching) return;
+    this.#hasNewRows = true;
+    const timer = setInterval(() => void this.#rounds.request(), LOOK_MS);
+    const unsubscribe = this.#options.directory.onChange(() => {
+      this.#hasNewRows = true;
+    });
+    this.#stopWatching = () => {
+      clearInterval(timer);
+      unsubscribe();
+    };
+  }
+
+  #unwatch(): void {
+    this.#stopWatching?.();
+    this.#stopWatching = undefined;
+  }
+
+  /** Returns the same object for as long as the servers are the same. */
+  #currentServers(): Servers {
+    if (!this.#hasNewRows) return this.#servers;
+    const { directory, ingress, node } = this.#options;
+    const servers = proxyServers(directory.view().endpoints.values(), ingress(), node);
+    if (!isDeepStrictEqual(servers, this.#servers)) this.#servers = servers;
+    this.#hasNewRows = false;
+    return this.#servers;
+  }
+
+  /** Never throws. */
+  async #round(): Promise<void> {
+    if (this.#isStopped) return;
+    const servers = this.#settings === "off" ? this.#servers : this.#currentServers();
+    const [feed, received] = [this.#feed, this.#received];
+    try {
+      if (this.#isDue(servers)) {
+        await this.#converge(servers);
+        if (feed === this.#feed) this.#served = received;
+        this.#setProblem(this.#options.runner.refusals[0] ?? "");
+      }
+    } catch (error) {
+      if (this.#isStopped) return;
+      this.#failed(error as Error);
+    }
+    this.#settled = servers;
+    this.#report();
+  }
+
+  /** A running HAProxy has to follow the rows even during a backoff. */
+  #isDue(servers: Servers): boolean {
+    return performance.now() >= this.#failures.retryMs || (servers !== this.#settled && this.#options.runner.isRunning);
+  }
+
+  async #converge(servers: Servers): Promise<void> {
+    const { runner, flushed } = this.#options;
+    if (this.#settings === "adopt") await this.#adopt();
+    const settings = this.#settings;
+    if (settings === "off") return this.#end();
+    if (typeof settings === "string") return;
+    if (this.#tried?.settings !== settings || this.#tried.wanted.servers !== servers) {
+      // HAProxy must not be given a server that the kernel cannot reach yet.
+      if (this.#tried?.wanted.servers !== servers) await flushed();
+      this.#tried = { settings, wanted: { ...settings, servers } };
+    }
+    const obstacle = this.#obstacle();
+    if (obstacle === undefined || runner.isRunning) await runner.serve(this.#tried.wanted);
+    this.#isStalled = false;
+    if (obstacle !== undefined) throw new Error(obstacle);
+  }
+
+  async #adopt(): Promise<void> {
+    const last = await this.#options.runner.lastWanted();
+    // The leader may have been faster.
+    if (this.#settings === "adopt") this.#settings = last ?? "unknown";
+  }
+
+  async #end(): Promise<void> {
+    this.#tried = undefined;
+    await this.#options.runner.remove();
+    if (this.#settings === "off") this.#unwatch();
+  }
+
+  /** Returns why requests would not get from a client to a task. */
+  #obstacle(): string | undefined {
+    const { ingress, publishedPorts } = this.#options;
+    if (this.#lacksIngress || !ingress()) return NO_INGRESS;
+    const published = publishedPorts();
+    const port = PROXY_PORTS.find((one) => published.includes(one));
+    return port && `port ${port} is published by a service or a container: remove that port, or publish another`;
+  }
+
+  #failed({ message }: Error): void {
+    const nowMs = performance.now();
+    const count = nowMs - this.#failures.lastMs > HEALTHY_MS ? 0 : this.#failures.count;
+    this.#failures = { count: count + 1, lastMs: nowMs, retryMs: nowMs + exponentialBackoffMs(RETRY, count) };
+    if (!this.#options.runner.isRunning) this.#served = undefined;
+    this.#setProblem(message);
+  }
+
+  #setProblem(text: string): void {
+    const problem = logLine(text);
+    if (problem !== "" && problem !== this.#problem) this.#options.log(`ingress proxy: ${problem}`, "warning");
+    this.#problem = problem;
+  }
+
+  #report(): void {
+    if (!this.#received) return;
+    const { version, counts } = this.#options.runner;
+    const services = [...counts].map(([serviceId, one]) => ({ serviceId, counts: one }));
+    const report = { revision: this.#served?.revision ?? 0, problem: this.#problem, version, services };
+    if (isDeepStrictEqual(report, this.#lastReport)) return;
+    this.#lastReport = report;
+    this.#options.report(report);
+  }
+}
+
+/** Waits for a round. @returns whether the time limit came first */
+async function isLate(round: Promise<void>): Promise<boolean> {
+  const limit = new Timeout(WAIT_LIMIT_MS);
+  return Promise.race([round.then(() => false), limit.expired.then(() => true)]).finally(() => limit.cancel());
+}

@@ -1,0 +1,289 @@
+/** Keeps one HAProxy running in the ingress sandbox: starts it, adopts it from an earlier agent, and replaces it. */
+import { rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { namespaceInode } from "../../../netns/namespace.js";
+import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
+import { pause } from "../../async/timeout.js";
+import { isInMemory } from "../../host/in-memory.js";
+import { readIfExists } from "../../host/missing-file.js";
+import type { Log } from "../../log/log.js";
+import { isAlive, type ProcessIdentity } from "../runtime/process/process-identity.js";
+import { alertOf, HAPROXY_OUTPUT, haproxyArguments } from "./haproxy/command-line.js";
+import { HaproxyControl } from "./haproxy/haproxy-control.js";
+import { ProxyFolder, type ProxyLaunch } from "./proxy-folder.js";
+import { checkVersion, descriptorLimit, findHaproxy, haproxyPath, programStamp, proxyOwner } from "./proxy-host.js";
+import { closeProxyPorts, kernelHasIpv6, listenerNumbers, openProxyPorts } from "./proxy-ports.js";
+import { endProxyProcess, removeProxy, STOP_GRACE_MS, startProxyProcess } from "./proxy-process.js";
+import { proxyScript } from "./proxy-script.js";
+import type { ProxyWanted } from "./wanted.js";
+
+export interface ProxyRunnerOptions {
+  /** A folder on a file system in memory. */
+  readonly runDir: string;
+  /** The namespace file of the ingress sandbox. */
+  readonly namespacePath: string;
+  /** The name of the proxy's unit; undefined without systemd. */
+  readonly unit?: string | undefined;
+  /** The folders in which HAProxy is looked for; by default the daemon's PATH and the system's folders. */
+  readonly path?: string | undefined;
+  readonly log: Log;
+}
+
+interface Running {
+  readonly identity: ProcessIdentity;
+  readonly control: HaproxyControl;
+  launch: ProxyLaunch;
+  /** What it is known to serve. */
+  applied?: ProxyWanted | undefined;
+  /** When it last answered, and when it was last maintained, by the monotonic clock. */
+  answeredMs: number;
+  maintainedMs: number;
+}
+
+/** How long HAProxy may take to start. It reads every certificate first. */
+const START_LIMIT_MS = 60_000;
+const START_POLL_MS = 10;
+const MAINTENANCE_MS = 5000;
+/** After this long without an answer HAProxy counts as hung, and is replaced. */
+const HUNG_MS = 30_000;
+/** HAProxy's messages are in memory. */
+const MAX_OUTPUT_BYTES = 1024 * 1024;
+const MAX_MESSAGE_LENGTH = 300;
+
+export class ProxyRunner {
+  /** The version of the HAProxy that has answered last. */
+  version = "";
+  /** Whether HAProxy has answered the last question. */
+  isAnswering = false;
+  /** By service id, as of the last maintenance. */
+  counts: ReadonlyMap<string, RequestCounts> = new Map();
+  readonly #options: ProxyRunnerOptions;
+  readonly #folder: ProxyFolder;
+  readonly #closing = new AbortController();
+  #running: Running | undefined;
+
+  constructor(options: ProxyRunnerOptions) {
+    this.#options = options;
+    this.#folder = new ProxyFolder(options.runDir);
+  }
+
+  /** Whether an agent has started a proxy that was not removed since. */
+  get hasFiles(): boolean {
+    return this.#folder.exists;
+  }
+
+  /** Whether an earlier agent had begun to remove the proxy. */
+  get isEnding(): boolean {
+    return this.#folder.isEnding;
+  }
+
+  get isRunning(): boolean {
+    const identity = this.#folder.process();
+    return identity !== undefined && isAlive(identity);
+  }
+
+  /** A line for each wanted value that HAProxy cannot serve, such as a certificate. */
+  get refusals(): readonly string[] {
+    return this.#running?.control.refusals ?? [];
+  }
+
+  /** Returns what the proxy of an earlier agent was to serve, whether it still runs or not. */
+  async lastWanted(): Promise<ProxyWanted | undefined> {
+    const launch = this.#folder.launch();
+    if (!launch) return undefined;
+    const control = this.#controlOf(launch);
+    return control.adopted().finally(() => control.close());
+  }
+
+  /** Makes HAProxy serve this. It must be called often, since it also notices that HAProxy has ended. @throws Error of one line */
+  async serve(wanted: ProxyWanted): Promise<void> {
+    this.#closing.signal.throwIfAborted();
+    if (this.isEnding) await this.remove();
+    const running = (await this.#find()) ?? (await this.#start(wanted));
+    try {
+      if (running.applied !== wanted) {
+        running.applied = undefined;
+        await running.control.apply(wanted);
+        running.applied = wanted;
+      }
+      if (performance.now() - running.maintainedMs >= MAINTENANCE_MS) await this.#maintain(running);
+      this.#answered(running);
+    } catch (error) {
+      this.#closing.signal.throwIfAborted();
+      this.#checkAlive(running);
+      await this.#checkAnswers(running);
+      throw error;
+    }
+  }
+
+  /** Lets HAProxy finish its requests, and removes its keys. */
+  async remove(): Promise<void> {
+    if (!this.hasFiles) return;
+    this.#forget();
+    await removeProxy(this.#options.runDir, STOP_GRACE_MS, this.#closing.signal);
+    this.version = "";
+    this.#options.log("stopped the ingress proxy");
+  }
+
+  /** Ends all waits. HAProxy runs on. */
+  close(): void {
+    this.#closing.abort();
+    this.#forget();
+  }
+
+  /** @returns undefined when HAProxy has to be started @throws Error when it has just ended */
+  async #find(): Promise<Running | undefined> {
+    this.#running ??= this.#adopt();
+    const running = this.#running;
+    if (!running) return undefined;
+    this.#checkAlive(running);
+    const inode = namespaceInode(this.#options.namespacePath);
+    if (inode === undefined || inode === running.launch.namespaceInode) return running;
+    this.#options.log("the ingress sandbox was recreated: restarting the proxy in it", "warning");
+    await this.#kill();
+    return undefined;
+  }
+
+  #adopt(): Running | undefined {
+    const identity = this.#folder.process();
+    const launch = identity && isAlive(identity) ? this.#folder.launch() : undefined;
+    return launch && runningOf(identity!, launch, this.#controlOf(launch));
+  }
+
+  async #start(wanted: ProxyWanted): Promise<Running> {
+    const folder = this.#folder;
+    const launch = await this.#planLaunch();
+    const control = this.#controlOf(launch);
+    try {
+      this.#closing.signal.throwIfAborted();
+      folder.create();
+      await control.writeFiles(wanted);
+      this.#closing.signal.throwIfAborted();
+      folder.writeLaunch(launch);
+      writeFileSync(folder.script, proxyScript(folder, launch, haproxyArguments(folder.haproxy)));
+      writeFileSync(launch.output, "", { mode: 0o600 });
+      rmSync(folder.pidFile, { force: true });
+      await startProxyProcess(folder, launch, this.#options.unit).catch((error: Error) => {
+        throw new Error(`cannot start HAProxy: ${lastWords(launch) ?? error.message}`);
+      });
+      this.#running = runningOf(await this.#untilAnswering(control, launch), launch, control);
+    } catch (error) {
+      control.close();
+      throw error;
+    }
+    this.#options.log(`started the ingress proxy, HAProxy ${this.version}`);
+    return this.#running;
+  }
+
+  /** @throws Error that says what the host lacks */
+  async #planLaunch(): Promise<ProxyLaunch> {
+    const { runDir, namespacePath, path = haproxyPath() } = this.#options;
+    const program = await findHaproxy(path);
+    const hasIpv6 = kernelHasIpv6();
+    closeProxyPorts(openProxyPorts(hasIpv6));
+    const stamp = programStamp(program) ?? "";
+    await checkVersion(program);
+    if (!isInMemory(runDir)) {
+      throw new Error(`${runDir} is on a disk, where keys must not be: mount a tmpfs on /run, and reboot the node`);
+    }
+    const inode = namespaceInode(namespacePath);
+    if (inode === undefined) throw new Error("the node has no ingress sandbox: see the log of its tswarmd");
+    return {
+      ...{ program, programStamp: stamp, namespacePath, namespaceInode: inode, hasIpv6 },
+      ...{ owner: proxyOwner(), maxDescriptors: descriptorLimit(), output: join(this.#folder.haproxy, HAPROXY_OUTPUT) },
+    };
+  }
+
+  async #untilAnswering(control: HaproxyControl, launch: ProxyLaunch): Promise<ProcessIdentity> {
+    for (const untilMs = performance.now() + START_LIMIT_MS; performance.now() < untilMs; await pause(START_POLL_MS)) {
+      this.#closing.signal.throwIfAborted();
+      const identity = this.#folder.process();
+      if (!identity) continue;
+      if (!isAlive(identity)) throw new Error(`cannot start HAProxy: ${lastWords(launch) ?? "it exited"}`);
+      const version = await control.version();
+      if (version === undefined) continue;
+      this.version = version;
+      return identity;
+    }
+    await this.#kill();
+    throw new Error(`cannot start HAProxy: ${lastWords(launch) ?? `no answer in ${START_LIMIT_MS / 1000} s`}`);
+  }
+
+  async #maintain(running: Running): Promise<void> {
+    const { control, launch } = running;
+    await control.maintain();
+    await this.#followUpgrade(running);
+    this.version = (await control.version()) ?? this.version;
+    this.counts = await control.counts();
+    running.maintainedMs = performance.now();
+    if ((statSync(launch.output, { throwIfNoEntry: false })?.size ?? 0) > MAX_OUTPUT_BYTES) truncateSync(launch.output);
+  }
+
+  /** A reload runs the program anew, so a fix of the haproxy package takes effect, and the old worker finishes its connections. */
+  async #followUpgrade(running: Running): Promise<void> {
+    const { program } = running.launch;
+    const stamp = programStamp(program);
+    if (stamp === undefined || stamp === running.launch.programStamp) return;
+    try {
+      await checkVersion(program);
+    } catch (error) {
+      // Its libraries may still be on their way.
+      this.#options.log(`the proxy keeps its old HAProxy: ${(error as Error).message}`, "warning");
+      return;
+    }
+    running.launch = { ...running.launch, programStamp: stamp };
+    this.#folder.writeLaunch(running.launch);
+    this.#options.log(`${program} was replaced: reloading the ingress proxy`);
+    await running.control.reload();
+  }
+
+  /** @throws Error when HAProxy has ended */
+  #checkAlive({ identity, launch }: Running): void {
+    if (isAlive(identity)) return;
+    this.#forget();
+    const alert = alertOf(readIfExists(launch.output) ?? "");
+    throw new Error(`HAProxy exited${alert === undefined ? "" : ` (${alert})`}: restarting it`);
+  }
+
+  /** @throws Error when HAProxy was killed because it hangs */
+  async #checkAnswers(running: Running): Promise<void> {
+    this.isAnswering = false;
+    if ((await running.control.version().catch(() => undefined)) !== undefined) this.#answered(running);
+    if (performance.now() - running.answeredMs < HUNG_MS) return;
+    await this.#kill();
+    throw new Error(`HAProxy has not answered for ${HUNG_MS / 1000} s: restarting it`);
+  }
+
+  #answered(running: Running): void {
+    this.isAnswering = true;
+    running.answeredMs = performance.now();
+  }
+
+  async #kill(): Promise<void> {
+    this.#closing.signal.throwIfAborted();
+    this.#forget();
+    await endProxyProcess(this.#folder, 0);
+  }
+
+  #forget(): void {
+    this.#running?.control.close();
+    this.#running = undefined;
+    this.isAnswering = false;
+    this.counts = new Map();
+  }
+
+  #controlOf({ owner, hasIpv6, maxDescriptors }: ProxyLaunch): HaproxyControl {
+    const listeners = listenerNumbers(hasIpv6);
+    return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors });
+  }
+}
+
+function runningOf(identity: ProcessIdentity, launch: ProxyLaunch, control: HaproxyControl): Running {
+  return { identity, launch, control, answeredMs: performance.now(), maintainedMs: Number.NEGATIVE_INFINITY };
+}
+
+/** Returns why a start has failed: HAProxy's alert, or else the first line of the programs before it. */
+function lastWords({ output }: ProxyLaunch): string | undefined {
+  const text = (readIfExists(output) ?? "").trim();
+  return (alertOf(text) ?? text.split("\n", 1)[0]!).slice(0, MAX_MESSAGE_LENGTH) || undefined;
+}

@@ -1,0 +1,39 @@
+/** Chooses the tasks to which a proxy sends new requests, as the load balancers choose theirs. This module is pure. */
+import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { type Endpoint, preferReachable } from "../cluster-view.js";
+import type { NetworkFacts } from "../network/network-facts.js";
+import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";
+import type { ProxyWanted, WantedServer } from "./wanted.js";
+
+export type Servers = ProxyWanted["servers"];
+
+/** Rows are written by other nodes, and their ids become names in HAProxy's commands. */
+const ID = /^[A-Za-z0-9]{1,64}$/;
+
+/**
+ * Returns the servers of each service that has any, in the order of their task ids.
+ * @param ingress the ingress network; undefined while the node is on none
+ */
+export function proxyServers(
+  rows: Iterable<Endpoint>,
+  ingress: Pick<NetworkFacts, "id" | "subnet" | "gatewayPrefix"> | undefined,
+  node: Omit<RowContext, "network">,
+): Servers {
+  const endpoints = [...rows].filter(({ networkId }) => networkId === ingress?.id);
+  const byService = new Map<string, Endpoint[]>();
+  // A row that the data plane ignores has no forwarding entry, or its address leads to another task.
+  for (const row of usableRows({ endpoints, services: [] }, { ...node, network: ingress }).endpoints) {
+    if (takesRequests(row)) getOrAdd(byService, row.serviceId, () => []).push(row);
+  }
+  const serversOf = (active: readonly Endpoint[]): readonly WantedServer[] =>
+    preferReachable(active)
+      .map(({ taskId, address, http }) => ({ taskId, address, port: http!.port, isH2c: http!.isH2c }))
+      .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
+  return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));
+}
+
+function takesRequests({ kind, state, http, taskId, serviceId }: Endpoint): boolean {
+  if (kind !== EndpointKind.ENDPOINT_TASK || state !== EndpointState.ENDPOINT_ACTIVE || !http) return false;
+  return http.port >= 1 && http.port <= 65_535 && ID.test(taskId) && ID.test(serviceId);
+}

@@ -1,0 +1,26 @@
+/** Checks the ingress proxy of a node that is chosen to run it. The node works without it, so nothing here is a failure. */
+import type { LocalProxy } from "../../api/generated/tswarm/v1/node.js";
+import type { Finding } from "./report.js";
+import { portHolders } from "./security/processes.js";
+
+const NAME = "ingress proxy";
+
+/** @param holderOf returns the program that listens on a TCP port */
+export function checkProxy({ isUp, version, problem }: LocalProxy, holderOf = listenerAt): Finding {
+  if (problem === "") {
+    return isUp
+      ? { name: NAME, state: "pass", reason: `HAProxy ${version} serves ports 80 and 443`, remedy: "" }
+      : { name: NAME, state: "warn", reason: "HAProxy has not started yet", remedy: "" };
+  }
+  // Unlike the daemon in its sandbox, root may see whose socket it is.
+  const port = /^port (\d+) is in use/.exec(problem)?.[1];
+  const holder = port && holderOf(Number(port));
+  if (!holder) return { name: NAME, state: "warn", reason: problem, remedy: "" };
+  const remedy = "stop that program, or move it to another port; the proxy then starts by itself";
+  return { name: NAME, state: "warn", reason: `port ${port} is in use by ${holder}`, remedy };
+}
+
+function listenerAt(port: number): string | undefined {
+  const found = portHolders(port).find(({ protocol, process }) => protocol === "tcp" && process)?.process;
+  return found && `${found.name} (process ${found.pid})`;
+}

@@ -1,0 +1,61 @@
+/** Tests what a node's proxy makes of the leader's updates and of the rows. */
+import test from "ava";
+import type { Endpoint } from "../../../src/agent/cluster-view.js";
+import { ProxyFeed } from "../../../src/agent/ingress/proxy-feed.js";
+import { proxyServers } from "../../../src/agent/ingress/proxy-servers.js";
+import { ProxyUpdate } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { EndpointKind, EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
+import { endpoint } from "../network/rows.js";
+
+const INGRESS = { id: "n1", subnet: "10.0.1.0/24", gatewayPrefix: "10.0.1.1/24" };
+const DRAINING = { state: EndpointState.ENDPOINT_DRAINING };
+const UNREACHABLE = { isUnreachable: true };
+
+function row(index: number, over: Partial<Endpoint>): Endpoint {
+  const own = { id: `t${index}/n1`, address: `10.0.1.1${index}`, mac: `02:42:0a:00:01:0${index}` };
+  return endpoint({ ...own, http: { port: 80, isH2c: false }, ...over });
+}
+
+const CASES: readonly (readonly [title: string, rows: readonly Partial<Endpoint>[], taskIds: readonly string[]])[] = [
+  ["active tasks are servers", [{}, {}], ["t0", "t1"]],
+  ["starting and draining tasks are not", [{ state: EndpointState.ENDPOINT_CONNECTED }, DRAINING, {}], ["t2"]],
+  ["a service whose tasks all drain has none", [DRAINING, DRAINING], []],
+  ["an unreachable task is left out", [UNREACHABLE, {}], ["t1"]],
+  ["unreachable tasks stay when no other is active", [UNREACHABLE, UNREACHABLE, DRAINING], ["t0", "t1"]],
+  ["a task without an HTTP port is not", [{ http: undefined }], []],
+  ["a row of another network is not", [{ networkId: "n2" }], []],
+  ["an ingress sandbox is not", [{ kind: EndpointKind.ENDPOINT_INGRESS_GATEWAY }], []],
+  ["a row that the data plane ignores is not", [{ address: "192.0.2.9" }, { tunnelAddress: "" }], []],
+  ["of two rows with one address the newer counts", [{}, { address: "10.0.1.10", revision: 2 }], ["t1"]],
+  [
+    "a malformed port or id is not",
+    [{ http: { port: 70_000, isH2c: false } }, { taskId: "a;b" }, { serviceId: "" }],
+    [],
+  ],
+];
+
+for (const [title, rows, taskIds] of CASES) {
+  test(`servers: ${title}`, (t) => {
+    const servers = proxyServers(rows.map((over, index) => row(index, over)).reverse(), INGRESS, { nodeId: "node-a" });
+    t.deepEqual(
+      [...servers.values()].flat().map(({ taskId }) => taskId),
+      [...taskIds],
+    );
+  });
+}
+
+test("a certificate lasts until a config does not name it", (t) => {
+  const feed = new ProxyFeed();
+  const take = (sent: readonly string[], named?: readonly string[], isEnabled = true) => {
+    const certificates = sent.map((id) => ({ id, pem: Buffer.from(id) }));
+    const hosts = named?.map((certificateId) => ({ host: `${certificateId}.test`, certificateId }));
+    const config = feed.take(ProxyUpdate.fromPartial({ certificates, config: hosts && { isEnabled, hosts } }));
+    return config?.settings && [...config.settings.hosts.values(), ...config.settings.certificates.keys()].join("");
+  };
+  t.is(take(["a", "unused"]), undefined);
+  t.is(take(["b"], ["a", "b"]), "abab");
+  t.is(take([], ["b", "unused"]), "bb");
+  t.is(take([], ["a", "b"]), "bb");
+  t.is(take([], ["b"], false), undefined);
+  t.is(take([], ["b"]), "");
+});
