@@ -97,9 +97,9 @@ function defaults(): string {
   balance roundrobin
   # Long enough for a second SYN.
   timeout connect 2s
+  # Only connections are retried, each time on another server: a request that a task may have read is not sent again.
   retries 3
   option redispatch 1
-  retry-on conn-failure empty-response
   timeout http-request 10s
   timeout http-keep-alive 3m
   # These three limit silence, not the length of a transfer.
@@ -111,6 +111,11 @@ function defaults(): string {
 .if version_atleast(2.9)
   timeout client-hs 10s
 .endif
+  # A request that waits for a task on a dead host fails after half a minute.
+  option srvtcpka
+  srvtcpka-idle 15s
+  srvtcpka-intvl 5s
+  srvtcpka-cnt 3
   # A request whose client has left must not keep a draining task waiting.
   option abortonclose
   option http-ignore-probes
@@ -124,7 +129,6 @@ function frontend(paths: Paths, scheme: Scheme, bind: string): string {
   return `frontend ${scheme}
   bind ${bind}
   bind unix@${paths.sockets}/${scheme} mode 600 accept-proxy
-  tcp-request connection set-src src,regsub(^::ffff:,) if { src -m beg ::ffff: }
 ${requestRules(paths, scheme)}
   default_backend successor-${scheme}
 `;
@@ -138,7 +142,6 @@ function successor(paths: Paths, scheme: Scheme): string {
   const server = `unix@${paths.sockets}/${scheme} send-proxy-v2`;
   return `backend successor-${scheme}
   http-reuse never
-  retry-on conn-failure
   use-server h2 if { fc_http_major eq 2 }
   server h1 ${server}
   server h2 ${server} proto h2 weight 0

@@ -201,7 +201,7 @@ export class HaproxyControl {
     if (failed && performance.now() - failed.atMs < RELOAD_PAUSE_MS) throw failed.error;
     await this.#count(session, worker);
     try {
-      await reloadWorker(this.#paths, worker.id);
+      await reloadWorker(this.#paths, session, worker.id);
     } catch (error) {
       this.#failedReload = { atMs: performance.now(), error };
       throw error;

@@ -14,6 +14,8 @@ export interface Worker {
   readonly version: string;
   /** The digest of its configuration. */
   readonly template: string;
+  /** Whether it has been told to leave, and passes new requests on. */
+  readonly isStopping: boolean;
 }
 
 type Row = Readonly<Record<string, string | undefined>>;
@@ -23,7 +25,8 @@ export async function observeWorker(session: ApiSession): Promise<Worker> {
   const field = (name: string): string => new RegExp(`^${name}: (.*)$`, "m").exec(info)?.[1] ?? "";
   const version = /^\d+\.\d+(?:\.\d+)?/.exec(field("Version"))?.[0];
   if (version === undefined) throw new HaproxyError(`HAProxy does not tell its version: ${oneLine(info)}`);
-  return { id: `${field("Pid")}@${field("Start_time_sec")}`, version, template: field("description") };
+  const id = `${field("Pid")}@${field("Start_time_sec")}`;
+  return { id, version, template: field("description"), isStopping: field("Stopping") === "1" };
 }
 
 export async function observe(session: ApiSession, paths: Paths): Promise<Served> {

@@ -16,8 +16,11 @@ interface Master {
   readonly hasFailed: boolean;
 }
 
-/** Resolves when another worker answers. @throws HaproxyError with HAProxy's alert; the old worker then serves on */
-export async function reloadWorker(paths: Paths, oldWorkerId: string): Promise<void> {
+/**
+ * Resolves when another worker answers, and the old one sends no more requests to its own servers.
+ * @throws HaproxyError with HAProxy's alert; the old worker then serves on
+ */
+export async function reloadWorker(paths: Paths, oldSession: ApiSession, oldWorkerId: string): Promise<void> {
   const outputStart = statSync(paths.output, { throwIfNoEntry: false })?.size;
   const before = await ApiSession.with(paths.masterSocket, async (session) => {
     const master = await observeMaster(session);
@@ -32,8 +35,10 @@ export async function reloadWorker(paths: Paths, oldWorkerId: string): Promise<v
     const master = await unlessSilent(ApiSession.with(paths.masterSocket, observeMaster));
     if (master && master.reloads > before.reloads) {
       const worker = await unlessSilent(ApiSession.with(paths.workerSocket, observeWorker));
-      if (worker && worker.id !== oldWorkerId) return;
-      if (master.hasFailed) {
+      if (worker && worker.id !== oldWorkerId) {
+        const old = await unlessSilent(observeWorker(oldSession));
+        if (!old || old.isStopping) return;
+      } else if (master.hasFailed) {
         cause = `see ${paths.output}`;
         break;
       }

@@ -1,7 +1,7 @@
 /**
  * Writes the rules that every request passes. This module is pure.
  *
- * The map of routes has keys such as `shop.example.com:/api/`, of which the longest prefix of HOST:PATH/ is found. Its values are
+ * The map of routes has keys such as `shop.example.com/api/`, of which the longest that begins the request's host and path is found. Its values are
  * `TARGET:SCHEME:TOTAL:PREFIX`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
  * `TOTAL-1@TARGET`.
  */
@@ -14,6 +14,7 @@ export const UNAVAILABLE = "unavailable";
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
 const PORTS: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
+const CLIENT = "%[var(sess.client)]";
 /** CGI and its heirs read "_" and "." in a header's name as "-". */
 const FORWARDING_HEADERS = "^(x[^a-z0-9]forwarded[^a-z0-9]|x[^a-z0-9]real[^a-z0-9]ip$|forwarded$)";
 const MISSPELT_HEADERS = "^x([^a-z0-9-](forwarded[^a-z0-9]|real[^a-z0-9]ip$)|-(forwarded[^a-z0-9-]|real[^a-z0-9-]ip$))";
@@ -23,9 +24,8 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
     `acl trusted src,map_ip(${paths.maps.trusted}) -m found`,
     String.raw`acl odd_path path -m reg '[%;#\\]|/[/.]'`,
     "acl routed var(txn.route) -m found",
-    // A request that may have had an effect is never sent twice.
-    "http-request disable-l7-retry unless { method GET HEAD OPTIONS }",
-    "http-request set-var(txn.path) path",
+    // Formatting an address costs as much as several rules, so it is done once for a connection.
+    "tcp-request session set-var(sess.client) src,regsub(^::ffff:,)",
     ...shortcut(paths, scheme),
     // Without a route, it goes to the default backend.
     "http-request allow if { stopping }",
@@ -42,13 +42,13 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
 
 /** Does for the usual request what the other rules would do, in a fraction of their time. */
 function shortcut(paths: Paths, scheme: Scheme): string[] {
-  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub : * } || odd_headers";
+  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub / * } || odd_headers";
   return [
     "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
     `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,
-    `http-request set-var(txn.route) req.fhdr(host),concat(:,txn.path,/),map_beg(${paths.maps.routes}) unless ${unusual}`,
-    "http-request add-header x-forwarded-for %[src] if usual",
-    "http-request add-header x-real-ip %[src] if usual",
+    `http-request set-var(txn.route) base,concat(/),map_beg(${paths.maps.routes}) unless ${unusual}`,
+    `http-request add-header x-forwarded-for ${CLIENT} if usual`,
+    `http-request add-header x-real-ip ${CLIENT} if usual`,
     `http-request add-header x-forwarded-proto ${scheme} if usual`,
     "http-request add-header x-forwarded-host %[req.fhdr(host)] if usual",
     `http-request add-header x-forwarded-port ${PORTS[scheme]} if usual`,
@@ -69,13 +69,14 @@ function challenges(paths: Paths): string[] {
  * request is refused unless its literal path has that route too. Paths are never rewritten.
  */
 function routing(paths: Paths): string[] {
-  const lookUp = `concat(:,txn.clean,/),map_beg(${paths.maps.routes})`;
+  const lookUp = `concat(,txn.clean,/),map_beg(${paths.maps.routes})`;
   const lenient = String.raw`url_dec,regsub("[\\\\]",/,g),regsub("[;#][^/]*",,g),regsub(//+,/,g)`;
   const hasPrefix = String.raw`'var(txn.route),field(4,:),concat(:,txn.path,/),regsub("^([^:]*):\\1",yes)' -m beg yes`;
   return [
     "http-request deny deny_status 404 unless { req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]{1,5})?$' }",
     "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
     "http-request set-var(txn.clean) path",
+    "http-request set-var(txn.path) path if odd_path",
     `http-request set-var(txn.clean) 'path,${lenient}' if odd_path`,
     "http-request deny deny_status 400 if odd_path !{ path,url_dec -m found }",
     "http-request deny deny_status 400 if odd_path { var(txn.clean) -m reg '/[.][.]?(/|$)' }",
@@ -97,13 +98,13 @@ function forwarding(scheme: Scheme): string[] {
     // After an upgrade to HTTP/2 the client would talk to the task directly, past all of these rules.
     "http-request del-header upgrade if { req.hdr(upgrade) -i -m beg h2 }",
     supply("x-real-ip", `%[${lastClient}]`, `{ ${lastClient} -m found }`),
-    supply("x-real-ip", "%[src]"),
+    supply("x-real-ip", CLIENT),
     // Many servers read only the first line of a header.
     "acl one_line req.fhdr_cnt(x-forwarded-for) eq 1",
-    `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], %[src]" if one_line`,
-    "http-request add-header x-forwarded-for %[src] unless one_line",
-    `http-request add-header forwarded for=%[src] if ${has("forwarded")} !{ src -m sub : }`,
-    `http-request add-header forwarded 'for="[%[src]]"' if ${has("forwarded")} { src -m sub : }`,
+    `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], ${CLIENT}" if one_line`,
+    `http-request add-header x-forwarded-for ${CLIENT} unless one_line`,
+    `http-request add-header forwarded for=${CLIENT} if ${has("forwarded")} !{ var(sess.client) -m sub : }`,
+    `http-request add-header forwarded 'for="[${CLIENT}]"' if ${has("forwarded")} { var(sess.client) -m sub : }`,
     supply("x-forwarded-proto", scheme),
     "acl secure req.hdr(x-forwarded-proto,1) -i https",
     supply("x-forwarded-host", "%[req.fhdr(host)]"),

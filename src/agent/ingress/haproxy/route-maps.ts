@@ -26,7 +26,7 @@ export function routeMaps(
     const target = lots.length > 1 ? digest(lots.join()) : (lots[0] ?? UNAVAILABLE);
     if (lots.length > 1) for (const [index, slot] of lots.entries()) shares.set(`${index}@${target}`, slot);
     const value = [target, route.isPlain ? "http" : "https", Math.max(lots.length, 1), prefix];
-    routes.set(`${route.host}:${prefix}`, value.join(":"));
+    routes.set(`${route.host}${prefix}`, value.join(":"));
   }
   return { routes, shares };
 }

@@ -43,7 +43,7 @@ test("a removed task finishes its requests and WebSockets, gets no others, and i
   t.is(await answerer(proxy, URL, { agent }), "heir", "another task has got the address");
 });
 
-test("a refused connection is retried, and of the requests that a task has read only those without effect", async (t) => {
+test("a refused connection is retried, a request that was read is not, and the proxy closes idle connections first", async (t) => {
   const [dead, broken, good] = [
     await Task.start(t, "dead"),
     await Task.start(t, "broken"),
@@ -56,11 +56,16 @@ test("a refused connection is retried, and of the requests that a task has read 
   for (let count = 0; count < 4; count++) t.is(await answerer(proxy, URL, post), "good");
 
   await proxy.apply({ routes: SHOP, servers: { web: [broken, good] } });
-  for (let count = 0; count < 4; count++) t.is(await answerer(proxy, URL), "good");
-  t.true(broken.requests > 0);
-  const before = broken.requests + good.requests;
-  t.deepEqual([await answerer(proxy, URL, post), await answerer(proxy, URL, post)].sort(), [502, "good"]);
-  t.is(broken.requests + good.requests, before + 2);
+  const answers: (string | number)[] = [];
+  while (broken.requests === 0) answers.push(await answerer(proxy, URL, post));
+  t.is(answers.at(-1), 502);
+  t.is(broken.requests + good.requests, 4 + answers.length);
+
+  await proxy.apply({ routes: SHOP, servers: { web: [good] } });
+  const agent = new Agent({ keepAlive: true });
+  t.teardown(() => agent.destroy());
+  t.is(await answerer(proxy, URL, { agent }), "good");
+  await until("the task, which never closes an idle connection, has none", () => good.connections.size === 0);
 });
 
 test("certificates, challenges and trusted proxies change without a reload", async (t) => {
@@ -176,7 +181,7 @@ test("a new agent adopts HAProxy as it finds it, and a new HAProxy starts with t
   // What an agent leaves that is killed in the middle of its steps.
   await proxy.ask(`new ssl cert ${proxy.paths.certificates}/half.pem`);
   await proxy.ask(`set ssl cert ${proxy.paths.certificates}/half.pem`, tls.pem);
-  await proxy.ask(`del map ${proxy.paths.maps.routes} tls.test:/api/`);
+  await proxy.ask(`del map ${proxy.paths.maps.routes} tls.test/api/`);
   const adopted = await proxy.adopt().adopted();
   const bare = ({ taskId, address, port, isH2c }: Task) => [{ taskId, address, port, isH2c }];
   t.deepEqual(adopted, { ...wanted, servers: new Map(Object.entries({ web: bare(web), api: bare(api) })) });

@@ -46,6 +46,20 @@ test("HTTP/2 is negotiated, and bodies and events pass as they come", async (t) 
   await until("the task learns that the client has left", () => web.connections.size === 0);
 });
 
+test("a WebSocket on an HTTP/2 connection reaches a task that speaks HTTP/1.1, and outlives a reload", async (t) => {
+  const proxy = await RunningHaproxy.start(t, { ...SITE, servers: { web: [await Task.start(t, "web")] } });
+  const session = http2Session(proxy, "tls.test");
+  t.teardown(() => session.destroy());
+  await once(session, "remoteSettings");
+  // RFC 8441, as browsers use it.
+  const headers = { ":method": "CONNECT", ":protocol": "websocket", ":authority": "tls.test", ":path": "/" };
+  const stream = session.request({ ...headers, "sec-websocket-version": "13" });
+  t.like((await once(stream, "response"))[0], { ":status": 200 });
+  await proxy.control.reload();
+  stream.write(Buffer.from("\x81\x82\0\0\0\0hi", "latin1"));
+  t.deepEqual((await once(stream, "data"))[0], Buffer.from("\x81\x02hi", "latin1"));
+});
+
 test("gRPC streams both ways to a task without TLS, through its drain, and gets its trailers", async (t) => {
   const same = (bytes: Buffer): Buffer => bytes;
   const server = new grpc.Server();

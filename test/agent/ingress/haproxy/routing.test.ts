@@ -3,7 +3,7 @@ import { Agent } from "node:http";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { answerer, type Options, seenIn, send } from "./clients.js";
-import { RunningHaproxy } from "./running-haproxy.js";
+import { IPV6_LOOPBACK, RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
 import { plain, route } from "./wanted.js";
 
@@ -44,7 +44,6 @@ const ROUTED: Readonly<Record<string, string | number>> = {
   "*.shop.test/": 404,
   ".shop.test/": 404,
   "shop.test.evil.test/": 404,
-  "shop.test:80@evil.test/": 404,
   "only.test/": 404,
   "empty.test/": 503,
   // Every reading of these paths has the same route.
@@ -74,7 +73,7 @@ test("a request goes to the exact host before the wildcard, and to the longest p
   const answers: Record<string, string | number> = {};
   for (const address of Object.keys(ROUTED)) answers[address] = await answerer(proxy, `http://${address}`);
   t.deepEqual(answers, ROUTED);
-  for (const host of ["only.test/api", "only.test:/api/"]) {
+  for (const host of ["only.test/api", "only.test/api/", "shop.test:80@evil.test"]) {
     t.true([400, 404].includes((await send(proxy, "http://x/admin", { headers: { host } })).status), host);
   }
   t.is(seenIn(await send(proxy, "http://shop.test/api//a%2Fb")).url, "/api//a%2Fb", "paths are not rewritten");
@@ -117,8 +116,8 @@ test("a task learns the client's address, which only a trusted proxy can state",
   t.deepEqual(await seen("http://shop.test", { port: proxy.ports.mapped }), local);
   t.deepEqual(await seen("https://tls.test"), told("127.0.0.1", "127.0.0.1", "tls.test", 443, "https"));
   t.deepEqual(await seen("https://tls.test:8443"), told("127.0.0.1", "127.0.0.1", "tls.test:8443", 8443, "https"));
-  const ipv6 = { host: "::1", port: proxy.ports.ipv6 };
-  t.deepEqual(await seen("http://shop.test", ipv6), told("::1", "::1", "shop.test", 80, "http"));
+  const ipv6 = { host: IPV6_LOOPBACK, port: proxy.ports.ipv6 };
+  t.deepEqual(await seen("http://shop.test", ipv6), told(ipv6.host, ipv6.host, "shop.test", 80, "http"));
 
   const misspelt = ["X_Forwarded_For", "X-Forwarded_For", "x_forwarded-proto", "X.Real.IP", "X-Real_IP"];
   const forwarding = ["For", "Proto", "Host", "Port", "Prefix"].map((name) => `X-Forwarded-${name}`);

@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, closeSync, openSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Server } from "node:net";
+import { networkInterfaces } from "node:os";
 import type { ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { ApiSession } from "../../../../src/agent/ingress/haproxy/api-session.js";
@@ -14,8 +15,10 @@ import { temporaryDirectory } from "../../../temporary-directory.js";
 import { type Wishes, wantedOf } from "./wanted.js";
 
 const NOBODY = { uid: 65_534, gid: 65_534 };
+/** ::1, unless the machine has IPv6 switched off. */
+export const IPV6_LOOPBACK = networkInterfaces().lo?.some(({ address }) => address === "::1") ? "::1" : "127.0.0.1";
 /** The addresses of the descriptors from 3 on. The last is an IPv6 socket that sees its clients as ::ffff:A.B.C.D. */
-const LISTENERS = { http: "127.0.0.1", https: "127.0.0.1", ipv6: "::1", mapped: "::ffff:127.0.0.1" } as const;
+const LISTENERS = { http: "127.0.0.1", https: "127.0.0.1", ipv6: IPV6_LOOPBACK, mapped: "::ffff:127.0.0.1" } as const;
 
 export class RunningHaproxy {
   control: HaproxyControl;
