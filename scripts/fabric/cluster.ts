@@ -54,7 +54,7 @@ export interface ClusterOptions {
   readonly managerUser?: string;
   /** The daemon.json of a Docker Engine for each host, {} for the defaults. Without it, hosts have no engine. */
   readonly engines?: EngineSettings;
-  /** Gives all hosts and clients mounts of their own, as those with engines have: see engine-host.sh. They then ask no name server of the machine. */
+  /** Gives all hosts and clients mounts of their own, with a run folder in memory and no name server of the machine: see engine-host.sh. */
   readonly ownMounts?: boolean;
   /** Gives each tswarmd a session, as each dockerd has, because Linux shares the CPU among sessions. It needs `engines`, which end what is left. */
   readonly ownSessions?: boolean;

@@ -1,6 +1,8 @@
 /** Manages the Docker Engines of a fabric's hosts, if they have any. */
 import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { RUNTIME_FOLDER } from "../../src/model/local-sockets.js";
 import { Engine, type EngineSettings } from "./engine.js";
 import { EngineHost } from "./engine-host.js";
 import { type FabricHost, inNamespaceCommand } from "./host-fabric.js";
@@ -35,7 +37,7 @@ export class HostEngines {
     await Promise.all(this.#starts.values());
   }
 
-  /** Gives hosts that have no engine the mount namespace that the others have, with its resolv.conf. */
+  /** Gives hosts that have no engine the mount namespace that the others have, and all of them a run folder in memory, as on real hosts. */
   async separate(hosts: readonly FabricHost[]): Promise<void> {
     const ready = hosts
       .filter(({ name }) => !this.#starts.has(name) && !this.#withoutEngine.has(name))
@@ -45,6 +47,11 @@ export class HostEngines {
         return host.ready();
       });
     await Promise.all(ready);
+    mkdirSync(RUNTIME_FOLDER, { recursive: true, mode: 0o700 });
+    for (const host of hosts) {
+      const [program, ...args] = this.command(host, ["mount", "-t", "tmpfs", "-o", "mode=755", "run", RUNTIME_FOLDER]);
+      execFileSync(program!, args, { stdio: ["ignore", "ignore", "pipe"] });
+    }
   }
 
   /** @throws Error when the host has none that was started */
