@@ -43,6 +43,7 @@ interface Running {
 /** How long HAProxy may take to start. It reads every certificate first. */
 const START_LIMIT_MS = 60_000;
 const START_POLL_MS = 10;
+const END_POLL_MS = 250;
 const MAINTENANCE_MS = 5000;
 /** After this long without an answer HAProxy counts as hung, and is replaced. */
 const HUNG_MS = 30_000;
@@ -100,6 +101,8 @@ export class ProxyRunner {
     this.#closing.signal.throwIfAborted();
     if (this.isEnding) await this.remove();
     const running = (await this.#find()) ?? (await this.#start(wanted));
+    // A reload would wait long for the new worker of a master that has ended.
+    const watch = setInterval(() => isAlive(running.identity) || running.control.close(), END_POLL_MS);
     try {
       if (running.applied !== wanted) {
         running.applied = undefined;
@@ -113,6 +116,8 @@ export class ProxyRunner {
       this.#checkAlive(running);
       await this.#checkAnswers(running);
       throw error;
+    } finally {
+      clearInterval(watch);
     }
   }
 

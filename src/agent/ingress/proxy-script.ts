@@ -12,6 +12,13 @@ import type { ProxyFolder, ProxyLaunch } from "./proxy-folder.js";
 /** On most hosts all but the first are symbolic links into it. The last has the ciphers of Fedora's and RHEL's OpenSSL. */
 const SYSTEM_FOLDERS = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/crypto-policies"];
 const SYSTEM_FILES = ["/etc/ld.so.cache", "/dev/null", "/dev/urandom"];
+/** The settings of the ingress sandbox's own connections. Those that it forwards are not affected. */
+const SYSCTLS = {
+  // Otherwise many short connections to one task use up the local ports.
+  tcp_tw_reuse: 1,
+  // A request that was sent to a host that has died fails after about 25 s instead of 15 minutes.
+  tcp_retries2: 6,
+};
 
 export function proxyScript(
   folder: Pick<ProxyFolder, "root" | "haproxy" | "pidFile">,
@@ -27,6 +34,7 @@ export function proxyScript(
     // The host's /proc has the process id by which the agent knows this process.
     "read -r pid _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ start _ </proc/self/stat",
     `echo "$pid $start" >${quote(folder.pidFile)}`,
+    ...Object.entries(SYSCTLS).map(([name, value]) => `echo ${value} >/proc/sys/net/ipv4/${name}`),
     // These mounts would keep the sandboxes of ended tasks alive.
     `umount -l ${NAMESPACE_FOLDER} 2>/dev/null || :`,
     `mount -t tmpfs -o nosuid,nodev,noexec,mode=755,size=64k tswarm ${quote(folder.root)}`,

@@ -38,6 +38,7 @@ export class HaproxyControl {
   readonly #folder: HaproxyFolder;
   readonly #sweepSeconds: number;
   readonly #queue = new KeyedQueue();
+  readonly #closing = new AbortController();
   readonly #layOut = createLayOut();
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
@@ -112,6 +113,7 @@ export class HaproxyControl {
 
   /** From now on nothing is written, not even by a call that is under way, so the folder can be removed. HAProxy runs on. */
   close(): void {
+    this.#closing.abort(new HaproxyError("HAProxy is no longer controlled"));
     this.#folder.close();
   }
 
@@ -201,7 +203,7 @@ export class HaproxyControl {
     if (failed && performance.now() - failed.atMs < RELOAD_PAUSE_MS) throw failed.error;
     await this.#count(session, worker);
     try {
-      await reloadWorker(this.#paths, session, worker.id);
+      await reloadWorker(this.#paths, session, worker.id, this.#closing.signal);
     } catch (error) {
       this.#failedReload = { atMs: performance.now(), error };
       throw error;

@@ -20,7 +20,12 @@ interface Master {
  * Resolves when another worker answers, and the old one sends no more requests to its own servers.
  * @throws HaproxyError with HAProxy's alert; the old worker then serves on
  */
-export async function reloadWorker(paths: Paths, oldSession: ApiSession, oldWorkerId: string): Promise<void> {
+export async function reloadWorker(
+  paths: Paths,
+  oldSession: ApiSession,
+  oldWorkerId: string,
+  signal: AbortSignal,
+): Promise<void> {
   const outputStart = statSync(paths.output, { throwIfNoEntry: false })?.size;
   const before = await ApiSession.with(paths.masterSocket, async (session) => {
     const master = await observeMaster(session);
@@ -31,6 +36,7 @@ export async function reloadWorker(paths: Paths, oldSession: ApiSession, oldWork
   const deadlineMs = performance.now() + RELOAD_LIMIT_MS;
   let cause = `no new worker within ${RELOAD_LIMIT_MS / 1000} s`;
   while (performance.now() < deadlineMs) {
+    signal.throwIfAborted();
     // The master answers again once it has read the files, and has told the old worker to stop.
     const master = await unlessSilent(ApiSession.with(paths.masterSocket, observeMaster));
     if (master && master.reloads > before.reloads) {
