@@ -1,0 +1,173 @@
+/** Tests the life of a node's HAProxy: its confinement, adoption, restarts, problems and end. */
+import { once } from "node:events";
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test from "ava";
+import { procText } from "../../../scripts/fabric/host-processes.js";
+import { until } from "../../../scripts/fabric/poll.js";
+import { findHaproxy, haproxyPath, proxyOwner } from "../../../src/agent/ingress/proxy-host.js";
+import { kernelHasIpv6 } from "../../../src/agent/ingress/proxy-ports.js";
+import { RowTable } from "../../../src/agent/network/rows/row-table.js";
+import { checkProxy } from "../../../src/cli/doctor/ingress.js";
+import { readStatus } from "../../../src/cli/doctor/security/processes.js";
+import { PortsInUse } from "../../../src/daemon/addresses/ports-in-use.js";
+import { ProxyNode } from "./proxy-node.js";
+
+const workersOf = (pid: number) => procText(pid, `task/${pid}/children`).split(" ").filter(Boolean).map(Number);
+
+test.serial("it is confined, follows drains, is adopted without a leader, and ends with its files", async (t) => {
+  const node = new ProxyNode(t);
+  await node.makeSandbox();
+  await node.startAgent(["a", "b"]);
+  t.is(node.proxy.state, undefined);
+  await node.untilServed(node.configure());
+  t.is(await node.answering(), "a,b");
+  if (kernelHasIpv6()) t.regex(await node.ask("::1"), /^[ab]$/);
+  t.regex(node.reports.at(-1)!.version, /^\d+\.\d+/);
+
+  const ports = new PortsInUse({
+    ...{ view: () => new RowTable(), tasks: () => [], proxied: () => ({ tcp: [], udp: [] }), dataPathPort: 4789 },
+    ingress: () => node.proxy.state,
+  });
+  t.is(ports.hostListeners, "", "its ports are not another program's");
+  t.deepEqual(ports.taken.listening.tcp, new Set([80, 443]));
+
+  const { pid } = node;
+  for (const one of [pid, ...workersOf(pid)]) {
+    t.deepEqual(readStatus(procText(one, "status")), {
+      uid: proxyOwner().uid,
+      capabilities: 0n,
+      noNewPrivileges: true,
+    });
+  }
+  const root = `/proc/${pid}/root`;
+  for (const path of ["/etc/passwd", "/var", "/root", "/run/netns", node.folder.script, `/proc/${process.pid}`]) {
+    t.false(existsSync(root + path), path);
+  }
+  t.true(existsSync(root + node.folder.haproxy));
+
+  node.setActive(["b"]);
+  await node.proxy.caughtUp();
+  // On a stalled machine an acknowledgement may reach its limit, and then promises nothing.
+  const isLate = node.lines.some((line) => line.includes("is slow"));
+  if (isLate) await until("only b answers", async () => (await node.answering()) === "b");
+  t.is(await node.answering(), "b");
+
+  await node.startAgent(["b"]);
+  node.setActive(["a"]);
+  await until("the adopted proxy follows the rows", async () => (await node.answering()) === "a");
+  t.is(node.pid, pid);
+
+  await node.untilServed(node.configure(false));
+  t.is(await node.ask(), "ECONNREFUSED");
+  t.deepEqual(readdirSync(node.runDir), []);
+  t.is(node.proxy.state, undefined);
+});
+
+test.serial("it comes back after a crash and in a new sandbox, also under an agent without a leader", async (t) => {
+  const node = new ProxyNode(t);
+  await node.makeSandbox();
+  await node.startAgent(["a"]);
+  await node.untilServed(node.configure());
+  await node.proxy.stop();
+  const first = node.pid;
+  process.kill(first, "SIGKILL");
+  await node.startAgent(["b"]);
+  await until("it is started from the files", async () => (await node.ask()) === "b");
+  t.not(node.pid, first);
+
+  const revision = node.configure();
+  await node.untilServed(revision);
+  process.kill(workersOf(node.pid)[0]!, "SIGKILL");
+  await until("the crash is reported", () => node.reports.some(({ problem }) => problem.startsWith("HAProxy exited")));
+  await node.untilServed(revision);
+  t.is(await node.ask(), "b");
+
+  await node.makeSandbox("2");
+  await until("it runs in the new sandbox", async () => (await node.ask()) === "b2");
+
+  node.proxy.dismiss();
+  await until("a node that the cluster has removed has no keys", () => !node.folder.exists);
+  t.is(await node.ask(), "ECONNREFUSED");
+});
+
+test.serial("a hung HAProxy holds up one acknowledgement, and then catches up", async (t) => {
+  const node = new ProxyNode(t);
+  await node.makeSandbox();
+  await node.startAgent(["a", "b"]);
+  await node.untilServed(node.configure());
+  const frozen = [node.pid, ...workersOf(node.pid)];
+  for (const pid of frozen) process.kill(pid, "SIGSTOP");
+  node.setActive(["a"]);
+  await node.proxy.caughtUp();
+  node.setActive(["b"]);
+  const turn = new Promise((resolve) => setImmediate(resolve, "waits"));
+  t.is(await Promise.race([node.proxy.caughtUp(), turn]), undefined);
+  for (const pid of frozen) process.kill(pid, "SIGCONT");
+  await until("it has caught up", async () => (await node.answering()) === "b");
+});
+
+test.serial("each problem is reported with its remedy, and goes away with its cause", async (t) => {
+  const node = new ProxyNode(t);
+  const bin = mkdtempSync(join(tmpdir(), "tswarm-haproxy-"));
+  t.teardown(() => rmSync(bin, { recursive: true }));
+  chmodSync(bin, 0o755);
+  const real = await findHaproxy(haproxyPath());
+  const install = (script?: string) => {
+    if (script === undefined) copyFileSync(real, join(bin, "new"));
+    else writeFileSync(join(bin, "new"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    renameSync(join(bin, "new"), join(bin, "haproxy"));
+  };
+  const expect = async (problem: RegExp) => {
+    const revision = node.configure();
+    await until(`${problem} is reported`, () => problem.test(node.problem));
+    t.like(node.reports.at(-1), { revision: 0 });
+    t.like(node.proxy.state, { isUp: false, isCurrent: false });
+    return revision;
+  };
+  await node.makeSandbox();
+  await node.startAgent(["a"], bin);
+  await expect(/^HAProxy is not installed: run "apt install haproxy"/);
+  install('echo "HA-Proxy version 2.2.9-2 2021/03/19"');
+  await expect(/2\.2\.9.*2\.4/);
+  install('[ "$1" != -v ] || exec echo "HAProxy version 2.6.12"; echo "[ALERT]    (1) : out of luck" >&2; exit 1');
+  await expect(/^cannot start HAProxy: .*out of luck/);
+  node.publishedPorts = [80];
+  await expect(/^port 80 is published by a service or a container/);
+  install();
+  const other = createServer().listen(443, "127.0.0.1");
+  await once(other, "listening");
+  node.publishedPorts = [];
+  const revision = await expect(/^port 443 is in use by another program/);
+  t.regex(checkProxy(node.proxy.state!).reason, new RegExp(`^port 443 is in use by .+ \\(process ${process.pid}\\)$`));
+  other.close();
+  await node.untilServed(revision);
+  t.is(await node.ask(), "a");
+  t.like(checkProxy(node.proxy.state!), { state: "pass" });
+
+  // A new agent looks for an upgrade of the package at once.
+  const { pid } = node;
+  install();
+  await node.startAgent(["a"], bin);
+  await until("the new program runs", () => !readlinkSync(`/proc/${pid}/exe`).endsWith("(deleted)"));
+  t.is(await node.ask(), "a");
+});
+
+test("the proxy's user is the packages', or else an id that nobody has, and never root", (t) => {
+  const user = (name: string, id: number) => `${name}:x:${id}:${id}::/:/bin/false\n`;
+  t.deepEqual(proxyOwner(user("tswarm-proxy", 990), ""), { uid: 990, gid: 990 });
+  t.deepEqual(proxyOwner(user("somebody", 65_529), "some:x:65528:\n"), { uid: 65_527, gid: 65_527 });
+  t.throws(() => proxyOwner(user("tswarm-proxy", 0), ""), { message: /other than root/ });
+});
