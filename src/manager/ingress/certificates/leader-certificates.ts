@@ -62,6 +62,8 @@ const CONTACT = "contact";
 const REMOVAL = "removal";
 /** A setback enters the history when it has happened this often, which takes longer than proxies need to start or to find a new leader. */
 const RECORDED_SETBACK = 6;
+/** A plan looks at every host. Waiting several times as long as that takes leaves the manager time for its other work. */
+const PLAN_DELAY_MS_PER_HOST = 0.05;
 
 export class LeaderCertificates implements Certificates {
   readonly #options: LeaderCertificatesOptions;
@@ -74,7 +76,7 @@ export class LeaderCertificates implements Certificates {
   /** Undefined while they must be read again. */
   #sources: ReadonlyMap<string, CertificateSource> | undefined;
   #served: ReadonlyMap<string, ServedCertificate> = new Map();
-  #planning: NodeJS.Immediate | undefined;
+  #planning: NodeJS.Timeout | undefined;
   /** Undefined unless it runs. */
   #endWatch: (() => void) | undefined;
 
@@ -105,7 +107,7 @@ export class LeaderCertificates implements Certificates {
   async stop(): Promise<void> {
     this.#endWatch?.();
     this.#endWatch = undefined;
-    clearImmediate(this.#planning);
+    clearTimeout(this.#planning);
     this.#timer.stop();
     this.#closeJobs();
     await this.#running.ended();
@@ -173,10 +175,13 @@ export class LeaderCertificates implements Certificates {
 
   #planSoon(): void {
     if (!this.#endWatch) return;
-    this.#planning ??= setImmediate(() => {
-      this.#planning = undefined;
-      this.#plan();
-    });
+    this.#planning ??= setTimeout(
+      () => {
+        this.#planning = undefined;
+        this.#plan();
+      },
+      (this.#sources?.size ?? 0) * PLAN_DELAY_MS_PER_HOST,
+    );
   }
 
   #plan(): void {

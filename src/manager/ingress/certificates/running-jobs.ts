@@ -3,7 +3,7 @@ import type { Action } from "./plan.js";
 
 export type JobKind = Action | "contact" | "remove";
 
-const LIMITS: Readonly<Record<JobKind, number>> = { sign: 4, test: 16, order: 8, ask: 2, contact: 1, remove: 1 };
+const LIMITS: Readonly<Record<JobKind, number>> = { sign: 16, test: 16, order: 8, ask: 2, contact: 1, remove: 1 };
 
 interface Running {
   readonly kind: JobKind;
