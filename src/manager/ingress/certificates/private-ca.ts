@@ -20,6 +20,8 @@ const LIFETIME_MS = 90 * DAY_MS;
 
 /** Signs and stores a host's certificate. It makes a root when there is none that would outlast the certificate. */
 export async function signPrivately(job: Job, host: string): Promise<void> {
+  // Signing takes milliseconds, and many hosts may be due together.
+  await job.store.turns.next();
   const subject = { host, authority: PRIVATE };
   const nowMs = job.clock.now();
   const validity = { notBeforeMs: nowMs - BACKDATE_MS, notAfterMs: nowMs + LIFETIME_MS };
