@@ -7,7 +7,7 @@ import { Link } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { Problems } from "../components/problems.js";
-import { RouteName } from "../components/route-name.js";
+import { breakable, RouteName } from "../components/route-name.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
 import { When } from "../components/time.js";
@@ -87,7 +87,7 @@ const ROUTE_COLUMNS: readonly Column<RouteLine>[] = [
 ];
 
 const CERTIFICATE_COLUMNS: readonly Column<CertificateRow>[] = [
-  { title: "Host", cell: ({ host }) => <span class="name">{host}</span> },
+  { title: "Host", cell: ({ host }) => <span class="name">{breakable(host)}</span> },
   { title: "Status", width: "19%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "Source", width: "13%", optional: true, cell: ({ source }) => source },
   { title: "Issuer", width: "22%", optional: true, cell: ({ issuer }) => <span class="muted">{issuer || "–"}</span> },
@@ -146,6 +146,7 @@ function NotOn({ state, advice, routes }: IngressData) {
 }
 
 function On({ routes, certificates, proxies, lastMinute, problems, moreProblems }: IngressData) {
+  const { q } = useRoute();
   const lacking = problems.length > 0 ? "warning" : "busy";
   const tab = (name: string) => ({ view: "ingress", tab: name });
   return (
@@ -154,9 +155,12 @@ function On({ routes, certificates, proxies, lastMinute, problems, moreProblems 
         <ShareStat label="Routes" state="serving" share={routes} to={tab("")} lacking={lacking} />
         <ShareStat label="Certificates" state="valid" share={certificates} to={tab("certificates")} lacking={lacking} />
         <ShareStat label="Proxies" state="up to date" share={proxies} to={tab("proxies")} lacking={lacking} />
-        <Stat label="Requests" value={perSecond(lastMinute.requests)} unit={`per second, ${failing(lastMinute)} 5xx`} />
+        <Stat label="Requests" value={perSecond(lastMinute.requests)} unit="per second">
+          <span class="muted">{failing(lastMinute)} server errors</span>
+        </Stat>
       </div>
-      {problems.length > 0 && (
+      {/* They would push what a search finds off the screen. */}
+      {problems.length > 0 && !q && (
         <Card>
           <Problems problems={problems} />
           {moreProblems > 0 && (
