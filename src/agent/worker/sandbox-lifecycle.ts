@@ -3,6 +3,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
+import { taskTarget } from "../../model/http-targets.js";
 import { assignedPorts } from "../../model/publish-rows.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { backOffMs, type Clock } from "./clock.js";
@@ -118,7 +119,8 @@ export class SandboxLifecycle {
 
   #watchPorts(task: Task, when: "now" | "soon"): void {
     const look = this.#network.portNote?.bind(this.#network, task);
-    if (look && !this.#hasEnded && assignedPorts(task).length > 0) this.#ports.start(look, when);
+    const hasPorts = assignedPorts(task).length > 0 || taskTarget(task) !== undefined;
+    if (look && !this.#hasEnded && hasPorts) this.#ports.start(look, when);
   }
 
   /** Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over. */
