@@ -89,7 +89,6 @@ export async function printServices(
       ...(services.some(({ spec }) => routedHosts(spec).length > 0) ? [{ title: "HOSTS", value: hostsText }] : []),
     ],
     fields: {
-      Hosts: ({ service }) => routedHosts(service.spec).join(", "),
       Image: ({ service }) => {
         const image = containerOf(service.spec?.task)?.image ?? "";
         return invocation.flags.trunc === false ? image : image.replace(/@.*$/, "");
