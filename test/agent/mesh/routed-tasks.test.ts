@@ -91,7 +91,7 @@ async function checkSources(t: ExecutionContext, hosts: MeshHosts, host: MeshHos
 
 kernelTest(
   "a routed task answers the ingress sandboxes on its port, and has no other contact over the ingress network",
-  { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true },
+  { needs: ["load-balancer", "packet-filter", "vxlan"], everyKernel: true, long: true },
   async (t) => {
     await withMeshHosts(t, "h", 2, async (hosts) => {
       await startWeb(hosts);
