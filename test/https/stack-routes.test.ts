@@ -2,13 +2,13 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { routeTable } from "../../../src/manager/ingress/route-table.js";
-import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
-import { replacesTasks } from "../../../src/stacks/deploy/service-change.js";
-import { execute } from "../../cli/run.js";
-import { TestCluster } from "../../manager/test-cluster.js";
-import { temporaryDirectory } from "../../temporary-directory.js";
-import { deployed, plan, shop } from "./shop.js";
+import { routeTable } from "../../src/manager/ingress/route-table.js";
+import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
+import { replacesTasks } from "../../src/stacks/deploy/service-change.js";
+import { execute } from "../cli/run.js";
+import { TestCluster } from "../manager/test-cluster.js";
+import { deployed, plan, shop } from "../stacks/deploy/shop.js";
+import { temporaryDirectory } from "../temporary-directory.js";
 
 type Values = Readonly<Record<string, string>>;
 
