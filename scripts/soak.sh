@@ -7,4 +7,5 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh test
+bash scripts/setup/fetch-miniflux.sh
 TEST_SERIES=soak exec node_modules/.bin/ava "$@"
