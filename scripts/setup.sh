@@ -79,6 +79,8 @@ man man-db
 chromium chromium
 haproxy haproxy
 pebble pebble
+certutil libnss3-tools
+h2load nghttp2-client
 fish fish
 setfacl acl
 setfattr attr

@@ -8,6 +8,8 @@ import { readAnswers } from "../../scripts/demo/answers.js";
 import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { carelessServer, inTaskOf, RequestLoad, site, virtualIp } from "../deployments/request-load.js";
+import { HttpsBed } from "../https/bed.js";
+import { KeepAliveLoad } from "../https/keep-alive-load.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { probe as probeKernel } from "../kernel/probes.js";
 import { running, tasks, withCluster } from "./with-cluster.js";
@@ -118,6 +120,32 @@ kernelTest.serial(
         [],
       );
     });
+  },
+);
+
+kernelTest.serial(
+  "with IPVS the proxies serve HTTPS, and an update fails no request on a keep-alive connection",
+  { needs: ["ipvs", "vxlan"], long: true },
+  async (t) => {
+    t.timeout(1_200_000);
+    const bed = await HttpsBed.start({
+      tag: `ih${process.pid % 10000}`,
+      hosts: ["host1", "host2"],
+      daemonArguments: ["--load-balancer", "ipvs"],
+    });
+    t.teardown(() => bed.remove());
+    const host = "shop.example.test";
+    await bed.enable("--detach");
+    await bed.point(host);
+    // The published port puts a virtual service into the sandbox that the proxy runs in.
+    await bed.createService("shop", { host }, ["--replicas", "2", "--publish", "8080:8000"]);
+    await bed.untilServed(host);
+    const load = new KeepAliveLoad(bed, host, 4);
+    await load.untilMore(20);
+    await bed.tsctl("service", "update", "--env-add", "VERSION=2", "shop");
+    await load.untilMore(20);
+    t.like(await load.stop(), { failures: [], versions: ["1", "2"] });
+    t.regex(await bed.curl(`http://${host}:8080/`), /"version":"2"/);
   },
 );
 

@@ -1,0 +1,87 @@
+/** Takes two nodes from `ingress enable` to `ingress disable`, with real daemons, HAProxy, pebble and curl. test/https has the longer tests. */
+import { sandboxOfTask } from "../../scripts/demo/task-process.js";
+import { CLIENT, HttpsBed } from "../https/bed.js";
+import { KeepAliveLoad } from "../https/keep-alive-load.js";
+import type { Echo } from "../https/programs/backend.js";
+import { kernelTest } from "../kernel/kernel-test.js";
+import { running } from "./with-cluster.js";
+
+const HOSTS = ["host1", "host2"];
+const SHOP = "shop.example.test";
+const BLOG = "blog.example.test";
+const SIX = { host2: "fd00:99::12", [CLIENT]: "fd00:99::13" };
+const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
+
+kernelTest.serial("two labels give a service HTTPS on every node", { needs: NEEDS }, async (t) => {
+  t.timeout(1_200_000);
+  const bed = await HttpsBed.start({ tag: `hs${process.pid % 10_000}`, hosts: HOSTS });
+  const { cluster } = bed;
+  t.teardown(async () => {
+    if (!t.passed) t.log(cluster.logs());
+    await bed.remove();
+  });
+  const echo = async (...args: readonly string[]) => {
+    const answer = await bed.curl(...args);
+    if (!answer.startsWith("{")) throw new Error(`curl ${args.join(" ")}: ${answer}`);
+    return JSON.parse(answer) as Echo;
+  };
+  const written = (format: string, ...args: readonly string[]) =>
+    bed.curl("--output", "/dev/null", "--write-out", format, ...args);
+
+  // On a busy machine the restart below could otherwise take so long that the node counts as down.
+  await bed.tsctl("update", "--dispatcher-heartbeat", "60s");
+  await bed.enable();
+  await Promise.all([bed.point(SHOP), bed.point(BLOG)]);
+  await bed.createService("shop", { host: SHOP }, ["--replicas", "2"]);
+  await bed.createService("blog", { host: BLOG });
+  await Promise.all([bed.untilServed(SHOP), bed.untilServed(BLOG)]);
+  t.is(bed.pebble.issued(), 2, "one certificate for each name, not for each node");
+
+  const forged = ["X-Forwarded-For: 198.51.100.7", "X-Forwarded-Proto: gopher"].flatMap((one) => ["--header", one]);
+  for (const node of HOSTS) {
+    const via = bed.via(node);
+    t.is(await written("%{http_code} %{http_version}", ...via, `https://${SHOP}/`), "200 2");
+    t.is(await written("%{redirect_url}", ...via, `http://${SHOP}/cart?item=1`), `https://${SHOP}/cart?item=1`);
+    t.like(await echo(...via, "--http1.1", ...forged, `https://${BLOG}/`), {
+      service: "blog",
+      headers: { host: BLOG, "x-forwarded-for": cluster.host(CLIENT).address, "x-forwarded-proto": "https" },
+    });
+  }
+  t.regex(await bed.tsctl("ingress", "ls"), /shop\.example\.test/);
+
+  for (const [host, address] of Object.entries(SIX)) {
+    cluster.run(host, ["ip", "address", "add", `${address}/64`, "dev", "eth0", "nodad"]);
+  }
+  const overSix = await echo("--connect-to", `::[${SIX.host2}]:`, ...forged, `https://${SHOP}/`);
+  t.is(overSix.headers["x-forwarded-for"], SIX[CLIENT]);
+
+  const blog = `http://${(await bed.echo("host1", BLOG)).address}:8000/`;
+  const statusFrom = async (sandbox: string, seconds: string) => {
+    const curl = ["curl", "--noproxy", "*", "-so", "/dev/null", "-w", "%{http_code}", "--max-time", seconds, blog];
+    return (await bed.run("host1", ["nsenter", `--net=/run/netns/${sandbox}`, ...curl])).stdout;
+  };
+  t.is(await statusFrom(`tsw-${cluster.nodeId("host1").slice(0, 8)}-sbx-ingress`, "60"), "200");
+  const fromShop = running(cluster, "shop").map(({ id }) => statusFrom(sandboxOfTask(id), "1"));
+  t.deepEqual(await Promise.all(fromShop), ["000", "000"], "a routed service does not reach another");
+
+  const load = new KeepAliveLoad(bed, SHOP, 100);
+  await load.untilMore(20);
+  await cluster.stopDaemon("host2");
+  await load.untilMore(20);
+  await cluster.startDaemon("host2");
+  await cluster.untilReady();
+  // Only the new agent can have passed this route on, so from here on it takes part in drains.
+  await bed.setLabel("blog", "path", "/blog");
+  await bed.untilServed(BLOG, { holds: ({ status }) => status === 404 });
+  await bed.tsctl("service", "update", "--env-add", "VERSION=2", "shop");
+  await load.untilMore(20);
+  t.like(await load.stop(), { failures: [], versions: ["1", "2"], connections: load.connections });
+
+  await bed.tsctl("ingress", "disable", "--force");
+  for (const node of HOSTS) {
+    await cluster.until(`${node} has closed its ports`, async () => {
+      return (await bed.run(node, ["ss", "-Hltn", "sport = 80 or sport = 443"])).stdout === "";
+    });
+    await t.throwsAsync(bed.request(node, SHOP), { code: "ECONNREFUSED" });
+  }
+});
