@@ -13,6 +13,7 @@ const GROUPS = [
   "virtual-address",
   "marking",
   "published-port",
+  "https",
   "dns",
   "store",
   "cluster",
