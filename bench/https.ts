@@ -62,7 +62,11 @@ async function delays(): Promise<readonly Figure[]> {
     (round) => Promise.all([bed.setLabel("new0", "host", name(round)), bed.untilServed(name(round))]),
   );
   const changed = await timed(
-    () => bed.setLabel("new0", "path", "/other"),
+    async () => {
+      await bed.setLabel("new0", "path", "/other");
+      await bed.untilServed(name(ROUNDS - 1), { path: "/other" });
+      await bed.untilServed(name(ROUNDS - 1), { holds: ({ status }) => status === 404 });
+    },
     async (round) => {
       await bed.setLabel("new0", "path", `/v${round}`);
       await bed.untilServed(name(ROUNDS - 1), { path: `/v${round}` });
