@@ -21,7 +21,7 @@ const SERIES = {
     "volume-upgrade",
   ]
     .map((name) => `build/test/cluster/${name}.test.js`)
-    .concat("build/test/{deployments,https,interop,monitoring}/*.test.js", "build/test/packaging/lifecycle.test.js"),
+    .concat("build/test/{backups,deployments,https,interop,monitoring}/*.test.js", "build/test/packaging/lifecycle.test.js"),
   systems: ["build/test/systems/**/*.test.js"],
   engines: ["build/test/{docker-tools,interop-kernel}/*.test.js"],
 };

@@ -79,6 +79,7 @@ man man-db
 chromium chromium
 haproxy haproxy
 pebble pebble
+restic restic
 certutil libnss3-tools
 h2load nghttp2-client
 fish fish

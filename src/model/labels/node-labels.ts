@@ -52,6 +52,8 @@ export const FEATURES = [
   "history",
   "http-routes",
   "publish-address",
+  "schedules",
+  "backups",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 
