@@ -211,7 +211,8 @@ function lostNode(move: VolumeMove, read: StoreReader): string | undefined {
   return undefined;
 }
 
-function isPassing({ code }: StatusError): boolean {
+/** Whether a call to a node may succeed when it is made again. */
+export function isPassing({ code }: StatusError): boolean {
   return [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.RESOURCE_EXHAUSTED].includes(code);
 }
 

@@ -21,6 +21,7 @@ import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
 import { serviceName } from "./task-demand.js";
 import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
+import { checkUnlocked } from "./volume-lock.js";
 
 /** Each move keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_MOVES = 16;
@@ -124,10 +125,12 @@ function movablePin(name: string, pin: VolumePin | undefined): VolumePin {
 function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGroup, read: StoreReader): Node {
   for (const one of names) {
     const other = MOVES.get(read, PINS.get(read, one)!.moveId);
-    if (!other) continue;
-    throw failedPrecondition(
-      `volume ${one} is moving to node ${other.toNodeName}: wait for that, or run "tsctl volume move --cancel ${one}"`,
-    );
+    if (other) {
+      throw failedPrecondition(
+        `volume ${one} is moving to node ${other.toNodeName}: wait for that, or run "tsctl volume move --cancel ${one}"`,
+      );
+    }
+    checkUnlocked(read, one);
   }
   if (names.length > MAX_VOLUMES) {
     throw failedPrecondition(

@@ -22,6 +22,7 @@ import { heldBy, hostnameOf, MOVES, newPin, nodeNameOf, PINS } from "./records.j
 import { isUnpinned } from "./slot-rules.js";
 import type { VolumeSurvey } from "./survey.js";
 import { followsVolumes, liveUsers, restartElsewhere } from "./users.js";
+import { checkUnlocked } from "./volume-lock.js";
 
 export interface PinChange {
   readonly name: string;
@@ -36,7 +37,7 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   const node = tx.get("node", nodeId);
   if (!node) throw notFound(`node ${nodeId} not found`);
   const where = `node ${hostnameOf(node)}`;
-  const pin = unmoving(tx, name) ?? newPin(name);
+  const pin = unlockedPin(tx, name) ?? newPin(name);
   const copy = survey.found.get(nodeId);
   // Docker's nodes cannot be asked, so the operator's word counts.
   const isUnchecked = isDockerNode(node.description);
@@ -67,7 +68,7 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
 /** Gives up a volume's data. @returns warnings @throws StatusError */
 export function release(tx: Transaction, change: PinChange): readonly string[] {
   const { name, survey } = change;
-  const pin = unmoving(tx, name);
+  const pin = unlockedPin(tx, name);
   if (!pin || isUnpinned(pin) || (pin.nodeId === "" && pin.copies.length === 0 && !pin.isReleased)) {
     throw notFound(`volume ${name} is not pinned: "tsctl volume ls" lists pinned volumes`);
   }
@@ -102,17 +103,16 @@ export function forgetCopy(tx: RecordWriter, name: string, nodeId: string): void
   if (pin?.moveId !== "") return;
   if (pin.nodeId === nodeId) {
     if (liveUsers(tx, nodeId, [name]).length === 0) PINS.remove(tx, name);
-    else PINS.put(tx, { ...pin, hasData: false });
+    else PINS.put(tx, { ...pin, hasData: false, lineage: undefined });
   } else if (pin.copies.some((copy) => copy.nodeId === nodeId)) {
     // Without its services, the pin is decided anew when the next task needs it.
     PINS.put(tx, { ...pin, copies: pin.copies.filter((copy) => copy.nodeId !== nodeId), serviceIds: [] });
   }
 }
 
-function unmoving(read: StoreReader, name: string): VolumePin | undefined {
-  const pin = PINS.get(read, name);
-  if (!pin?.moveId) return pin;
-  throw failedPrecondition(`volume ${name} is moving: wait for that, or run "tsctl volume move --cancel ${name}"`);
+function unlockedPin(read: StoreReader, name: string): VolumePin | undefined {
+  checkUnlocked(read, name);
+  return PINS.get(read, name);
 }
 
 function isBeingPutAway(read: StoreReader, name: string, nodeId: string): boolean {

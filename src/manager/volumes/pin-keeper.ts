@@ -201,8 +201,9 @@ function askersOf(task: Task, read: StoreReader): readonly Asker[] {
 }
 
 /** Whether a pin says nothing that the nodes could not tell again, and no service needs it. */
-function isUseless({ nodeId, isReleased, copies, serviceIds, spreadServices }: VolumePin, read: StoreReader): boolean {
-  if (nodeId !== "" || (isReleased && copies.length > 0)) return false;
+function isUseless(pin: VolumePin, read: StoreReader): boolean {
+  const { nodeId, moveId, isReleased, copies, serviceIds, spreadServices } = pin;
+  if (nodeId !== "" || moveId !== "" || (isReleased && copies.length > 0)) return false;
   if (copies.some(({ kind }) => kind === CopyKind.LOCAL)) return false;
   const hasNamed = spreadServices.some((name) => read.find("service", "name", nameKey(name)).length > 0);
   return !hasNamed && !serviceIds.some((id) => read.get("service", id));

@@ -79,6 +79,13 @@ export function frozenReason(name: string, target: string): string {
   return `volume ${name} is moving to node ${target}: the task starts when the last changes are copied`;
 }
 
+/** Explains the wait for a backup or a restore; undefined for a move. */
+export function lockedReason({ name, operation }: VolumePin): string | undefined {
+  if (operation === "backup")
+    return `volume ${name} is being backed up: the task starts when the last changes are copied`;
+  return operation && `volume ${name} is being restored: the task starts when the data is in place`;
+}
+
 export function formerTaskReason(taskId: string, nodeName: string): string {
   return `waits for task ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is permanently down, run "tsctl node rm --force ${nodeName}"`;
 }

@@ -18,9 +18,10 @@ export function newPin(name: string): VolumePin {
   return VolumePin.fromPartial({ name });
 }
 
-/** Returns the pin with a node as its holder. */
+/** Returns the pin with a node as its holder. Another node's copy is other data. */
 export function heldBy(pin: VolumePin, read: StoreReader, nodeId: string): VolumePin {
-  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false };
+  const lineage = nodeId === pin.nodeId ? pin.lineage : undefined;
+  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, lineage };
 }
 
 /** Returns the name by which people know a node. @param former its name when it was last seen, in case it was removed */

@@ -13,7 +13,7 @@ import {
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
-import { formerTaskReason, frozenReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
+import { formerTaskReason, frozenReason, lockedReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
 import { heldBy, including, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
 
@@ -101,7 +101,10 @@ function isRemote({ copies }: VolumePin): boolean {
 /** Adds what one volume demands. */
 function narrowed(demand: VolumeDemand, volume: BoundVolume, task: Task, read: StoreReader): VolumeDemand {
   const { pin } = volume;
-  if (pin.isFrozen) return { ...demand, waits: frozenReason(pin.name, MOVES.get(read, pin.moveId)?.toNodeName ?? "") };
+  if (pin.isFrozen) {
+    const target = MOVES.get(read, pin.moveId)?.toNodeName ?? "";
+    return { ...demand, waits: lockedReason(pin) ?? frozenReason(pin.name, target) };
+  }
   if (pin.isReleased) return { ...demand, released: [...(demand.released ?? []), pin] };
   if (pin.nodeId === "" && pin.copies.length === 0) return demand;
   const nodeIds = nodesWith(pin, task.serviceAnnotations?.name ?? "");

@@ -1,0 +1,41 @@
+/**
+ * Keeps the backups of a volume that has started empty from pushing out those of the data that was lost. When a backup is of other data than the one
+ * before it, the retention no longer applies to the earlier ones.
+ */
+import type { BackupRecord, BackupRun } from "../../api/generated/tswarm/v1/backups.js";
+import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { compareTimes } from "../../api/time.js";
+import type { RecordWriter } from "../resource-records.js";
+import { PINS } from "../volumes/records.js";
+import { BACKUPS, recordOf, TARGETS } from "./records.js";
+
+/** A volume that has shrunk to this share was emptied in a way that its pin does not show, as by hand. */
+const EMPTIED_SHARE = 0.1;
+
+/** Whether a backup is of other data than the last. So is the first that this cluster makes: the repository may be that of a lost one. */
+export function isOfOtherData({ last, lineage }: BackupRecord, snapshot: Snapshot, ofPin: string | undefined): boolean {
+  if (lineage === "" || lineage !== ofPin) return true;
+  return last?.consistency === snapshot.consistency && snapshot.bytes < last.bytes * EMPTIED_SHARE;
+}
+
+/** Records a run's new backup. */
+export function noteBackup(tx: RecordWriter, run: BackupRun, snapshot: Snapshot): void {
+  const record = recordOf(tx, run);
+  const pin = PINS.get(tx, run.volume);
+  const lineage = run.volume === "" ? "cluster" : (pin?.lineage ?? run.id);
+  const keepsBefore = isOfOtherData(record, snapshot, lineage) ? snapshot.time : record.keepsBefore;
+  BACKUPS.put(tx, { ...record, last: snapshot, covered: run.started, lineage, keepsBefore });
+  if (pin) PINS.put(tx, { ...pin, lineage });
+}
+
+/** Records that a volume has the data of a backup again, so that the retention applies to that backup's predecessors too. Its pin must be written. */
+export function noteRestored(tx: RecordWriter, volume: string, target: string, snapshot: Snapshot): void {
+  const pin = PINS.get(tx, volume);
+  if (!pin || !TARGETS.get(tx, target)) return;
+  const record = recordOf(tx, { volume, target });
+  const lineage = `backup ${snapshot.id}`;
+  // One of the backups since the loss may be restored by mistake. The protection of the earlier ones then stays.
+  const isEarlier = compareTimes(snapshot.time, record.keepsBefore) < 0;
+  BACKUPS.put(tx, { ...record, lineage, keepsBefore: isEarlier ? undefined : record.keepsBefore });
+  PINS.put(tx, { ...pin, lineage });
+}

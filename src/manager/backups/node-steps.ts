@@ -1,0 +1,124 @@
+/** Asks nodes for restic's steps. */
+import { status } from "@grpc/grpc-js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
+import {
+  type Repository,
+  ResticService,
+  type ResticStepRequest,
+  type ResticStepResponse,
+  type Snapshot,
+} from "../../api/generated/tswarm/v1/restic.js";
+import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
+import { newObjectId, type RandomBytes } from "../../store/object-id.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { NodeCaller } from "../access/own-call.js";
+import { isPassing } from "../volumes/move-run.js";
+import { hostnameOf, nodeNameOf, PINS } from "../volumes/records.js";
+import { repositoryOf } from "./repositories.js";
+
+export { isPassing };
+
+export type Step = NonNullable<ResticStepRequest["step"]>;
+
+export interface StepDependencies {
+  readonly store: Store;
+  readonly caller: NodeCaller;
+  readonly random: RandomBytes;
+  /** The id of this manager's node. */
+  readonly nodeId: string;
+}
+
+/** A node answers a step within a second, once its link is up, for which a call waits eight. */
+export const CALL_TIMEOUT_MS = 10_000;
+/** How long the steps take at most for which a client waits. restic tries an unreachable server for about a minute. */
+const ERRAND_LIMIT_MS = 120_000;
+/** The limit on what a node's error adds to the log. */
+const MAX_ERROR_LENGTH = 1000;
+
+/** Says why a node cannot run restic for the leader; undefined when it can. */
+export function backupNodeProblem(node: Node): string | undefined {
+  const name = `node ${hostnameOf(node)}`;
+  if (node.status?.state === NodeState.DOWN) return `${name} is down`;
+  if (isDockerNode(node.description)) return `${name} runs Docker: run "tsctl migrate host" there first`;
+  return hasFeature(node.description, "backups") ? undefined : `${name} runs an older tswarm: upgrade it first`;
+}
+
+/** @throws StatusError (FAILED_PRECONDITION) */
+export function checkBackupNode(node: Node): void {
+  const problem = backupNodeProblem(node);
+  if (problem !== undefined) throw failedPrecondition(problem);
+}
+
+export function isManagerNode(node: Node | undefined): boolean {
+  return node?.role === NodeRole.MANAGER && node.spec?.desiredRole === NodeRole.MANAGER;
+}
+
+/** Returns a step's error as one line that names the node. */
+export function nodeError(nodeName: string, { message }: StatusError): string {
+  const text = message.slice(0, MAX_ERROR_LENGTH);
+  return text.startsWith(`node ${nodeName} `) ? text : `node ${nodeName}: ${text}`;
+}
+
+/**
+ * Reads a repository, on the volume's node if that is ready: it may be the only one that reaches the repository.
+ * @param onNodeId another node, which is about to hold the volume
+ * @returns the oldest first
+ * @throws StatusError
+ */
+export async function listSnapshots(
+  dependencies: StepDependencies,
+  target: BackupTarget,
+  volume: string,
+  onNodeId?: string,
+): Promise<readonly Snapshot[]> {
+  const { store } = dependencies;
+  const nodeId = onNodeId ?? store.view((read) => readyHolder(read, volume)) ?? dependencies.nodeId;
+  const repository = store.view((read) => repositoryOf(read, target, volume));
+  return (await runErrand(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }])).snapshots;
+}
+
+function readyHolder(read: StoreReader, volume: string): string | undefined {
+  const node = read.get("node", PINS.get(read, volume)?.nodeId ?? "");
+  return node?.status?.state === NodeState.READY && backupNodeProblem(node) === undefined ? node.id : undefined;
+}
+
+/**
+ * Has a node take steps for a client's call. They are not recorded, because the client asks again when the leader changes.
+ * @returns the answer to the last
+ * @throws StatusError (FAILED_PRECONDITION)
+ */
+export async function runErrand(
+  { store, caller, random }: StepDependencies,
+  place: { readonly nodeId: string; readonly volume: string; readonly repository: Repository },
+  steps: readonly Step[],
+): Promise<ResticStepResponse> {
+  const request = { ...place, runId: newObjectId(random) };
+  const limitMs = store.clock.now() + ERRAND_LIMIT_MS;
+  const late = `the repository did not answer within ${ERRAND_LIMIT_MS / 1000} s: check that the node reaches it`;
+  try {
+    let answer: ResticStepResponse | undefined;
+    for (const step of steps) {
+      do {
+        if (store.clock.now() > limitMs) throw new StatusError(status.DEADLINE_EXCEEDED, late);
+        answer = await caller.ask(ResticService.step, { ...request, step }, CALL_TIMEOUT_MS);
+      } while (!answer.isDone);
+    }
+    return answer!;
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    throw failedPrecondition(
+      nodeError(
+        store.view((read) => nodeNameOf(read, place.nodeId)),
+        error,
+      ),
+    );
+  } finally {
+    const end = { ...request, repository: undefined, step: { $case: "end", value: {} } } as const;
+    // A node that misses this forgets an idle run by itself.
+    caller.ask(ResticService.step, end, CALL_TIMEOUT_MS).catch(() => {});
+  }
+}

@@ -1,0 +1,41 @@
+/** The records of backups in the store: targets, runs, and what is known of each repository. */
+import {
+  BackupRecord,
+  BackupRun,
+  BackupTarget,
+  BackupRun_Phase as Phase,
+} from "../../api/generated/tswarm/v1/backups.js";
+import type { StoreReader } from "../../store/tables.js";
+import { Records } from "../resource-records.js";
+
+/** What is backed up, and where to. It has a repository of its own. */
+export interface Subject {
+  /** Empty for the cluster's own state. */
+  readonly volume: string;
+  readonly target: string;
+}
+
+export const TARGETS = new Records("tswarm.backup-target", "tswarm.v1.BackupTarget", BackupTarget, ({ name }) => name);
+export const RUNS = new Records("tswarm.backup-run", "tswarm.v1.BackupRun", BackupRun, ({ id }) => id);
+export const BACKUPS = new Records<BackupRecord>("tswarm.backup", "tswarm.v1.BackupRecord", BackupRecord, subjectKey);
+
+export function subjectKey({ volume, target }: Subject): string {
+  return `${target}/${volume}`;
+}
+
+export function subjectText({ volume }: Pick<Subject, "volume">): string {
+  return volume === "" ? "the cluster's state" : `volume ${volume}`;
+}
+
+/** Returns the stored record, or a new one. */
+export function recordOf(read: StoreReader, { volume, target }: Subject): BackupRecord {
+  return BACKUPS.get(read, subjectKey({ volume, target })) ?? BackupRecord.fromPartial({ volume, target });
+}
+
+export function newestRun(read: StoreReader, { runIds }: BackupRecord): BackupRun | undefined {
+  return RUNS.get(read, runIds[0] ?? "");
+}
+
+export function isRunning({ phase }: BackupRun): boolean {
+  return phase <= Phase.PRUNING;
+}

@@ -1,0 +1,48 @@
+/** Finds the target of a volume, and what opens its repository there. The functions read the store and nothing else. */
+import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
+import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
+import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { BackupSettingError, repositoryAt } from "../../model/backups/repository.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+import { chosenTarget, volumePolicies } from "./policies.js";
+import { BACKUPS, TARGETS } from "./records.js";
+
+/**
+ * Returns the target that is asked for; else the one that the volume's labels name, the only one that has its backups, or the only one.
+ * @param volume empty for the cluster's own state
+ * @throws StatusError
+ */
+export function targetFor(read: StoreReader, volume: string, asked = ""): BackupTarget {
+  const used = BACKUPS.all(read).filter((record) => record.volume === volume && record.last);
+  const labelled = volumePolicies(read).get(volume)?.labels[BACKUP_LABELS.target]?.trim();
+  const named = asked || labelled || (used.length === 1 ? used[0]!.target : "");
+  const { target, problem } = chosenTarget(read, named);
+  if (problem === "") return TARGETS.get(read, target)!;
+  throw named === "" ? failedPrecondition(problem) : notFound(problem);
+}
+
+/** @param volume empty for the cluster's own state @throws StatusError when a secret of the target is missing or unfit */
+export function repositoryOf(read: StoreReader, target: BackupTarget, volume: string): Repository {
+  const { repository: location, passwordSecret, environmentSecret, fileSecrets, options } = target;
+  const dataOf = (name: string) => secretNamed(read, name).spec!.data;
+  const key = dataOf(passwordSecret);
+  const environment = environmentSecret === "" ? undefined : dataOf(environmentSecret);
+  const files = Object.fromEntries(Object.entries(fileSecrets).map(([purpose, name]) => [purpose, dataOf(name)]));
+  try {
+    return repositoryAt({ location, key, environment, files, options }, volume);
+  } catch (error) {
+    throw error instanceof BackupSettingError ? invalidArgument(error.message) : error;
+  }
+}
+
+/** @throws StatusError */
+export function secretNamed(read: StoreReader, name: string): Secret {
+  const [secret] = read.find("secret", "name", nameKey(name));
+  if (!secret) throw notFound(`secret ${name} not found: create it with "tsctl secret create"`);
+  if (secret.spec?.driver?.name || secret.spec?.templating?.name) {
+    throw invalidArgument(`secret ${name} has a driver or is a template, and a backup target needs a plain one`);
+  }
+  return secret;
+}

@@ -1,0 +1,111 @@
+/** Runs all recorded operations of one kind while this manager leads, each at its own pace. */
+import type { Log } from "../../log/log.js";
+import type { Store } from "../../store/store.js";
+import type { Records } from "../resource-records.js";
+import { isTermOver } from "../write-error.js";
+
+/** The pause after an unexpected error: short, because a service may be stopped, and long enough not to flood the log. */
+const RETRY_MS = 1000;
+
+export interface Operation {
+  /**
+   * Does the next thing that the operation needs.
+   * @returns how long to pause before the next call, unless its record changes; undefined when nothing is left to do
+   */
+  advance(): Promise<number | undefined>;
+}
+
+interface Dependencies {
+  readonly store: Store;
+  readonly log: Log;
+}
+
+interface Running<Run> {
+  readonly run: Run;
+  ended: Promise<void>;
+  hasChanged: boolean;
+  wake: () => void;
+}
+
+export class OperationDriver<Value extends { readonly id: string }, Run extends Operation> {
+  readonly #deps: Dependencies;
+  readonly #records: Records<Value>;
+  readonly #what: string;
+  readonly #newRun: (id: string) => Run;
+  readonly #running = new Map<string, Running<Run>>();
+  #endWatch: () => void = () => {};
+  #isStopped = false;
+
+  /** @param what the kind of operation, for the log */
+  constructor(dependencies: Dependencies, records: Records<Value>, what: string, newRun: (id: string) => Run) {
+    this.#deps = dependencies;
+    this.#records = records;
+    this.#what = what;
+    this.#newRun = newRun;
+  }
+
+  start(): void {
+    const records = this.#records;
+    const { seen, end } = this.#deps.store.viewAndWatch(
+      (read) => records.all(read),
+      [{ kind: "resource", index: "kind", key: records.kind }],
+      (events) => {
+        for (const event of events) {
+          if (event.kind !== "resource") continue;
+          const { id } = records.of(event.object);
+          if (event.action === "create") this.#begin(id);
+          else this.#notify(id);
+        }
+      },
+    );
+    this.#endWatch = end;
+    for (const { id } of seen) this.#begin(id);
+  }
+
+  /** Resolves when no operation does anything any more. The calls to nodes must have been ended before. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#endWatch();
+    const running = [...this.#running.values()];
+    for (const { wake } of running) wake();
+    await Promise.all(running.map(({ ended }) => ended));
+  }
+
+  get(id: string): Run | undefined {
+    return this.#running.get(id)?.run;
+  }
+
+  #begin(id: string): void {
+    const running = { run: this.#newRun(id), ended: Promise.resolve(), hasChanged: false, wake: () => {} };
+    this.#running.set(id, running);
+    running.ended = this.#drive(running).finally(() => this.#running.delete(id));
+  }
+
+  #notify(id: string): void {
+    const running = this.#running.get(id);
+    if (!running) return;
+    running.hasChanged = true;
+    running.wake();
+  }
+
+  async #drive(running: Running<Run>): Promise<void> {
+    const { store, log } = this.#deps;
+    await store.turns.next();
+    while (!this.#isStopped) {
+      running.hasChanged = false;
+      const pauseMs = await running.run.advance().catch((error: unknown) => {
+        if (!isTermOver(error)) log(`${this.#what}: ${error}`, "warning");
+        return RETRY_MS;
+      });
+      if (pauseMs === undefined || this.#isStopped) return;
+      if (pauseMs === 0 || running.hasChanged) continue;
+      await new Promise<void>((resolve) => {
+        const cancel = store.clock.after(pauseMs, resolve);
+        running.wake = () => {
+          cancel();
+          resolve();
+        };
+      });
+    }
+  }
+}
