@@ -3,6 +3,7 @@
  * in the module that the entry loads, so that a command line pays only for the command that it names.
  */
 import type { Command } from "commander";
+import { BACKUP_TARGET_GROUP } from "./backup-target/commands.js";
 import { CLUSTER_GROUP } from "./cluster/commands.js";
 import {
   addGlobalFlagsBelow,
@@ -42,6 +43,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     NETWORK_GROUP,
     INGRESS_GROUP,
     VOLUME_GROUP,
+    BACKUP_TARGET_GROUP,
     IMAGE_GROUP,
     SECRET_GROUP,
     CONFIG_GROUP,
@@ -69,8 +71,8 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
   ],
   "Managers:": [
     {
-      usage: "backup <file>",
-      summary: "Back up this manager to an encrypted file",
+      usage: "backup [file]",
+      summary: "Back up the cluster's state to a file or a target",
       load: async () => (await import("./backup/write.js")).BACKUP_COMMAND,
     },
     DEBUG_GROUP,

@@ -9,8 +9,9 @@ import { ArchiveWriter } from "../../security/at-rest/sealed-archive.js";
 import { textFileAt } from "../../security/at-rest/text-file.js";
 import { formatUnlockKey, makeKek } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
+import { addRunFlags, runBackup } from "../backup-target/run.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError } from "../failure.js";
+import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -56,21 +57,37 @@ const writeBackup: Action = async (invocation) => {
   return undefined;
 };
 
+/** Leaves the backup to the leader when it goes to a target. */
+const backUp: Action = async (invocation) => {
+  const flags = new FlagReader(invocation.flags);
+  const target = flags.value("--target", nonEmpty);
+  if ((target === undefined) === (invocation.args.length === 0))
+    throw new UsageError("specify either FILE or --target");
+  if (target === undefined) {
+    flags.refuse(["--cancel", "--detach", "--quiet"], "requires --target");
+    return writeBackup(invocation);
+  }
+  flags.refuse(["--key-file"], "cannot be combined with --target, which has its recovery key");
+  return runBackup(invocation, { volume: "", target });
+};
+
 /** Defines `tsctl backup` and its flags. */
 export const BACKUP_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--key-file <path>", "File with the encryption key, created if missing (default: print a new key)")
-      .addHelpText(
-        "after",
-        `
+      .option("--target <backup-target>", "Back up to a backup target instead of a file");
+    addRunFlags(command).addHelpText(
+      "after",
+      `
 The manager keeps running during the backup. To restore it, run "tswarmd restore" on a host that is not part of a swarm: see "Backup and restore" in docs/raft.md.
 
-Example:
+Examples:
+  tsctl backup --target offsite
   tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
-      );
+    );
   },
-  run: writeBackup,
+  run: backUp,
 };
 
 /** Makes a temporary folder beside the target. @throws CommandError */

@@ -18,7 +18,7 @@ Examples:
     {
       usage: "names <kind>",
       summary: "List object names for the completion scripts",
-      details: "KIND is node, service, network, volume, task, secret, config or stack",
+      details: "KIND is node, service, network, volume, task, secret, config, stack or backup-target",
       load: async () => (await import("./names.js")).COMPLETION_NAMES_COMMAND,
     },
   ],

@@ -2,7 +2,17 @@
 import type { Argument, Command, Option } from "commander";
 import { ALGORITHMS, DRIVER_CHOICES } from "../../model/load-balancing.js";
 
-export const NAMED_KINDS = ["node", "service", "network", "volume", "task", "secret", "config", "stack"] as const;
+export const NAMED_KINDS = [
+  "node",
+  "service",
+  "network",
+  "volume",
+  "task",
+  "secret",
+  "config",
+  "stack",
+  "backup-target",
+] as const;
 /** The kinds of objects whose names tsctl looks up while a person types. */
 export type NamedKind = (typeof NAMED_KINDS)[number];
 
@@ -112,7 +122,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--update-failure-action": ["pause", "continue", "rollback"],
   "--rollback-failure-action": ["pause", "continue"],
   role: ["worker", "manager"],
-  kind: ["node", "service", "network", "volume", "task", "secret", "config", "stack"],
+  kind: ["node", "service", "network", "volume", "task", "secret", "config", "stack", "backup-target"],
 };
 
 /** Returns the words that a flag or an argument accepts. @param name the name of a flag, `--format`, or of an argument, `role` */

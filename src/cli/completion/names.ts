@@ -1,3 +1,4 @@
+import { findBackups } from "../../client/backups/calls.js";
 import type { Connection } from "../../client/connection.js";
 import {
   listConfigs,
@@ -32,6 +33,7 @@ const NAMES: Readonly<Record<NamedKind, (connection: Connection) => Promise<read
   task: async (connection) => (await listTasks(connection)).map(taskName),
   stack: async (connection) =>
     (await listServices(connection)).flatMap(({ spec }) => spec?.annotations?.labels[STACK_LABEL] ?? []),
+  "backup-target": async (connection) => (await findBackups(connection))?.targets.map(({ name }) => name) ?? [],
 };
 
 /** Implements `tsctl completion names KIND`, which prints the names that shells offer while a person types, one in a line. */

@@ -27,6 +27,16 @@ export const VOLUME_GROUP: GroupEntry = {
       load: async () => (await import("./move.js")).VOLUME_MOVE_COMMAND,
     },
     {
+      usage: "backup <volume>",
+      summary: "Back up a volume now",
+      load: async () => (await import("./backup.js")).VOLUME_BACKUP_COMMAND,
+    },
+    {
+      usage: "backups <volume>",
+      summary: "List the backups of a volume",
+      load: async () => (await import("./backup.js")).VOLUME_BACKUPS_COMMAND,
+    },
+    {
       usage: "pin <volume>",
       summary: "Choose which copy of a volume tasks use",
       load: async () => (await import("./pin.js")).VOLUME_PIN_COMMAND,

@@ -1,0 +1,127 @@
+/** Implements `tsctl backup-target create` and `update`. The leader checks the values, and tries them on the repository. */
+import type { Command } from "commander";
+import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
+import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
+import { UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action, Invocation } from "../invocation.js";
+import { printChanged } from "../render/list.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { splitPair } from "../values/pair.js";
+import { targetNamed } from "./targets.js";
+
+const createTarget: Action = async (invocation) => {
+  const name = nonEmpty(invocation.args[0] ?? "", "NAME");
+  const target = readChange(new FlagReader(invocation.flags))(BackupTarget.fromPartial({ name }));
+  if (target.repository === "") {
+    throw new UsageError("--repository is required: a location as restic takes it, such as s3:HOST/BUCKET");
+  }
+  if (target.passwordSecret === "") {
+    throw new UsageError('--password-secret is required: store a recovery key with "tsctl secret create", and name it');
+  }
+  await putTarget(invocation, target, false);
+  const { passwordSecret, clusterSchedule, timeZone } = target;
+  const state =
+    clusterSchedule === ""
+      ? "the cluster's state is not backed up without --cluster-schedule"
+      : `the cluster's state is backed up at "${clusterSchedule}" (${timeZone || "UTC"})`;
+  const key = `keep a copy of the recovery key (secret ${passwordSecret}) outside the cluster, or its backups are lost with it`;
+  invocation.terminal.writeError(`${visible(`${key}; ${state}`)}\n`);
+  return undefined;
+};
+
+const updateTarget: Action = async (invocation) => {
+  const change = readChange(new FlagReader(invocation.flags));
+  const stored = targetNamed(await getBackups(await invocation.connect()), invocation.args[0] ?? "");
+  await putTarget(invocation, change(stored), true);
+  return undefined;
+};
+
+async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
+  const connection = await invocation.connect();
+  const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);
+  printWarnings(invocation.terminal, (await requireBackups("using backups", call)).warnings);
+  printChanged(invocation, [{ id: target.name, name: target.name }], "name");
+}
+
+/** Reads all flags before anything is sent. @throws UsageError */
+function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
+  const text = (flag: string) => flags.value(flag, (value) => value);
+  const [repository, passwordSecret] = ["--repository", "--password-secret"].map((flag) => flags.value(flag, nonEmpty));
+  const changeFiles = readMapChange(flags, "--file-secret", "PURPOSE=SECRET");
+  const changeOptions = readMapChange(flags, "--option", "KEY=VALUE");
+  return (target) => ({
+    name: target.name,
+    repository: repository ?? target.repository,
+    passwordSecret: passwordSecret ?? target.passwordSecret,
+    environmentSecret: text("--env-secret") ?? target.environmentSecret,
+    fileSecrets: changeFiles(target.fileSecrets),
+    options: changeOptions(target.options),
+    clusterSchedule: text("--cluster-schedule") ?? target.clusterSchedule,
+    timeZone: text("--time-zone") ?? target.timeZone,
+    clusterKeep: text("--cluster-keep") ?? target.clusterKeep,
+  });
+}
+
+type Pairs = Record<string, string>;
+
+/** Reads a repeatable flag of pairs, and its counterpart with -rm. */
+function readMapChange(flags: FlagReader, flag: string, form: string): (stored: Pairs) => Pairs {
+  const added = new Map<string, string>();
+  for (const text of flags.texts(flag)) {
+    const [key, value] = splitPair(text);
+    if (key === "" || !value) throw new UsageError(`${flag}: "${text}" is not ${form}`);
+    if (added.has(key)) throw new UsageError(`${flag}: ${key} is specified twice`);
+    added.set(key, value);
+  }
+  const removed = flags.values(`${flag}-rm`, nonEmpty);
+  return (stored) => {
+    const absent = removed.find((key) => !Object.hasOwn(stored, key));
+    if (absent !== undefined) throw new UsageError(`${flag}-rm: the target has no ${absent}`);
+    return Object.fromEntries([...Object.entries(stored).filter(([key]) => !removed.includes(key)), ...added]);
+  };
+}
+
+function addTargetFlags(command: Command): Command {
+  return command
+    .option("--repository <location>", "Location of the repositories, in restic's syntax")
+    .option("--password-secret <secret>", "Secret with the recovery key")
+    .option("--env-secret <secret>", "Secret with NAME=value lines for restic's environment")
+    .option("--file-secret <purpose=secret>", "Give restic a secret as a file (repeatable)", repeated)
+    .option("-o, --option <key=value>", "Set an extended option of restic (repeatable)", repeated)
+    .option("--cluster-schedule <cron>", "When to back up the cluster's state (default: never)")
+    .option("--time-zone <zone>", "Time zone of that schedule (default: UTC)")
+    .option("--cluster-keep <rules>", "Which backups of the cluster's state to keep");
+}
+
+/** Defines `tsctl backup-target create` and its flags. */
+export const TARGET_CREATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    addTargetFlags(command).addHelpText(
+      "after",
+      `
+Each volume, and the cluster's state, gets a restic repository of its own below the location, with a password that is derived from the recovery key. Keep a copy of that key outside the cluster.
+
+Example:
+  openssl rand -hex 32 > recovery.key
+  tsctl secret create recovery-key recovery.key
+  tsctl secret create s3-keys s3.env
+  tsctl backup-target create offsite --repository s3:s3.example.com/shop \\
+    --password-secret recovery-key --env-secret s3-keys \\
+    --cluster-schedule '0 4 * * *'`,
+    );
+  },
+  run: createTarget,
+};
+
+/** Defines `tsctl backup-target update` and its flags. */
+export const TARGET_UPDATE_COMMAND: CommandDefinition = {
+  configure(command) {
+    addTargetFlags(command)
+      .option("--file-secret-rm <purpose>", "Remove a file (repeatable)", repeated)
+      .option("--option-rm <key>", "Remove an option (repeatable)", repeated);
+  },
+  run: updateTarget,
+};

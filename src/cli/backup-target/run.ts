@@ -1,0 +1,147 @@
+/** Starts, follows and cancels a backup, for `tsctl volume backup` and `tsctl backup --target`. */
+import type { Command } from "commander";
+import { type BackupRun, BackupsService, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { followRun, untilRunning } from "../../client/backups/follow-run.js";
+import { type BackupSubject, backupCommand, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
+import type { Connection } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { nameList } from "../../client/name-list.js";
+import { listServices, serviceName } from "../../client/objects.js";
+import { patientConnection } from "../../client/patient-connection.js";
+import type { PollOptions } from "../../client/poll.js";
+import { hasRunEnded, isFinalPass, wasCancelled } from "../../model/backups/health.js";
+import { isJob } from "../../model/service-spec.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { formatRoughSize } from "../values/amount.js";
+import { RunDisplay } from "./run-display.js";
+import { snapshotJson } from "./snapshots.js";
+
+/** Adds the flags that {@link runBackup} reads. */
+export function addRunFlags(command: Command): Command {
+  return command
+    .option("--cancel", "Cancel the backup in progress")
+    .option("-d, --detach", "Exit immediately instead of waiting for the backup to finish")
+    .option("-q, --quiet", "Suppress progress output");
+}
+
+/** Makes a backup, or joins the one that is under way. Without --detach it returns only when the backup exists. */
+export async function runBackup(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
+  const { flags, settings, terminal } = invocation;
+  const connection = await invocation.connect();
+  if (flags.cancel === true) return cancelBackup(invocation, connection, subject);
+  const call = connection.call(BackupsService.startBackup, subject, settings.longTimeoutMs);
+  const started = await requireBackups(`backing up ${subjectText(subject)}`, call);
+  const what = `backing up ${subjectText(started)}${started.nodeName && ` on ${started.nodeName}`} to ${started.target}`;
+  if (flags.detach === true) {
+    tell(invocation, `${what}; ${runCommands(started)}`);
+    if (settings.format === "json") printJson(invocation, []);
+    return undefined;
+  }
+  tell(invocation, what);
+  const snapshot = await waitForBackup(invocation, connection, started);
+  const size = snapshot.bytes > 0 ? ` (${formatRoughSize(snapshot.bytes)})` : "";
+  tell(invocation, `${subjectText(started)} is backed up to ${started.target}${size}`);
+  if (settings.format === "json") printJson(invocation, [snapshotJson(started, snapshot)]);
+  else terminal.write(`${visible(shortSnapshotId(snapshot))}\n`);
+  return undefined;
+}
+
+/** Ctrl-C ends the waiting, not the backup. @throws CommandError unless the backup is known to exist */
+async function waitForBackup(invocation: Invocation, manager: Connection, started: BackupRun): Promise<Snapshot> {
+  const { terminal, settings, flags } = invocation;
+  const interrupt = new AbortController();
+  const restore = terminal.onInterrupt(() => interrupt.abort());
+  const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
+  const connection = patientConnection(manager, options);
+  const display = flags.quiet === true ? undefined : new RunDisplay(terminal);
+  const what = `the backup of ${subjectText(started)}`;
+  let stop: Stop | undefined;
+  let run = started;
+  try {
+    run = await followRun(connection, run, options, isDecided, async (now, progress) => {
+      if (isFinalPass(now)) stop ??= await stopOf(connection, now, isFinalPass(started) ? undefined : terminal.now());
+      display?.show(now, progress, stop?.names ?? "");
+    });
+    if (run.phase !== Phase.FAILED) {
+      await waitForServices(invocation, connection, stop ?? (await stopOf(connection, run, undefined)), options);
+      run = await followRun(connection, run, options, hasRunEnded, (now) => display?.show(now, undefined, ""));
+      if (run.error !== "") printWarnings(terminal, [`old backups were not removed: ${run.error}`]);
+    }
+  } catch (error) {
+    const outcome = run.snapshot ? `${what} is complete` : `${what} continues; ${runCommands(started)}`;
+    if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome}`, ExitCode.interrupted);
+    if (!(error instanceof ClientError)) throw error;
+    if (!run.snapshot) throw new CommandError(`${error.message}; ${outcome}`);
+    printWarnings(terminal, [`${error.message}; ${outcome}`]);
+  } finally {
+    restore();
+  }
+  if (wasCancelled(run)) throw new CommandError(`${what} was cancelled`);
+  if (run.phase === Phase.FAILED || !run.snapshot) throw new CommandError(`${what} failed: ${run.error}`);
+  return run.snapshot;
+}
+
+function isDecided(run: BackupRun): boolean {
+  return run.phase === Phase.PRUNING || hasRunEnded(run);
+}
+
+/** The services that are stopped for the final pass. Jobs are left out, since they need not run again. */
+interface Stop {
+  readonly ids: readonly string[];
+  readonly names: string;
+  /** Undefined unless this command saw it begin. */
+  readonly sinceMs: number | undefined;
+}
+
+async function stopOf(connection: Connection, { serviceIds }: BackupRun, sinceMs: number | undefined): Promise<Stop> {
+  const listed = serviceIds.length > 0 ? await listServices(connection, { idPrefixes: serviceIds }) : [];
+  const services = listed.filter(({ spec }) => !isJob(spec));
+  return { ids: services.map(({ id }) => id), names: nameList(services.map(serviceName)), sinceMs };
+}
+
+async function waitForServices(
+  invocation: Invocation,
+  connection: Connection,
+  { ids, names, sinceMs }: Stop,
+  options: PollOptions,
+): Promise<void> {
+  if (ids.length === 0) return;
+  const [runs, is] = ids.length === 1 ? ["runs", "is"] : ["run", "are"];
+  if (await untilRunning(connection, ids, options)) {
+    const span = sinceMs === undefined ? "" : `, after ${((options.now() - sinceMs) / 1000).toFixed(1)} s`;
+    tell(invocation, `  ${names} ${runs} again${span}`);
+  } else printWarnings(invocation.terminal, [`${names} ${is} not running yet: see "tsctl why"`]);
+}
+
+async function cancelBackup(invocation: Invocation, manager: Connection, subject: BackupSubject): Promise<undefined> {
+  const { terminal, settings, flags } = invocation;
+  const running = (await getBackups(manager)).statuses
+    .flatMap(({ run }) => (run && !hasRunEnded(run) ? run : []))
+    .find(({ volume, target }) => volume === subject.volume && [target, ""].includes(subject.target));
+  if (!running) throw new CommandError(`${subjectText(subject)} is not being backed up`);
+  let run = await manager.call(BackupsService.cancelBackupRun, { id: running.id });
+  if (flags.detach !== true) {
+    const options = { now: terminal.now, signal: new AbortController().signal, waitTimeoutMs: settings.waitTimeoutMs };
+    run = await followRun(patientConnection(manager, options), run, options, isDecided);
+  }
+  if (run.snapshot) throw new CommandError(`the backup of ${subjectText(subject)} is complete already`);
+  tell(invocation, `the backup of ${subjectText(subject)} was cancelled; earlier backups are kept`);
+  if (settings.format === "json") printJson(invocation, []);
+  return undefined;
+}
+
+/** Says how a backup that goes on is watched and ended. */
+function runCommands(run: BackupRun): string {
+  const list = run.volume === "" ? "tsctl backup-target ls" : "tsctl volume ls";
+  return `see "${list}", or cancel it with "${backupCommand(run)} --cancel"`;
+}
+
+function tell({ terminal, flags }: Invocation, text: string): void {
+  if (flags.quiet !== true) terminal.writeError(`${visible(text)}\n`);
+}

@@ -1,0 +1,50 @@
+/** Implements `tsctl volume backups` and `tsctl backup-target backups`, which read a repository. */
+import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
+import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { requireBackups } from "../../client/backups/calls.js";
+import { type BackupSubject, consistencyText, shortSnapshotId } from "../../client/backups/wording.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { nonEmpty } from "../flag-reader.js";
+import type { Invocation } from "../invocation.js";
+import { addListFlags, printList } from "../render/list.js";
+import { timeAgo, timestampText } from "../render/time-ago.js";
+import { formatRoughSize } from "../values/amount.js";
+
+/** Prints the backups, the newest first. */
+export async function printSnapshots(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
+  const connection = await invocation.connect();
+  const call = connection.call(BackupsService.listSnapshots, subject, invocation.settings.longTimeoutMs);
+  const { target, snapshots } = await requireBackups("listing backups", call);
+  const nowMs = invocation.terminal.now();
+  await printList(invocation, {
+    rows: snapshots.toReversed(),
+    id: ({ id }) => id,
+    columns: [
+      { title: "ID", value: (row) => (invocation.flags.trunc === false ? row.id : shortSnapshotId(row)) },
+      { title: "TIME", value: ({ time }) => utcText(timestampMs(time)) },
+      { title: "AGE", value: ({ time }) => timeAgo(time, nowMs).replace(/ ago$/, "") },
+      { title: "SIZE", value: ({ bytes }) => (bytes > 0 ? formatRoughSize(bytes) : ""), align: "right" },
+      ...(subject.volume === "" ? [] : [{ title: "CONSISTENCY", value: consistencyText }]),
+      { title: "NODE", value: ({ nodeName }) => nodeName },
+    ],
+    json: (snapshot) => snapshotJson({ ...subject, target }, snapshot),
+  });
+  return undefined;
+}
+
+/** The keys are documented and must not change. */
+export function snapshotJson({ volume, target }: BackupSubject, snapshot: Snapshot): Record<string, unknown> {
+  const { id, time, bytes, nodeName } = snapshot;
+  const consistency = consistencyText(snapshot);
+  return { id, volume, target, time: timestampText(time), consistency, sizeBytes: bytes, node: nodeName };
+}
+
+/** Defines `tsctl backup-target backups` and its flags. */
+export const TARGET_BACKUPS_COMMAND: CommandDefinition = {
+  configure: addListFlags,
+  run(invocation) {
+    const [name] = invocation.args;
+    return printSnapshots(invocation, { volume: "", target: name === undefined ? "" : nonEmpty(name, "TARGET") });
+  },
+};

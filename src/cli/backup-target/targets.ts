@@ -1,0 +1,123 @@
+/** Implements `tsctl backup-target ls`, `inspect` and `rm`. */
+import {
+  type BackupOverview,
+  type BackupStatus,
+  BackupsService,
+  type BackupTarget,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { NotFoundError } from "../../client/failure.js";
+import { byName } from "../../client/objects.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { inspectEach } from "../inspect.js";
+import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
+import { removeAction } from "../remove.js";
+import { addListFlags, printList, printRemarks } from "../render/list.js";
+import { renderSections } from "../render/sections.js";
+import { cutTo } from "../render/table.js";
+import { labelLines } from "../render/words.js";
+import { backupCell, statusJson, statusSections, troubleLines } from "./status-text.js";
+
+/** A target with what is backed up to it. */
+interface Row extends BackupTarget {
+  readonly cluster: BackupStatus | undefined;
+  readonly volumes: readonly BackupStatus[];
+}
+
+/** @throws NotFoundError */
+export function targetNamed({ targets }: BackupOverview, name: string): BackupTarget {
+  const target = targets.find((one) => one.name === name);
+  if (!target) throw new NotFoundError(`no such backup target: ${name || "the argument is empty"}`);
+  return target;
+}
+
+function rowOf({ statuses }: BackupOverview, target: BackupTarget): Row {
+  const own = statuses.filter((status) => status.target === target.name).sort((a, b) => byName(a.volume, b.volume));
+  return {
+    ...target,
+    cluster: own.find(({ volume }) => volume === ""),
+    volumes: own.filter(({ volume }) => volume !== ""),
+  };
+}
+
+/** The keys are documented and must not change. */
+function rowJson({ cluster, volumes, ...target }: Row): Record<string, unknown> {
+  return { ...target, clusterBackup: statusJson(cluster), volumes: volumes.map(({ volume }) => volume) };
+}
+
+const listTargets: Action = async (invocation) => {
+  const overview = await getBackups(await invocation.connect());
+  const rows = overview.targets.map((target) => rowOf(overview, target)).sort((a, b) => byName(a.name, b.name));
+  const nowMs = invocation.terminal.now();
+  await printList(invocation, {
+    rows,
+    id: ({ name }) => name,
+    columns: [
+      { title: "NAME", value: ({ name }) => name },
+      {
+        title: "REPOSITORY",
+        value: ({ repository }) => repository,
+        narrow: ({ repository }, cells) => cutTo(repository, cells),
+      },
+      { title: "VOLUMES", value: ({ volumes }) => String(volumes.length), align: "right" },
+      { title: "CLUSTER SCHEDULE", value: ({ clusterSchedule }) => clusterSchedule },
+      { title: "CLUSTER BACKUP", value: ({ cluster }) => backupCell(cluster, nowMs) },
+    ],
+    json: rowJson,
+  });
+  printRemarks(invocation, troubleLines(rows.flatMap(({ cluster }) => cluster ?? [])), "tsctl backup-target ls");
+  return undefined;
+};
+
+/** Defines `tsctl backup-target ls` and its flags. */
+export const TARGET_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listTargets };
+
+const inspectTargets: Action = async (invocation) => {
+  const overview = await getBackups(await invocation.connect());
+  return inspectEach<Row>(invocation, {
+    find: async (name) => rowOf(overview, targetNamed(overview, name)),
+    toJson: rowJson,
+    shape: (row) => ({
+      Name: row.name,
+      Repository: row.repository,
+      PasswordSecret: row.passwordSecret,
+      EnvironmentSecret: row.environmentSecret,
+      FileSecrets: new Map(Object.entries(row.fileSecrets)),
+      Options: new Map(Object.entries(row.options)),
+      ClusterSchedule: row.clusterSchedule,
+      TimeZone: row.timeZone,
+      ClusterKeep: row.clusterKeep,
+    }),
+    describe: async (row) => describe(row, invocation.terminal.now()),
+  });
+};
+
+function describe(row: Row, nowMs: number): string {
+  const { cluster, clusterKeep } = row;
+  return renderSections([
+    ["Name", row.name],
+    ["Repository", row.repository],
+    ["Password secret", row.passwordSecret],
+    ["Environment secret", row.environmentSecret],
+    ["File secrets", labelLines(row.fileSecrets)],
+    ["Options", labelLines(row.options)],
+    ["Cluster's state", cluster ? [["Keep", clusterKeep], ...statusSections(cluster, nowMs)] : "not backed up"],
+    ["Volumes", row.volumes.map((status) => [status.volume, backupCell(status, nowMs)] as const)],
+  ]);
+}
+
+/** Defines `tsctl backup-target inspect` and its flags. */
+export const TARGET_INSPECT_COMMAND: CommandDefinition = { configure: withTemplates, run: inspectTargets };
+
+/** Defines `tsctl backup-target rm` and its flags. */
+export const TARGET_RM_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("-f, --force", "Also remove a target to which volumes are backed up");
+  },
+  run: removeAction(async (connection, name, { force }) => {
+    const call = connection.call(BackupsService.removeTarget, { name, force: force === true });
+    await requireBackups("using backups", call);
+    return { id: name, name };
+  }),
+};

@@ -1,0 +1,87 @@
+/** Describes backups, and what is wrong with them, in the same words for all commands and views. This module is pure. */
+import {
+  type BackupOverview,
+  type BackupStatus,
+  BackupRun_Phase as Phase,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { backupState, hasRunEnded } from "../../model/backups/health.js";
+import { tsctl } from "../diagnosis/wording.js";
+import type { KnownVolume } from "../volumes/volume-states.js";
+
+/** What is backed up, and where to. An empty volume stands for the cluster's state. */
+export type BackupSubject = Pick<BackupStatus, "volume" | "target">;
+
+/** As in restic's own lists. */
+const SHORT_ID_LENGTH = 8;
+
+export function subjectText({ volume }: Pick<BackupSubject, "volume">): string {
+  return volume === "" ? "the cluster's state" : `volume ${volume}`;
+}
+
+export function shortSnapshotId({ id }: Snapshot): string {
+  return id.slice(0, SHORT_ID_LENGTH);
+}
+
+/** The words are documented and must not change. */
+export function consistencyText({ consistency }: Snapshot): string {
+  return Consistency[consistency]?.replace("CONSISTENCY_", "").toLowerCase() ?? "unknown";
+}
+
+/** Writes the command that starts a backup now. */
+export function backupCommand({ volume, target }: BackupSubject): string {
+  return volume === "" ? tsctl("backup --target", target) : tsctl("volume backup", volume);
+}
+
+/** Returns the statuses of volumes, by their names. */
+export function volumeStatuses(overview: BackupOverview | undefined): ReadonlyMap<string, BackupStatus> {
+  return new Map(overview?.statuses.flatMap((status) => (status.volume === "" ? [] : [[status.volume, status]])));
+}
+
+/** Returns the status of a copy of a volume. Where the volume is pinned, its other copies are not backed up. */
+export function statusOfCopy(
+  statuses: ReadonlyMap<string, BackupStatus>,
+  { name, holder, isHolder }: KnownVolume,
+): BackupStatus | undefined {
+  return isHolder || holder === "" ? statuses.get(name) : undefined;
+}
+
+export interface BackupTrouble {
+  readonly kind: "invalid" | "failed" | "overdue" | "unpruned";
+  /** "its backup has failed". */
+  readonly summary: string;
+  readonly cause: string;
+  readonly command: string;
+  readonly sinceMs: number | undefined;
+}
+
+/** Says what needs the operator; undefined when nothing does. */
+export function backupTrouble(status: BackupStatus): BackupTrouble | undefined {
+  const { volume, target, run, last, schedule } = status;
+  const state = backupState(status);
+  const kept = last ? `the last backup is from ${utcText(timestampMs(last.time))}` : "there is no backup yet";
+  const inspect = volume === "" ? tsctl("backup-target inspect", target) : tsctl("volume inspect", volume);
+  const [command, sinceMs] = [backupCommand(status), timestampMs(run?.since) || undefined];
+  if (state === "invalid") {
+    return { kind: state, summary: "it is not backed up", cause: status.problem, command: inspect, sinceMs: undefined };
+  }
+  if (state === "failed") {
+    return { kind: state, summary: "its backup has failed", cause: `${run?.error}; ${kept}`, command, sinceMs };
+  }
+  if (state === "overdue") {
+    const running = run && !hasRunEnded(run) ? `; a run began at ${utcText(timestampMs(run.started))}` : "";
+    const cause = `its schedule is "${schedule}", and ${kept}${running}`;
+    return { kind: state, summary: "its backup is overdue", cause, command, sinceMs: undefined };
+  }
+  if (run?.phase !== Phase.DONE || run.error === "") return undefined;
+  return { kind: "unpruned", summary: "its old backups were not removed", cause: run.error, command, sinceMs };
+}
+
+/** Writes the command that brings a lost volume back; undefined when no backup of it is known. */
+export function restoreCommand(status: BackupStatus | undefined): string | undefined {
+  if (!status?.last) return undefined;
+  // A dump is a file for the program to load, so it cannot take the volume's place.
+  const as = status.last.consistency === Consistency.CONSISTENCY_DUMP ? ` --as ${status.volume}-dump` : "";
+  return `${tsctl("volume restore", status.volume)}${as} --to NODE`;
+}
