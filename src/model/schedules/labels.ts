@@ -1,0 +1,44 @@
+/** The labels of scheduled jobs. This module parses no expression, so clients can import it without the cron parser. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { isJob } from "../service-spec.js";
+
+/** A cron expression. */
+export const SCHEDULE_LABEL = "tswarm.schedule";
+export const TIME_ZONE_LABEL = "tswarm.schedule.time-zone";
+/** What happens when a time comes while a run is under way. */
+export const OVERLAP_LABEL = "tswarm.schedule.overlap";
+/** How many runs the overlap "allow" lets be under way at once. */
+export const MAX_RUNS_LABEL = "tswarm.schedule.max-runs";
+/** How late a run may start. Without the label there is no limit. */
+export const DEADLINE_LABEL = "tswarm.schedule.deadline";
+/** `true` or `false`. */
+export const PAUSED_LABEL = "tswarm.schedule.paused";
+/** How many runs that have ended are kept with their tasks and logs. */
+export const KEEP_LABEL = "tswarm.schedule.keep";
+
+export const OVERLAPS = ["skip", "replace", "allow"] as const;
+export type Overlap = (typeof OVERLAPS)[number];
+
+export const DEFAULT_OVERLAP: Overlap = "skip";
+export const DEFAULT_MAX_RUNS = 10;
+export const DEFAULT_KEEP = 5;
+/** How often a run's failed task is restarted when the restart policy sets no limit. */
+export const DEFAULT_RUN_RESTARTS = 3;
+
+export function isScheduleLabel(name: string): boolean {
+  return name === SCHEDULE_LABEL || name.startsWith(`${SCHEDULE_LABEL}.`);
+}
+
+/** Whether a specification is that of a job with the label of a schedule. */
+export function hasSchedule(spec: ServiceSpec | undefined): boolean {
+  return isJob(spec) && spec?.annotations?.labels[SCHEDULE_LABEL] !== undefined;
+}
+
+/**
+ * Whether a service has tasks only for its runs, so that its last change has started none. That includes a job whose last change removed its schedule,
+ * and a service that is scheduled by the labels of swarm-cronjob, which has a job's status although it is no job.
+ */
+export function isScheduled({ spec, previousSpec, jobStatus }: Service): boolean {
+  return isJob(spec) ? hasSchedule(spec) || hasSchedule(previousSpec) : jobStatus !== undefined;
+}
