@@ -14,6 +14,7 @@ import { attachmentCalls } from "../../agent/attachments/attachment-calls.js";
 import { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
 import { ContainerRecords } from "../../agent/attachments/container-records.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
+import { ResticSteps } from "../../agent/backups/restic-steps.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
 import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js";
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
@@ -88,6 +89,7 @@ export class Agent {
   readonly #containers: DockerExecutor | undefined;
   readonly #volumes: NodeVolumes;
   readonly #transfers: VolumeTransfers;
+  readonly #backups: ResticSteps;
   readonly #worker: Worker;
   readonly #session: DispatcherSession;
   readonly #calls: CallServer;
@@ -249,6 +251,12 @@ export class Agent {
       tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
     });
+    this.#backups = new ResticSteps({
+      ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
+      isUnit: isUnitProcess(),
+      tasks: () => this.#worker.tasks(),
+      controller: (taskId) => this.#worker.controller(taskId),
+    });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),
       describe: () => this.#describe(this.#facts),
@@ -287,6 +295,7 @@ export class Agent {
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
+        ...this.#backups.handlers,
         ...probeAccess(nodeId, (name) => this.#gossip.sealedPing(name)),
         ...membersAccess(() => this.#gossip.view()),
         ...(this.#containers?.lookUps ?? []),
@@ -396,6 +405,7 @@ export class Agent {
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
     await this.#transfers.stop();
+    await this.#backups.stop();
     await this.#logs.stop();
     await this.#worker.stop();
     await this.proxy.stop();
@@ -415,6 +425,7 @@ export class Agent {
     this.proxy.start();
     this.traffic.start();
     this.#transfers.start();
+    this.#backups.start();
     this.#processes.start();
     this.#containers?.start();
     for (const { logs } of this.#executors) await logs?.start?.();

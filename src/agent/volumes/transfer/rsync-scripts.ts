@@ -76,6 +76,16 @@ export function trialScript(place: RsyncPlace): string {
   return confined(place, "ro", [], RECEIVER_CAPABILITIES, "rsync --version");
 }
 
+/** Returns commands that make the host's programs and libraries visible, read-only, below the working folder. */
+export function hostProgramsLines(): readonly string[] {
+  return [
+    "for name in usr bin sbin lib lib64; do",
+    "  if [ -L /$name ]; then echo /$name; elif [ -d /$name ]; then mkdir $name; mount --bind -o ro /$name $name; fi",
+    "done >links",
+    "xargs -r cp -Pt . <links",
+  ];
+}
+
 /** The shell stays process 1 of the new namespace, so that the command gets signals as usual, and its end kills whatever it has started. */
 function confined(
   { data, root }: RsyncPlace,
@@ -92,10 +102,7 @@ function confined(
     ": >dev/null",
     "mount --bind /dev/null dev/null",
     "mount -t proc -o ro,nosuid,nodev,noexec proc proc",
-    "for name in usr bin sbin lib lib64; do",
-    "  if [ -L /$name ]; then echo /$name; elif [ -d /$name ]; then mkdir $name; mount --bind -o ro /$name $name; fi",
-    "done >links",
-    "xargs -r cp -Pt . <links",
+    ...hostProgramsLines(),
     `mount --bind -o ${access},nosuid,nodev,noexec ${quote(data)} volume`,
     ...setup,
     "pivot_root . host",

@@ -1,5 +1,5 @@
 /**
- * Runs the shell scripts of one transfer, so that they can be stopped and awaited. Scripts that need all of root's rights cannot be children of an
+ * Runs the shell scripts of one transfer or backup, so that they can be stopped and awaited. Scripts that need all of root's rights cannot be children of an
  * agent in a sandboxed systemd unit: there each is a transient unit.
  */
 import { execFile, spawn } from "node:child_process";
@@ -18,6 +18,8 @@ export interface Script {
   readonly text: string;
   /** Whether the script needs more than to read any file and to write below the state folder. */
   readonly isPrivileged?: boolean;
+  /** Whether its unit yields CPU and disk to others. A nice value counts only within a control group. */
+  readonly isBackground?: boolean;
   /** Connects the script's standard input and output; by default it reads nothing, and its output is dropped. */
   readonly connect?: (input: Writable, output: Readable) => void;
   /** Called with each line of the script's standard error. */
@@ -29,8 +31,11 @@ export interface ScriptRunnerOptions {
   readonly name: string;
   /** A folder with a short path, for the files of units; undefined when the agent is not a unit. */
   readonly unitFolder: string | undefined;
+  /** Part of the names of units; by default "move". */
+  readonly purpose?: keyof typeof DESCRIPTIONS;
 }
 
+const DESCRIPTIONS = { move: "a volume is being moved", backup: "a backup is being made or restored" };
 const ENVIRONMENT = { PATH: SETUP_PATH, LC_ALL: "C" };
 /** The status of a script that was killed, as a shell reports SIGKILL. */
 const KILLED = 137;
@@ -86,12 +91,17 @@ export class ScriptRunner {
     });
   }
 
+  get #purpose(): keyof typeof DESCRIPTIONS {
+    return this.#options.purpose ?? "move";
+  }
+
   #unitName(run: string): string {
-    return `tswarm-move-${this.#options.name}-${run}.service`;
+    return `tswarm-${this.#purpose}-${this.#options.name}-${run}.service`;
   }
 
   /** Systemd connects the unit's standard streams to two sockets of the agent; see StandardInput=file: in systemd.exec(5). */
-  async #runAsUnit({ text, connect, onLine }: Script, unitFolder: string, signal: AbortSignal): Promise<number> {
+  async #runAsUnit(script: Script, unitFolder: string, signal: AbortSignal): Promise<number> {
+    const { text, connect, onLine, isBackground } = script;
     const run = randomBytes(4).toString("hex");
     const folder = join(unitFolder, run);
     const [scriptFile, dataPath, errorsPath] = [join(folder, "script"), join(folder, "data"), join(folder, "errors")];
@@ -121,10 +131,11 @@ export class ScriptRunner {
       const properties = [
         ...["Type=oneshot", "KillSignal=SIGKILL", `StandardInput=file:${dataPath}`],
         ...[`StandardOutput=file:${dataPath}`, `StandardError=file:${errorsPath}`],
+        ...(isBackground ? ["CPUWeight=20", "IOWeight=20"] : []),
       ];
       const command = [
         ...["systemd-run", "--quiet", "--collect", `--unit=${this.#unitName(run)}`],
-        ...["--description=tswarm: a volume is being moved", ...properties.map((one) => `--property=${one}`)],
+        ...[`--description=tswarm: ${DESCRIPTIONS[this.#purpose]}`, ...properties.map((one) => `--property=${one}`)],
         ...["--", "/bin/sh", scriptFile],
       ];
       await this.check("run a unit", { text: `exec ${command.map(quote).join(" ")}` }, signal);
@@ -164,7 +175,8 @@ function connectNothing(input: Writable, output: Readable): void {
   output.resume();
 }
 
-async function readLines(input: Readable, onLine: (line: string) => void): Promise<void> {
+/** Calls a function with each line of a stream, and resolves at its end. */
+export async function readLines(input: Readable, onLine: (line: string) => void): Promise<void> {
   let rest = "";
   for await (const part of input.setEncoding("utf8") as AsyncIterable<string>) {
     const lines = (rest + part).split("\n");

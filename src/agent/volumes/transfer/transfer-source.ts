@@ -1,13 +1,11 @@
 /** The steps of a transfer on the node that has the volume. */
-import { existsSync, lstatSync, readFileSync, realpathSync, renameSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, renameSync, statSync } from "node:fs";
+import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
-import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { taskName } from "../../../model/labels/task-label.js";
-import { volumeUses } from "../../../model/volume-use.js";
 import { quote } from "../../runtime/process/launch-scripts.js";
-import { LOCAL_DRIVER, type Volume, VolumeError } from "../contract.js";
+import { type Volume, VolumeError } from "../contract.js";
+import { activeUsers, notPlainReason } from "../plain-volume.js";
 import {
   CHANGED,
   finalManifestScript,
@@ -148,7 +146,7 @@ export class TransferSource {
   async #movable(): Promise<Volume> {
     const volume = await this.#context.find(this.#name);
     if (!volume) throw new VolumeError(`volume ${this.#name} is missing on this node`, "missing");
-    const why = immovableReason(volume);
+    const why = notPlainReason(volume);
     if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be moved: ${why}`, "refused");
     return volume;
   }
@@ -163,31 +161,7 @@ export class TransferSource {
       throw new VolumeError(`volume ${this.#name} is used by ${what}: remove them with "docker rm"`, "used");
     }
     if (rule === "tasks may run") return;
-    const live = tasks()
-      .filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING)
-      .filter(
-        (task) =>
-          references.some(({ taskId }) => taskId === task.id) ||
-          volumeUses(task).some(({ name }) => name === this.#name),
-      );
-    const users = new Set([...live.map(taskName), ...references.filter((one) => one.isRunning).map((one) => one.name)]);
-    if (users.size > 0) throw new VolumeError(`volume ${this.#name} is still used by ${[...users].join(", ")}`, "used");
+    const users = activeUsers(this.#name, references, tasks());
+    if (users.length > 0) throw new VolumeError(`volume ${this.#name} is still used by ${users.join(", ")}`, "used");
   }
-}
-
-function immovableReason({ driver, options, mountpoint }: Volume): string | undefined {
-  if (driver !== LOCAL_DRIVER) return `its data is managed by the driver ${driver}`;
-  const names = Object.keys(options);
-  if (names.length > 0) return `its driver options (${names.join(", ")}) determine the location of its data`;
-  if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a directory`;
-  const home = dirname(realpathSync(mountpoint));
-  const mounted = mountPoints().find((path) => path === home || path.startsWith(`${home}/`));
-  return mounted === undefined ? undefined : `a file system is mounted in it, at ${JSON.stringify(mounted)}`;
-}
-
-/** The kernel writes blanks and backslashes in octal; see proc_pid_mountinfo(5). */
-function mountPoints(): readonly string[] {
-  const decode = (_text: string, octal: string) => String.fromCharCode(Number.parseInt(octal, 8));
-  const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
-  return lines.map((line) => (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, decode));
 }

@@ -1,0 +1,279 @@
+/** What the steps of one run do on the node. None needs an earlier one, so a run survives a restart of the agent. */
+import { existsSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type {
+  ResticStepRequest_Dump as Dump,
+  ResticStepRequest_Prune as Prune,
+  Repository,
+  ResticProgress,
+  ResticStepRequest,
+  Snapshot,
+} from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs } from "../../api/time.js";
+import type { Log } from "../../log/log.js";
+import type { TaskController } from "../runtime/contract.js";
+import { quote } from "../runtime/process/launch-scripts.js";
+import { type Volume, VolumeError } from "../volumes/contract.js";
+import { type NodeVolumes, TASK_VOLUMES } from "../volumes/node-volumes.js";
+import { activeUsers, notPlainReason } from "../volumes/plain-volume.js";
+import {
+  CHANGED,
+  finalManifestScript,
+  liveManifestScript,
+  SENT,
+  SETTLED,
+  unchangedScript,
+} from "../volumes/transfer/manifest-scripts.js";
+import { ownLabels } from "../volumes/transfer/move-marks.js";
+import { ScriptRunner } from "../volumes/transfer/script-runner.js";
+import { writeDump } from "./dump-file.js";
+import { Restic, type SaveRequest } from "./restic.js";
+import {
+  backupsOf,
+  DUMP_FILE,
+  expiredSnapshots,
+  type SnapshotKind,
+  STATE_FILE,
+  type StoredSnapshot,
+} from "./snapshots.js";
+
+export interface BackupNode {
+  readonly nodeId: string;
+  readonly nodeName: string;
+  readonly stateDir: string;
+  /** A folder in memory, with a short path. */
+  readonly runDir: string;
+  /** Whether the agent is a systemd unit. */
+  readonly isUnit: boolean;
+  readonly noHostAccess?: boolean;
+  readonly volumes: NodeVolumes;
+  /** Returns the node's tasks, with their states. */
+  readonly tasks: () => readonly Task[];
+  readonly controller: (taskId: string) => TaskController | undefined;
+  /** Writes the state of this node's manager to a file. @throws Error with one line */
+  readonly writeState?: ((path: string, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly log: Log;
+}
+
+export type WorkStep = Exclude<NonNullable<ResticStepRequest["step"]>, { $case: "end" }>;
+
+/** Returns the folder in which all runs of a node work. It is emptied when the agent starts. */
+export function backupsFolder(stateDir: string): string {
+  return join(stateDir, TASK_VOLUMES, "backups");
+}
+
+export class BackupRun {
+  /** That of the step that runs. */
+  progress: ResticProgress = { bytes: 0, totalBytes: 0 };
+  readonly #node: BackupNode;
+  readonly #name: string;
+  readonly #unitFolder: string | undefined;
+  readonly #scripts: ScriptRunner;
+  #folder: string | undefined;
+  /** What the repository had when it was opened, the oldest first. */
+  #found: readonly StoredSnapshot[] | undefined;
+  readonly #made: StoredSnapshot[] = [];
+
+  /** @param key identifies the run in names of units @param volume empty for the cluster's state */
+  constructor(node: BackupNode, key: string, volume: string) {
+    this.#node = node;
+    this.#name = volume;
+    this.#unitFolder = node.isUnit ? join(node.runDir, "backups") : undefined;
+    const name = `${node.nodeId.slice(0, 8)}-${key}`;
+    this.#scripts = new ScriptRunner({ name, unitFolder: this.#unitFolder, purpose: "backup" });
+  }
+
+  /** @returns the backups that the step has made or listed @throws Error with one line */
+  async perform(step: WorkStep, repository: Repository, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const { nodeId, noHostAccess } = this.#node;
+    const host = { nodeId, noHostAccess, folder: this.#ownFolder, unitFolder: this.#unitFolder };
+    const restic = new Restic(host, repository, this.#name);
+    this.progress = { bytes: 0, totalBytes: 0 };
+    switch (step.$case) {
+      case "open":
+        if (this.#name !== "") await this.#volume();
+        this.#found = await (step.value.creates ? restic.openOrCreate(signal) : restic.snapshots(signal));
+        return [];
+      case "prepare":
+        return this.#prepare(restic, signal);
+      case "copy":
+        return step.value.isLive ? this.#copyLive(restic, signal) : this.#copyExactly(restic, signal);
+      case "dump":
+        return this.#dump(restic, step.value, signal);
+      case "copyState":
+        return this.#copyState(restic, signal);
+      case "prune":
+        return this.#prune(restic, step.value, signal);
+      case "list":
+        return restic.backups(signal);
+    }
+  }
+
+  async removeFolder(): Promise<void> {
+    if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
+  }
+
+  get #ownFolder(): string {
+    if (this.#folder === undefined) {
+      const parent = backupsFolder(this.#node.stateDir);
+      mkdirSync(parent, { recursive: true, mode: 0o700 });
+      this.#folder = mkdtempSync(join(parent, "run-"));
+    }
+    return this.#folder;
+  }
+
+  async #prepare(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const volume = await this.#volume();
+    const references = await this.#node.volumes.references(this.#name);
+    const foreign = references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
+    if (foreign.length > 0) {
+      const what = `containers that are not tasks of the cluster (${foreign.map(({ name }) => name).join(", ")})`;
+      throw new VolumeError(`volume ${this.#name} is used by ${what}: stop them, or allow a live copy`, "used");
+    }
+    const folder = this.#ownFolder;
+    await this.#listFiles(liveManifestScript({ data: volume.mountpoint, folder }), signal);
+    const parent = await this.#newest(restic, ["stopped"], signal);
+    await this.#save(restic, "prepare", { data: volume.mountpoint, parent, bytes: 0, labels: {} }, signal);
+    renameSync(join(folder, SETTLED), join(folder, SENT));
+    return [];
+  }
+
+  async #copyLive(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const volume = await this.#volume();
+    const parent = await this.#newest(restic, ["stopped", "live"], signal);
+    return this.#save(restic, "live", { ...(await this.#measure(volume, signal)), parent }, signal);
+  }
+
+  /**
+   * restic does not read a file whose inode, times and size are those in the parent snapshot. That is exact for a parent that was made at rest,
+   * and for this run's first pass once the files that may have changed since have a new change time. No other snapshot is a parent.
+   */
+  async #copyExactly(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const volume = await this.#volume();
+    await this.#checkUnused();
+    const place = { data: volume.mountpoint, folder: this.#ownFolder };
+    const prepared = this.#made.find(({ kind }) => kind === "prepare");
+    const isMarked = prepared !== undefined && (await this.#markChanges(volume, signal));
+    const parent = isMarked ? prepared.id : await this.#newest(restic, ["stopped"], signal);
+    const [content] = await Promise.all([
+      this.#measure(volume, signal),
+      this.#listFiles(finalManifestScript(place), signal),
+    ]);
+    const verify = async () => {
+      await this.#scripts.check(`back up volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
+      await this.#volume();
+      await this.#checkUnused();
+    };
+    return this.#save(restic, "stopped", { ...content, parent, verify }, signal);
+  }
+
+  /** Sets the access time, and with it the change time, of the files that had not settled before the first pass. @returns whether all have one */
+  async #markChanges({ mountpoint: data }: Volume, signal: AbortSignal): Promise<boolean> {
+    const folder = this.#ownFolder;
+    if (!existsSync(join(folder, SENT))) return false;
+    await this.#listFiles(finalManifestScript({ data, folder }), signal);
+    const list = join(folder, CHANGED);
+    if (statSync(list).size === 0) return true;
+    const text = `cd ${quote(data)}\nxargs -0 touch -a -c -h -- <${quote(list)}`;
+    return (await this.#scripts.run({ text, isPrivileged: true }, signal)) === 0;
+  }
+
+  async #dump(restic: Restic, { taskId, command }: Dump, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const labels = ownLabels(await this.#volume());
+    const task = this.#node.controller(taskId);
+    if (!task) throw new Error(`cannot run the dump command: task ${taskId} is not on this node`);
+    if (command.length === 0) throw new Error("the dump command is empty");
+    const onBytes = (bytes: number) => {
+      this.progress = { bytes, totalBytes: 0 };
+    };
+    const write = (path: string) => writeDump({ task, command, path, onBytes }, signal);
+    return this.#saveFile(restic, { file: DUMP_FILE, labels, write }, signal);
+  }
+
+  async #copyState(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    const { writeState } = this.#node;
+    if (!writeState) throw new Error("this node cannot back up the cluster's state: it is not a manager");
+    const write = (path: string) => writeState(path, signal);
+    return this.#saveFile(restic, { file: STATE_FILE, labels: {}, write }, signal);
+  }
+
+  async #prune(restic: Restic, { retention, keepsBefore }: Prune, signal: AbortSignal): Promise<readonly Snapshot[]> {
+    // This run's backup counts as the newest, even if the node's clock is behind.
+    const snapshots = [...(await this.#earlier(restic, signal)), ...this.#made];
+    const ids = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore)).map(({ id }) => id);
+    await restic.prune(ids, signal);
+    return [];
+  }
+
+  async #saveFile(restic: Restic, { file, labels, write }: OneFile, signal: AbortSignal) {
+    const data = join(this.#ownFolder, "data");
+    await this.#earlier(restic, signal);
+    const timeMs = Date.now();
+    mkdirSync(data, { recursive: true });
+    try {
+      await write(join(data, file));
+      const bytes = statSync(join(data, file)).size;
+      return await this.#save(restic, "dump", { data, bytes, labels, parent: undefined }, signal, timeMs);
+    } finally {
+      await rm(data, { recursive: true, force: true });
+    }
+  }
+
+  async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
+    const { bytes, labels, ...request } = content;
+    const facts = { kind, timeMs, bytes, labels, nodeName: this.#node.nodeName };
+    const onProgress = (progress: ResticProgress) => {
+      this.progress = progress;
+    };
+    const snapshot = await restic.save({ ...request, facts, onProgress }, signal);
+    this.#made.push(snapshot);
+    if (bytes > 0) this.progress = { bytes, totalBytes: bytes };
+    return backupsOf([snapshot]);
+  }
+
+  async #earlier(restic: Restic, signal: AbortSignal): Promise<readonly StoredSnapshot[]> {
+    this.#found ??= await restic.snapshots(signal);
+    return this.#found;
+  }
+
+  async #newest(restic: Restic, kinds: readonly SnapshotKind[], signal: AbortSignal): Promise<string | undefined> {
+    return (await this.#earlier(restic, signal)).findLast(({ kind }) => kinds.includes(kind))?.id;
+  }
+
+  async #listFiles(text: string, signal: AbortSignal): Promise<void> {
+    await this.#scripts.check(`list the files of volume ${this.#name}`, { text }, signal);
+  }
+
+  async #measure(volume: Volume, signal: AbortSignal): Promise<Omit<Content, "parent">> {
+    const sum = `awk '{ sum += $1 } END { printf "%.0f\\n", sum }'`;
+    const text = `find ${quote(volume.mountpoint)} -type f -printf '%s\\n' 2>/dev/null | ${sum} >&2`;
+    const bytes = Number(await this.#scripts.check(`measure volume ${this.#name}`, { text }, signal));
+    return { data: volume.mountpoint, bytes, labels: ownLabels(volume) };
+  }
+
+  /** Returns the volume, if it is a plain folder. @throws VolumeError */
+  async #volume(): Promise<Volume> {
+    const { volumes, problem } = await this.#node.volumes.list(this.#name);
+    if (problem !== undefined) throw new VolumeError(problem, "away");
+    const [volume] = volumes;
+    if (!volume) throw new VolumeError(`volume ${this.#name} is missing on this node`, "missing");
+    const why = notPlainReason(volume);
+    if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be backed up: ${why}`, "refused");
+    return volume;
+  }
+
+  async #checkUnused(): Promise<void> {
+    const { volumes, tasks } = this.#node;
+    const users = activeUsers(this.#name, await volumes.references(this.#name), tasks());
+    if (users.length > 0) throw new VolumeError(`volume ${this.#name} is still used by ${users.join(", ")}`, "used");
+  }
+}
+
+type Content = Pick<SaveRequest, "data" | "parent" | "verify"> & Pick<StoredSnapshot, "bytes" | "labels">;
+
+interface OneFile extends Pick<StoredSnapshot, "labels"> {
+  readonly file: string;
+  readonly write: (path: string) => Promise<unknown>;
+}

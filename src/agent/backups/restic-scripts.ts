@@ -1,0 +1,160 @@
+/**
+ * Builds the script that runs restic in confinement, and the input from which it reads what is secret. restic sees the host's programs, network and
+ * root certificates, one volume and, if it is local, one repository. Pure.
+ */
+import { posix } from "node:path";
+import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
+import { type FilePurpose, localFolderOf } from "../../model/backups/repository-settings.js";
+import { quote } from "../runtime/process/launch-scripts.js";
+import { hostProgramsLines } from "../volumes/transfer/rsync-scripts.js";
+
+/** Where restic sees the data, so that all snapshots have the same path. */
+export const DATA_PATH = "/volume";
+/** Where restic sees a local repository. */
+export const REPOSITORY_PATH = "/repository";
+/** What the script reports when a local repository is not there; the folder of its target is, or is not. */
+export const NO_REPOSITORY = "tswarm: no repository";
+export const NO_TARGET = "tswarm: no target";
+/** The script's regular report of the bytes that restic has read and written. */
+export const IO_LINE = /^tswarm: io (\d+) (\d+)/;
+/** How long restic has to remove its lock after the end of the script's input. */
+export const GRACE_SECONDS = 5;
+
+export interface Confinement {
+  /** A folder of the host with the folders root, cache and tmp. */
+  readonly folder: string;
+  /** The host name that restic writes into its locks. */
+  readonly hostname: string;
+  readonly local?: LocalRepository | undefined;
+  readonly data?: { readonly path: string; readonly access: "ro" | "rw" } | undefined;
+  /** Whether restic may handle attributes named trusted.*, which takes SYS_ADMIN. */
+  readonly isTrusted: boolean;
+  readonly isBackground: boolean;
+  /**
+   * Whether restic is to judge locks. It takes one of its own host name for stale if no process has its pid. Each run has a pid namespace, where
+   * restic gets about the same low number, so this run leaves those numbers unused.
+   */
+  readonly judgesLocks: boolean;
+}
+
+export interface LocalRepository {
+  readonly path: string;
+  /** A path that exists only if the target's folder is the right one. */
+  readonly proof: string;
+  readonly creates: boolean;
+}
+
+const RESTORE_CAPABILITIES = ["chown", "fowner", "fsetid", "setfcap", "mknod"];
+const HOST_FILES = ["resolv.conf", "hosts", "ld.so.cache"];
+/** The root certificates of Debian, Red Hat, Arch and SUSE, without the private keys beside them. */
+const CERTIFICATE_FOLDERS = [
+  ...["/etc/ssl/certs", "/etc/pki/tls/certs", "/etc/pki/ca-trust"],
+  ...["/etc/ca-certificates", "/var/lib/ca-certificates"],
+];
+
+const fileOf = (purpose: FilePurpose | "password") => `/root/${purpose}`;
+const SSH_CONFIG = `BatchMode yes
+IdentityFile ${fileOf("ssh-key")}
+UserKnownHostsFile ${fileOf("ssh-known-hosts")}
+StrictHostKeyChecking yes
+ConnectTimeout 20
+ServerAliveInterval 15
+`;
+const FILE_VARIABLES = { "google-credentials": "GOOGLE_APPLICATION_CREDENTIALS", "rclone-config": "RCLONE_CONFIG" };
+const FILE_FLAGS = { "ca-cert": "--cacert", "tls-client-cert": "--tls-client-cert" };
+
+/** Process 1 of the namespace. The end of its input, which the agent's death causes too, stops restic. */
+const SUPERVISOR = `read -r size && head -c "$size" >/root/start || exit 1
+exec 3<&0
+(. /root/start) </dev/null 3<&- &
+pid=$!
+{ cat <&3; kill -INT $pid; sleep ${GRACE_SECONDS}; kill -KILL $pid; } >/dev/null 2>&1 &
+while sleep 2; do echo tswarm: io $(sed -n 's/^[rw]char: //p' /proc/$pid/io 2>/dev/null); done >&2 &
+wait $pid`;
+
+export function resticScript(confinement: Confinement): string {
+  const { folder, hostname, local, data, isTrusted, isBackground, judgesLocks } = confinement;
+  const capabilities = [
+    "dac_override",
+    ...(data && isTrusted ? ["sys_admin"] : []),
+    ...(data?.access === "rw" ? RESTORE_CAPABILITIES : []),
+  ];
+  const bounds = ["-all", ...capabilities.map((name) => `+${name}`)].join();
+  const bind = (path: string, access: string, at: string) =>
+    `mount --bind -o ${access},nosuid,nodev,noexec ${quote(path)} .${at}`;
+  const lines = [
+    ...(local ? localLines(local) : []),
+    `mount -t tmpfs -o mode=755,size=16m tswarm ${quote(`${folder}/root`)}`,
+    `cd ${quote(`${folder}/root`)}`,
+    `mkdir -p dev proc host etc cache tmp root/.ssh .${DATA_PATH} .${REPOSITORY_PATH}`,
+    "for name in null urandom; do : >dev/$name; mount --bind -o ro /dev/$name dev/$name; done",
+    "mount -t proc -o nosuid,nodev,noexec proc proc",
+    `echo ${quote(hostname)} >proc/sys/kernel/hostname`,
+    "mount -o remount,bind,ro,nosuid,nodev,noexec proc",
+    ...hostProgramsLines(),
+    `for name in ${HOST_FILES.join(" ")}; do [ ! -e /etc/$name ] || cp -L /etc/$name etc; done`,
+    `for path in ${CERTIFICATE_FOLDERS.join(" ")}; do`,
+    "  [ ! -d $path ] || { mkdir -p .$path; mount --bind -o ro $path .$path; }",
+    "done",
+    "echo root:x:0:0::/root:/bin/sh >etc/passwd",
+    "echo hosts: files dns >etc/nsswitch.conf",
+    `printf %s ${quote(SSH_CONFIG)} >root/.ssh/config`,
+    bind(`${folder}/cache`, "rw", "/cache"),
+    bind(`${folder}/tmp`, "rw", "/tmp"),
+    ...(local ? [bind(local.path, "rw", REPOSITORY_PATH)] : []),
+    ...(data ? [bind(data.path, data.access, DATA_PATH)] : []),
+    // A task that swaps a folder for a link must not lead restic to its own keys. Older systems lack the option.
+    ...(data?.access === "ro"
+      ? [`mount -o remount,bind,ro,nosuid,nodev,noexec,nosymfollow .${DATA_PATH} 2>/dev/null || :`]
+      : []),
+    "pivot_root . host",
+    "umount --lazy /host",
+    ...(judgesLocks ? ["for _ in $(seq 500); do (:); done"] : []),
+    `exec setpriv --no-new-privs --inh-caps=-all --bounding-set=${bounds} -- sh -c ${quote(SUPERVISOR)}`,
+  ];
+  const priority = isBackground ? "nice -n 10 ionice -t -c 2 -n 7 " : "";
+  return `exec ${priority}unshare --mount --pid --ipc --uts --fork --kill-child -- sh -ec ${quote(lines.join("\n"))}`;
+}
+
+/** Returns what the script reads first: commands that write the secrets to its memory, and start restic. */
+export function resticInput(repository: Repository, args: readonly string[]): string {
+  const { location, password, files, options } = repository;
+  const given = (table: Record<string, string>) =>
+    Object.entries(table).flatMap(([purpose, name]) =>
+      purpose in files ? [[name, fileOf(purpose as FilePurpose)] as const] : [],
+    );
+  const environment = {
+    ...repository.environment,
+    ...Object.fromEntries(given(FILE_VARIABLES)),
+    ...{ HOME: "/root", TMPDIR: "/tmp", TZ: "UTC", RESTIC_CACHE_DIR: "/cache", RESTIC_PROGRESS_FPS: "2" },
+    RESTIC_REPOSITORY: localFolderOf(location) === undefined ? location : REPOSITORY_PATH,
+    RESTIC_PASSWORD_FILE: fileOf("password"),
+  };
+  const flags = [
+    ...given(FILE_FLAGS).flat(),
+    ...Object.entries(options).map(([name, value]) => `--option=${name}=${value}`),
+  ];
+  // printf is built into the shell, so its arguments are on no command line. ssh refuses a key without a final line feed.
+  const write = ([name, content]: readonly [string, Uint8Array]) =>
+    `printf %s ${Buffer.from(content).toString("base64")}'' | base64 -d >/root/${name}; echo >>/root/${name}`;
+  // The braces keep the shell from running input that was cut off.
+  const text = [
+    "{ set -e; umask 077",
+    ...Object.entries({ ...files, password: Buffer.from(password) }).map(write),
+    ...Object.entries(environment).map(([name, value]) => `export ${name}=${quote(value)}`),
+    `exec restic ${[...flags, ...args].map(quote).join(" ")}`,
+    "}\n",
+  ].join("\n");
+  return `${Buffer.byteLength(text)}\n${text}`;
+}
+
+/** The agent does not look at the folder itself, because a share that hangs would block it. */
+function localLines({ path, proof, creates }: LocalRepository): readonly string[] {
+  const fail = (line: string) => `{ echo ${quote(line)} >&2; exit 1; }`;
+  return [
+    `if [ ! -e ${quote(posix.join(path, "config"))} ]; then`,
+    `  [ -e ${quote(proof)} ] || ${fail(NO_TARGET)}`,
+    `  ${creates ? `(umask 077; mkdir -p ${quote(path)})` : fail(NO_REPOSITORY)}`,
+    "fi",
+  ];
+}

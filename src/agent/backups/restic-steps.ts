@@ -1,0 +1,160 @@
+/** Implements tswarm.v1.Restic: starts the steps of runs, and keeps their results for the leader to ask again. */
+import { createHash } from "node:crypto";
+import { rmSync } from "node:fs";
+import {
+  ResticService,
+  type ResticStepRequest,
+  ResticStepResponse,
+  type Snapshot,
+} from "../../api/generated/tswarm/v1/restic.js";
+import { Timeout } from "../../async/timeout.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
+import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { Semaphore } from "../concurrency.js";
+import { type BackupNode, BackupRun, backupsFolder, type WorkStep } from "./backup-run.js";
+
+type Result = Promise<readonly Snapshot[]>;
+
+/** How long a call waits for its step. */
+const WAIT_MS = 1000;
+/** The limit on runs under way, and on ended ones that are remembered. */
+const MAX_RUNS = 1024;
+/** How many steps of each class run at once; the others wait. restic uses all cores, and some hundred MB. */
+const MAX_AT_ONCE = 4;
+/** A run that no leader has asked about for this long is ended. */
+const ABANDONED_MS = 30 * 60_000;
+const VOLUME_STEPS: readonly WorkStep["$case"][] = ["prepare", "copy", "dump"];
+
+interface Run {
+  readonly work: BackupRun;
+  readonly results: Map<string, Result>;
+  readonly over: AbortController;
+  readonly abandoned: NodeJS.Timeout;
+  /** Settles when the steps that were started have ended. */
+  idle: Promise<unknown>;
+}
+
+export class ResticSteps {
+  readonly #node: BackupNode;
+  readonly #runs = new Map<string, Run>();
+  /** The runs that have ended, so that a late call of a former leader does not begin one again; each with its clean-up. */
+  readonly #ended = new Map<string, Result>();
+  readonly #short = new Semaphore(MAX_AT_ONCE);
+  readonly #long = new Semaphore(MAX_AT_ONCE);
+  #isStopped = false;
+
+  constructor(node: BackupNode) {
+    this.#node = node;
+  }
+
+  get handlers(): readonly CallHandler[] {
+    return [unaryHandler(ResticService.step, (request) => this.step(request))];
+  }
+
+  /** Removes the dumps and caches that an earlier agent process has left. */
+  start(): void {
+    rmSync(backupsFolder(this.#node.stateDir), { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const key of [...this.#runs.keys()]) void this.#end(key);
+    await Promise.all(this.#ended.values());
+  }
+
+  /** Starts a step unless it was started before, and waits a moment for its end. @throws StatusError */
+  async step(request: ResticStepRequest): Promise<ResticStepResponse> {
+    const { runId, volume, step } = request;
+    this.#checkRunning();
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a backup: upgrade it");
+    if (runId === "") throw invalidArgument("the backup has no ID");
+    const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
+    const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request.repository);
+    const timeout = new Timeout(WAIT_MS);
+    try {
+      const snapshots = await Promise.race([result, timeout.expired]);
+      const progress = this.#runs.get(key)?.work.progress;
+      return ResticStepResponse.fromPartial({ isDone: !!snapshots, progress, snapshots: [...(snapshots ?? [])] });
+    } catch (error) {
+      this.#checkRunning();
+      throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
+    } finally {
+      timeout.cancel();
+    }
+  }
+
+  #checkRunning(): void {
+    if (this.#isStopped) throw unavailable("the node's agent is stopping");
+  }
+
+  #start(key: string, volume: string, step: WorkStep, repository: ResticStepRequest["repository"]): Result {
+    const problem = volume === "" && !VOLUME_STEPS.includes(step.$case) ? undefined : volumeNameProblem(volume);
+    if (problem !== undefined) throw invalidArgument(problem);
+    if (!repository?.password) throw invalidArgument("the step has no repository, or no password");
+    if (this.#ended.has(key)) throw failedPrecondition("the backup has ended on this node");
+    const run = this.#runs.get(key) ?? this.#begin(key, volume);
+    run.abandoned.refresh();
+    const known = run.results.get(step.$case);
+    if (known) return known;
+    const { signal } = run.over;
+    const perform = async () => {
+      signal.throwIfAborted();
+      return run.work.perform(step, repository, signal);
+    };
+    // The final pass never waits, because its service is stopped.
+    const isFinal = step.$case === "copy" && !step.value.isLive;
+    const semaphore = step.$case === "open" || step.$case === "list" ? this.#short : this.#long;
+    const result = run.idle.then(() => (isFinal ? perform() : inTurn(semaphore, perform, signal)));
+    run.results.set(step.$case, result);
+    // The caller gets the error.
+    run.idle = result.catch(() => undefined);
+    return result;
+  }
+
+  #begin(key: string, volume: string): Run {
+    if (this.#runs.size >= MAX_RUNS) {
+      throw failedPrecondition(`too many concurrent backups on this node (limit: ${MAX_RUNS})`);
+    }
+    const run: Run = {
+      ...{ work: new BackupRun(this.#node, key, volume), results: new Map(), over: new AbortController() },
+      abandoned: setTimeout(() => void this.#end(key), ABANDONED_MS).unref(),
+      idle: Promise.resolve(),
+    };
+    this.#runs.set(key, run);
+    return run;
+  }
+
+  #end(key: string): Result {
+    const ended = this.#ended.get(key) ?? this.#cleanUp(this.#runs.get(key));
+    this.#runs.delete(key);
+    this.#ended.set(key, ended);
+    if (this.#ended.size > MAX_RUNS) this.#ended.delete(this.#ended.keys().next().value!);
+    return ended;
+  }
+
+  async #cleanUp(run: Run | undefined): Result {
+    if (!run) return [];
+    clearTimeout(run.abandoned);
+    run.over.abort(new Error("the backup was stopped on this node"));
+    await run.idle;
+    await run.work
+      .removeFolder()
+      .catch((error: Error) => this.#node.log(`failed to clean up after a backup: ${error.message}`, "warning"));
+    return [];
+  }
+}
+
+/** Runs work when the semaphore admits it. A run that is ended meanwhile does not wait for that. */
+function inTurn(semaphore: Semaphore, work: () => Result, signal: AbortSignal): Result {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const onAbort = () => reject(signal.reason);
+    signal.addEventListener("abort", onAbort);
+    const begin = () => {
+      signal.removeEventListener("abort", onAbort);
+      return work();
+    };
+    semaphore.run(begin).then(resolve, reject);
+  });
+}

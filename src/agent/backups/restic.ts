@@ -1,0 +1,266 @@
+/** restic's commands for one repository. Every start of restic derives a key, which takes half a second, so each method starts it once if it can. */
+import { randomBytes } from "node:crypto";
+import { existsSync, lstatSync, mkdirSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { getSystemErrorMap } from "node:util";
+import type { Repository, ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  backendOf,
+  localFolderOf,
+  repositoryHostAccess,
+  settingsProblem,
+} from "../../model/backups/repository-settings.js";
+import { hostAccessRefusal } from "../../model/host-access.js";
+import { SETUP_PATH } from "../runtime/process/fork-server.js";
+import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
+import { ResticError, shownLocation } from "./restic-errors.js";
+import { parseMessage, type ResticCommand, type ResticMessage, runRestic } from "./restic-process.js";
+import { type Confinement, DATA_PATH } from "./restic-scripts.js";
+import {
+  type Backup,
+  backupsOf,
+  readSnapshots,
+  type SnapshotFacts,
+  type StoredSnapshot,
+  shortId,
+  tagsOf,
+} from "./snapshots.js";
+
+export interface ResticHost {
+  /** Identifies this node's locks. */
+  readonly nodeId: string;
+  /** A private folder for restic's cache and temporary files, both encrypted. It is created, and the caller removes it. */
+  readonly folder: string;
+  /** A folder with a short path, for the files of units; undefined when the caller is not a sandboxed unit. */
+  readonly unitFolder: string | undefined;
+  readonly noHostAccess?: boolean | undefined;
+  /** How long restic may go without moving data; by default that depends on the command. */
+  readonly stallMs?: number | undefined;
+}
+
+export interface SaveRequest {
+  /** The folder to back up. */
+  readonly data: string;
+  readonly facts: SnapshotFacts;
+  /** The snapshot whose files are not read again if their inodes, times and sizes are the same; undefined reads all files. */
+  readonly parent: string | undefined;
+  readonly onProgress?: (progress: ResticProgress) => void;
+  /** Called after restic has ended. If it throws, the snapshot is removed. */
+  readonly verify?: () => Promise<void>;
+}
+
+type Command = Omit<ResticCommand, "stallMs"> &
+  Partial<Pick<Confinement, "data" | "isBackground">> & { readonly stallMs?: number };
+
+const STALL_MS = 120_000;
+/** While a service is stopped, and while somebody waits for a list. */
+const SHORT_STALL_MS = 45_000;
+/** restic plans a prune without any I/O. */
+const PRUNE_STALL_MS = 600_000;
+/** The removal of a bad snapshot goes on after its step was stopped, and an agent that stops waits for it. */
+const DISCARD_MS = 15_000;
+const MAX_LIST_BYTES = 64 << 20;
+/** The kernel limits the size of an argument to 128 KiB. */
+const MAX_TAG_LENGTH = 100_000;
+/** The programs that restic starts, unless an option names another. */
+const HELPERS: Record<string, { program: string; packageName: string; option: string }> = {
+  sftp: { program: "ssh", packageName: "openssh-client", option: "sftp.command" },
+  rclone: { program: "rclone", packageName: "rclone", option: "rclone.program" },
+};
+
+/** The locations of the commands of this process that take a lock, one entry for each. */
+const locking: string[] = [];
+
+export class Restic {
+  readonly #host: ResticHost;
+  readonly #repository: Repository;
+  readonly #volume: string;
+  readonly #scripts: ScriptRunner;
+
+  /** @param volume empty for the cluster's state @throws ResticError when a setting is refused, or a program is not installed */
+  constructor(host: ResticHost, repository: Repository, volume: string) {
+    const access = host.noHostAccess ? repositoryHostAccess(repository) : undefined;
+    const problem =
+      settingsProblem(repository) ?? (access === undefined ? missingProgram(repository) : hostAccessRefusal(access));
+    if (problem !== undefined) throw new ResticError(problem);
+    this.#host = host;
+    this.#repository = repository;
+    this.#volume = volume;
+    const name = `${host.nodeId.slice(0, 8)}-${randomBytes(4).toString("hex")}`;
+    this.#scripts = new ScriptRunner({ name, unitFolder: host.unitFolder, purpose: "backup" });
+  }
+
+  /** Lists the backups, the oldest first; none for a volume that has no repository yet. @throws ResticError */
+  async backups(signal: AbortSignal): Promise<readonly Backup[]> {
+    try {
+      return backupsOf(await this.snapshots(signal));
+    } catch (error) {
+      if (this.#volume !== "" && isProblem(error, "missing")) return [];
+      throw error;
+    }
+  }
+
+  /** Lists all of tswarm's snapshots, the oldest first. It takes no lock. @throws ResticError */
+  async snapshots(signal: AbortSignal): Promise<readonly StoredSnapshot[]> {
+    let json = "";
+    const read = async (output: Readable) => {
+      for await (const part of output.setEncoding("utf8")) {
+        json += part;
+        if (json.length > MAX_LIST_BYTES) throw new ResticError(`${this.#name} has too many snapshots to list`);
+      }
+    };
+    await this.#run({ args: ["snapshots", "--json", "--no-lock"], read, stallMs: SHORT_STALL_MS }, signal);
+    try {
+      return readSnapshots(json);
+    } catch (error) {
+      throw new ResticError(`cannot read the list of snapshots of ${this.#name}: ${(error as Error).message}`);
+    }
+  }
+
+  /** Lists the snapshots, after creating the repository if it surely does not exist. @throws ResticError */
+  async openOrCreate(signal: AbortSignal): Promise<readonly StoredSnapshot[]> {
+    try {
+      return await this.snapshots(signal);
+    } catch (error) {
+      if (!isProblem(error, "missing")) throw error;
+    }
+    await this.#run({ args: ["init"], stallMs: SHORT_STALL_MS }, signal);
+    return [];
+  }
+
+  /** Makes a snapshot. Files may vanish meanwhile if its kind is "live" or "prepare"; any other failure leaves no snapshot. @throws ResticError */
+  async save({ data, facts, parent, onProgress, verify }: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
+    const tags = tagsOf(facts);
+    if (tags.some(({ length }) => length > MAX_TAG_LENGTH)) {
+      throw new ResticError(`the labels of volume ${this.#volume} are too large to keep with a backup`);
+    }
+    const time = new Date(facts.timeMs).toISOString().replace("T", " ").replace("Z", "");
+    const args = [
+      ...["backup", "--json", "--host=tswarm", `--time=${time}`, ...tags.map((tag) => `--tag=${tag}`)],
+      ...[parent === undefined ? "--force" : `--parent=${parent}`, DATA_PATH],
+    ];
+    let id: string | undefined;
+    const read = (output: Readable) =>
+      readLines(output, (line) => {
+        const { message_type: type, snapshot_id, bytes_done = 0, total_bytes = 0 } = parseMessage(line) ?? {};
+        if (type === "summary" && snapshot_id) id = shortId(snapshot_id);
+        if (type === "status") onProgress?.({ bytes: bytes_done, totalBytes: facts.bytes || total_bytes });
+      });
+    const isInUse = facts.kind === "live" || facts.kind === "prepare";
+    const onUnreadable = (message: ResticMessage) => {
+      const path = relative(DATA_PATH, message.item ?? DATA_PATH);
+      const cause = causeOf(message);
+      if (isInUse && hasVanished(join(data, path), cause, facts.timeMs)) return undefined;
+      const remedy = cause === undefined ? 'check the file, and the repository with "restic check"' : "check the file";
+      const what = `${JSON.stringify(path)} in volume ${this.#volume}`;
+      return new ResticError(`cannot read ${what}: ${cause === undefined ? "" : `${cause}: `}${remedy}`);
+    };
+    const isFinal = facts.kind === "stopped";
+    const limits = { isBackground: !isFinal, stallMs: isFinal ? SHORT_STALL_MS : STALL_MS };
+    try {
+      await this.#runLocking({ args, data: { path: data, access: "ro" }, read, onUnreadable, ...limits }, signal);
+      if (id === undefined) throw new ResticError(`restic has reported no snapshot in ${this.#name}`);
+      await verify?.();
+      return { ...facts, id };
+    } catch (error) {
+      if (id !== undefined && facts.kind !== "prepare") await this.#discard(id, error as Error);
+      throw error;
+    }
+  }
+
+  /** Removes snapshots, and the data that no other one has. @throws ResticError */
+  async prune(ids: readonly string[], signal: AbortSignal): Promise<void> {
+    if (ids.length === 0) return;
+    const args = ["forget", "--quiet", "--prune", "--", ...ids];
+    await this.#runLocking({ args, isBackground: true, stallMs: PRUNE_STALL_MS }, signal);
+  }
+
+  /** Fills an empty folder from a snapshot. It takes no lock, so it works on a full or read-only repository too. @throws ResticError */
+  async restore(id: string, folder: string, signal: AbortSignal): Promise<void> {
+    const args = ["restore", "--no-lock", "--target=/", "--", id];
+    await this.#run({ args, data: { path: folder, access: "rw" } }, signal);
+  }
+
+  /** Writes one file of a snapshot to a stream, and ends it. What it has written is valid only if it resolves. @throws ResticError */
+  async read(id: string, file: string, to: Writable, signal: AbortSignal): Promise<void> {
+    const args = ["dump", "--no-lock", "--", id, `${DATA_PATH}/${file}`];
+    await this.#run({ args, read: (output) => pipeline(output, to) }, signal);
+  }
+
+  get #name(): string {
+    return `repository ${shownLocation(this.#repository.location)}`;
+  }
+
+  async #discard(id: string, cause: Error): Promise<void> {
+    try {
+      await this.#runLocking({ args: ["forget", "--quiet", id] }, AbortSignal.timeout(DISCARD_MS));
+    } catch {
+      const remedy = `do not restore it, and remove it with "restic forget ${id}"`;
+      throw new ResticError(`${cause.message}; the faulty backup ${id} is still in ${this.#name}: ${remedy}`);
+    }
+  }
+
+  /** Runs a command that takes a lock. If another lock is in its way, stale locks are removed, and it is tried once more. */
+  async #runLocking(command: Command, signal: AbortSignal): Promise<void> {
+    const { location } = this.#repository;
+    locking.push(location);
+    try {
+      await this.#run(command, signal);
+    } catch (error) {
+      // restic would take the lock of another command of this node for stale.
+      if (!isProblem(error, "locked") || locking.filter((one) => one === location).length > 1) throw error;
+      await this.#run({ args: ["unlock"], stallMs: SHORT_STALL_MS }, signal);
+      await this.#run(command, signal);
+    } finally {
+      locking.splice(locking.indexOf(location), 1);
+    }
+  }
+
+  async #run({ data, isBackground = false, ...command }: Command, signal: AbortSignal): Promise<void> {
+    const { nodeId, folder, noHostAccess, stallMs = command.stallMs ?? STALL_MS } = this.#host;
+    for (const name of ["root", "cache", "tmp"]) mkdirSync(join(folder, name), { recursive: true, mode: 0o700 });
+    const path = localFolderOf(this.#repository.location);
+    const confinement: Confinement = {
+      ...{ folder, data, isBackground, hostname: `tswarm-${nodeId}`, isTrusted: !noHostAccess },
+      local: path === undefined ? undefined : { path, proof: this.#proofOf(path), creates: command.args[0] === "init" },
+      judgesLocks: command.args[0] === "unlock",
+    };
+    await runRestic(this.#scripts, confinement, this.#repository, { ...command, stallMs }, signal);
+  }
+
+  /** An unmounted share is an empty folder, so only the cluster's repository shows that a volume's belongs here. */
+  #proofOf(path: string): string {
+    return this.#volume === "" ? dirname(path) : join(dirname(path), "cluster/config");
+  }
+}
+
+function isProblem(error: unknown, problem: ResticError["problem"]): boolean {
+  return error instanceof ResticError && error.problem === problem;
+}
+
+function missingProgram({ location, options }: Repository): string | undefined {
+  const helper = HELPERS[backendOf(location)];
+  const needed = [
+    { program: "restic", packageName: "restic" },
+    ...(helper && !(helper.option in options) ? [helper] : []),
+  ];
+  const missing = needed.find(({ program }) => !SETUP_PATH.split(":").some((path) => existsSync(join(path, program))));
+  return missing && `${missing.program} is not installed: install the package ${missing.packageName} on this node`;
+}
+
+function causeOf({ error }: ResticMessage): string | undefined {
+  if (typeof error?.Err === "number") return getSystemErrorMap().get(-error.Err)?.[1];
+  return error?.message?.split(": ").at(-1);
+}
+
+/** Whether an entry was removed or replaced while restic read its folder. Without a cause, the entry itself has to show it. */
+function hasVanished(path: string, cause: string | undefined, sinceMs: number): boolean {
+  if (cause !== undefined) return /no such file|not a directory|changed type|too many .*symbolic links/.test(cause);
+  try {
+    return lstatSync(path).ctimeMs >= sinceMs - 1000;
+  } catch (error) {
+    return ["ENOENT", "ENOTDIR"].includes((error as NodeJS.ErrnoException).code ?? "");
+  }
+}

@@ -1,0 +1,105 @@
+/** What tswarm keeps in the tags of restic's snapshots, and which snapshots a retention keeps. Pure. */
+import { Consistency, type Retention, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampOf } from "../../api/time.js";
+
+/** The one file of a dump, and of the cluster's state. */
+export const DUMP_FILE = "dump";
+export const STATE_FILE = "state";
+
+/** "prepare" is what a first pass leaves, which is no backup. */
+export type SnapshotKind = "stopped" | "live" | "dump" | "prepare";
+
+export interface SnapshotFacts {
+  readonly kind: SnapshotKind;
+  readonly timeMs: number;
+  readonly bytes: number;
+  readonly nodeName: string;
+  /** The volume's labels. */
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+export interface StoredSnapshot extends SnapshotFacts {
+  /** restic's short id, because restic 0.14 reports no more of a new snapshot. */
+  readonly id: string;
+}
+
+export type Backup = Snapshot & Pick<SnapshotFacts, "labels">;
+
+export const shortId = (id: string) => id.slice(0, 8);
+
+const CONSISTENCIES = {
+  stopped: Consistency.CONSISTENCY_STOPPED,
+  live: Consistency.CONSISTENCY_LIVE,
+  dump: Consistency.CONSISTENCY_DUMP,
+};
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+/** The period of a time, in UTC, for each rule. Weeks begin on Monday; 1 January 1970 was a Thursday. */
+const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number | string> = {
+  last: (_timeMs, index) => index,
+  hourly: (timeMs) => Math.floor(timeMs / HOUR_MS),
+  daily: (timeMs) => Math.floor(timeMs / DAY_MS),
+  weekly: (timeMs) => Math.floor((timeMs / DAY_MS + 3) / 7),
+  monthly: (timeMs) => new Date(timeMs).toISOString().slice(0, 7),
+  yearly: (timeMs) => new Date(timeMs).getUTCFullYear(),
+};
+
+/** restic splits tags at commas, so texts are encoded. */
+export function tagsOf({ kind, bytes, nodeName, labels }: SnapshotFacts): readonly string[] {
+  const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
+  return [
+    ...[`tswarm=${kind}`, `node=${encodeURIComponent(nodeName)}`, `bytes=${bytes}`],
+    ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
+  ];
+}
+
+/** Reads the output of `restic snapshots --json`, without the snapshots that others have made. @returns the oldest first @throws Error */
+export function readSnapshots(json: string): readonly StoredSnapshot[] {
+  const listed: readonly { id: string; time: string; tags?: readonly string[] }[] = JSON.parse(json) ?? [];
+  const snapshots = listed.flatMap(({ id, time, tags = [] }): StoredSnapshot[] => {
+    const tag = (name: string) => tags.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
+    const kind = tag("tswarm");
+    if (kind !== "prepare" && !Object.hasOwn(CONSISTENCIES, kind)) return [];
+    const labels = JSON.parse(Buffer.from(tag("labels"), "base64url").toString() || "{}");
+    const facts = { bytes: Number(tag("bytes")) || 0, nodeName: decodeURIComponent(tag("node")), labels };
+    return [{ id: shortId(id), kind: kind as SnapshotKind, timeMs: Date.parse(time), ...facts }];
+  });
+  return snapshots.sort((one, other) => one.timeMs - other.timeMs);
+}
+
+export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup[] {
+  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels }) => {
+    if (kind === "prepare") return [];
+    const time = timestampOf(timeMs);
+    return [{ ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName }), labels }];
+  });
+}
+
+/**
+ * Chooses the snapshots to remove, by the rules of `restic forget`: each rule keeps the newest backup of as many periods as it names. Dumps and
+ * copies of files are counted apart, since neither can replace the other. A retention without rules keeps all backups.
+ * @param snapshots the oldest first
+ * @param keepsBeforeMs older backups are kept whatever the rules are
+ */
+export function expiredSnapshots(
+  snapshots: readonly StoredSnapshot[],
+  retention: Retention | undefined,
+  keepsBeforeMs = 0,
+): readonly StoredSnapshot[] {
+  const rules = (Object.keys(PERIODS) as (keyof Retention)[]).filter((rule) => (retention?.[rule] ?? 0) > 0);
+  const backups = snapshots.filter(({ kind }) => kind !== "prepare").reverse();
+  const kept = new Set(backups.filter(({ timeMs }) => rules.length === 0 || timeMs < keepsBeforeMs));
+  for (const isDump of [true, false]) {
+    const group = backups.filter(({ kind }) => (kind === "dump") === isDump);
+    for (const rule of rules) {
+      const periods = new Set<number | string>();
+      for (const [index, backup] of group.entries()) {
+        const period = PERIODS[rule](backup.timeMs, index);
+        if (periods.has(period) || periods.size >= retention![rule]) continue;
+        periods.add(period);
+        kept.add(backup);
+      }
+    }
+  }
+  return snapshots.filter((snapshot) => !kept.has(snapshot));
+}

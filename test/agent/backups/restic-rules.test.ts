@@ -1,0 +1,118 @@
+/** The pure parts of running restic: its settings, its errors, and the retention. */
+import test from "ava";
+import { isHopeless, ResticError, resticFailure } from "../../../src/agent/backups/restic-errors.js";
+import { expiredSnapshots, type SnapshotKind, type StoredSnapshot } from "../../../src/agent/backups/snapshots.js";
+import { Repository, Retention } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { repositoryHostAccess, settingsProblem } from "../../../src/model/backups/repository-settings.js";
+
+type Settings = Parameters<typeof Repository.fromPartial>[0];
+const repository = (settings: Settings) => Repository.fromPartial({ location: "s3:host/bucket", ...settings });
+const SSH = { "ssh-key": Buffer.from("k"), "ssh-known-hosts": Buffer.from("h") };
+const google = (json: string): Settings => ({ location: "gs:b:/", files: { "google-credentials": Buffer.from(json) } });
+
+test("settings that cannot take effect are refused by name", (t) => {
+  const cases: readonly [Settings, RegExp | undefined][] = [
+    [{ environment: { AWS_ACCESS_KEY_ID: "a" }, options: { "s3.region": "r" } }, undefined],
+    [{ location: "sftp:user@host:path", files: SSH }, undefined],
+    [{ location: "sftp://user@[::1]:22//path", files: SSH }, undefined],
+    [{ location: "sftp:host:path", options: { "sftp.command": "mine" } }, undefined],
+    [{ location: "sftp:host:path" }, /needs a key and the server's host key/],
+    [{ location: "sftp:-oProxyCommand=x:path", files: SSH }, /invalid sftp location/],
+    [{ location: "sftp:user@-F:path", files: SSH }, /invalid sftp location/],
+    [{ location: "sftp://user@host:1@-F/path", files: SSH }, /invalid sftp location/],
+    [{ location: "backups" }, /absolute path/],
+    [{ location: "ftp:host" }, /unknown kind of repository "ftp"/],
+    [{ environment: { RESTIC_PASSWORD_COMMAND: "x" } }, /RESTIC_PASSWORD_COMMAND cannot be set/],
+    [{ environment: { LD_PRELOAD: "x" } }, /LD_PRELOAD cannot be set/],
+    [{ environment: { "A;B": "x" } }, /invalid name/],
+    [{ files: { "../start": Buffer.from("") } }, /unknown purpose of a file "..\/start"/],
+    [{ options: { "sftp.command": "x" } }, /"sftp.command" has no effect/],
+  ];
+  for (const [settings, expected] of cases) {
+    const problem = settingsProblem(repository(settings));
+    if (expected) t.regex(problem ?? "", expected);
+    else t.is(problem, undefined);
+  }
+});
+
+test("only settings that name no program and no file of the host are harmless", (t) => {
+  const cases: readonly [Settings, string | undefined][] = [
+    [{ environment: { AWS_SECRET_ACCESS_KEY: "a" }, options: { "s3.connections": "2" } }, undefined],
+    [{ location: "sftp:host:path", files: SSH }, undefined],
+    [google('{"type":"service_account"}'), undefined],
+    [google('{"type":"external_account"}'), "this google-credentials file for restic"],
+    [google('{"type":"service_account","TYPE":"external_account"}'), "this google-credentials file for restic"],
+    [{ location: "/etc" }, "local repositories"],
+    [{ location: "local:/etc" }, "local repositories"],
+    [{ location: "rclone:remote:path" }, "rclone repositories"],
+    [{ options: { "sftp.command": "sh" } }, "restic's option sftp.command"],
+    [{ options: { "sftp.args": "-F x" } }, "restic's option sftp.args"],
+    [{ environment: { AWS_SHARED_CREDENTIALS_FILE: "x" } }, "the variable AWS_SHARED_CREDENTIALS_FILE for restic"],
+  ];
+  for (const [settings, expected] of cases) t.is(repositoryHostAccess(repository(settings)), expected);
+});
+
+test("a repository counts as missing only when its store says so, and no error shows a secret", (t) => {
+  const settings = { location: "rest:http://me:p%40ssword@host/x/", environment: { KEY: "key-of-the-bucket" } };
+  const unopened = "Fatal: unable to open config file:";
+  const cases: readonly [string, ResticError["problem"]][] = [
+    [`${unopened} <config/> does not exist`, "missing"],
+    [`${unopened} Stat: The specified key does not exist.`, "missing"],
+    ["Fatal: repository does not exist: unable to open config file: Lstat: file does not exist", "missing"],
+    [`${unopened} Head "http://me:p%40ssword@host/config": dial tcp: lookup host: no such host`, "unreachable"],
+    [
+      `${unopened} Head "http://host:404/404/config": dial tcp 10.0.0.1:404: connect: connection refused`,
+      "unreachable",
+    ],
+    [`${unopened} Stat: The Access Key Id you provided does not exist in our records.`, "other"],
+    [`${unopened} unexpected HTTP response (503): 503 Service Unavailable`, "other"],
+    [`${unopened} Stat: Access Denied for key-of-the-bucket`, "other"],
+    ["Save(<data/1>) returned error, retrying after 1s: unexpected HTTP response (507): 507", "full"],
+    ["Fatal: unable to save snapshot: write /tmp/restic-temp-pack-1: no space left on device", "other"],
+  ];
+  for (const [line, problem] of cases) {
+    const error = resticFailure(repository(settings), [line], new ResticError("no cause"));
+    t.is(error.problem, problem, line);
+    t.notRegex(error.message, /ssword|key-of|no cause/);
+  }
+});
+
+test("restic may retry what can pass, but not on a full repository", (t) => {
+  t.false(isHopeless("Save(<data/1>) returned error, retrying after 1s: connection reset by peer"));
+  t.true(isHopeless("Save(<data/1>) returned error, retrying after 1s: sftp: no space left on device"));
+});
+
+test("a retention keeps the newest backup of each period, of dumps and of copies", (t) => {
+  const times: readonly [string, SnapshotKind, string][] = [
+    ["a", "stopped", "2025-12-31T12:00Z"],
+    ["b", "dump", "2026-01-01T12:00Z"],
+    ["c", "live", "2026-01-04T23:00Z"],
+    ["d", "stopped", "2026-01-05T01:00Z"],
+    ["e", "live", "2026-01-05T02:00Z"],
+    ["f", "stopped", "2026-01-05T02:30Z"],
+    ["p", "prepare", "2026-01-06T00:00Z"],
+  ];
+  const snapshots = times.map(
+    ([id, kind, time]): StoredSnapshot => ({ id, kind, timeMs: Date.parse(time), bytes: 0, nodeName: id, labels: {} }),
+  );
+  const cases: readonly [Partial<Retention> | undefined, string, string?][] = [
+    [undefined, "p"],
+    [{}, "p"],
+    [{ last: 1 }, "acdep"],
+    [{ last: 2 }, "acdp"],
+    [{ hourly: 2 }, "acep"],
+    [{ daily: 2 }, "adep"],
+    [{ weekly: 3 }, "adep"],
+    [{ monthly: 2 }, "cdep"],
+    [{ last: 2, yearly: 5 }, "cdp"],
+    [{ last: 1 }, "dep", "2026-01-05T01:00Z"],
+  ];
+  for (const [rules, expected, keepsBefore] of cases) {
+    const expired = expiredSnapshots(
+      snapshots,
+      rules && Retention.fromPartial(rules),
+      Date.parse(keepsBefore ?? "1970"),
+    );
+    t.is(expired.map(({ id }) => id).join(""), expected, JSON.stringify(rules));
+  }
+});

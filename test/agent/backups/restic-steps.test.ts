@@ -1,0 +1,45 @@
+/** The steps of a backup with the real restic. Each start of restic costs half a second, so its faults are in test/backups/restic-faults.test.ts. */
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { backupsFolder } from "../../../src/agent/backups/backup-run.js";
+import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { describeTree, shell, VARIED_FILES } from "../volumes/transfer-bed.js";
+import { COPY, CREATE, END, LIST, NEVER, OPEN, PREPARE, ResticBed } from "./restic-bed.js";
+
+test("a volume comes back with all its metadata, and only the final pass is listed", async (t) => {
+  // restic 0.14 keeps no attributes of symbolic links.
+  const bed = await ResticBed.of(t, `${VARIED_FILES}\nsetfattr -h -x trusted.c relative`);
+  await bed.step("run", CREATE);
+  t.deepEqual(await bed.step("run", PREPARE), []);
+  shell(bed.data, "echo more >>deep/er/table; rm link3");
+  const made = await bed.step("run", COPY);
+  t.like(made, [{ consistency: Consistency.CONSISTENCY_STOPPED, nodeName: "node, one" }]);
+  t.true(made[0]!.bytes > 32 << 20);
+  t.deepEqual(await bed.step("run", COPY), made, "a new leader gets the same result");
+  await bed.step("run", END);
+  t.deepEqual(readdirSync(backupsFolder(bed.stateDir)), []);
+  await t.throwsAsync(bed.step("run", COPY), { message: /the backup has ended on this node/ });
+
+  t.deepEqual(await bed.restic().backups(NEVER), [{ ...made[0]!, labels: { tier: "db, main" } }]);
+  t.deepEqual(describeTree(await bed.restore(made[0]!)), describeTree(bed.data));
+});
+
+test("no repository is created on a share that is not mounted, nor unless it is asked for", async (t) => {
+  const bed = await ResticBed.of(t);
+  t.deepEqual(await bed.run(LIST), []);
+  await t.throwsAsync(bed.run(OPEN), { message: /volume-data does not exist/ });
+  rmSync(join(bed.target, "cluster"), { recursive: true });
+  for (const step of [CREATE, LIST]) {
+    await t.throwsAsync(bed.run(step), { message: /the target's folder is missing or empty: mount/ });
+  }
+  t.false(existsSync(bed.repository.location));
+});
+
+test("a missing volume, and a local repository without access to the host, are refused by name", async (t) => {
+  const bed = await ResticBed.of(t);
+  bed.volume = "other";
+  await t.throwsAsync(bed.run(CREATE), { message: /volume other is missing on this node/ });
+  await bed.restart({ noHostAccess: true });
+  await t.throwsAsync(bed.run(LIST), { message: /does not allow local repositories: .* --no-host-access/ });
+});
