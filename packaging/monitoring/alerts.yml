@@ -291,6 +291,38 @@ groups:
           summary: Over 5% of the HTTP requests to service {{ $labels.service }} fail
           command: tsctl why {{ $labels.service }}
 
+  - name: tswarm-backups
+    rules:
+      # The value is 0 while the next attempt runs.
+      - alert: TswarmVolumeBackupFailed
+        expr: max by (job, volume) (max_over_time(tswarm_backup_failed{volume!=""}[5m])) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup of volume {{ $labels.volume }} has failed
+          command: tsctl volume inspect {{ $labels.volume }}
+
+      - alert: TswarmVolumeBackupOverdue
+        expr: max by (job, volume) (tswarm_backup_overdue{volume!=""}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup of volume {{ $labels.volume }} is overdue
+          command: tsctl volume inspect {{ $labels.volume }}
+
+      - alert: TswarmClusterBackupMissing
+        expr: |
+          max by (job, target) (max_over_time(tswarm_backup_failed{volume=""}[5m])) == 1
+          or max by (job, target) (tswarm_backup_overdue{volume=""}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backup of the cluster's state to {{ $labels.target }} has failed or is overdue
+          command: tsctl backup-target inspect {{ $labels.target }}
+
   - name: tswarm-managers
     rules:
       - alert: TswarmQuorumLost

@@ -1,7 +1,9 @@
 import type { Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { BackupOverview } from "../api/generated/tswarm/v1/backups.js";
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
 import { getOrAdd } from "../collections/get-or-add.js";
+import { findBackups } from "./backups/calls.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { getIngress } from "./ingress/status.js";
@@ -21,6 +23,8 @@ export interface ClusterSnapshot {
   readonly pins: ListPinsResponse | undefined;
   /** Undefined where the leader has not answered, or does not know the ingress. */
   readonly ingress: IngressStatus | undefined;
+  /** Undefined where the leader has not answered, or does not know backups. */
+  readonly backups: BackupOverview | undefined;
 }
 
 /** The objects of a snapshot; a kind that is left out has none. */
@@ -31,6 +35,7 @@ export interface ClusterObjects {
   readonly networks?: Iterable<Network>;
   readonly pins?: ListPinsResponse | undefined;
   readonly ingress?: IngressStatus | undefined;
+  readonly backups?: BackupOverview | undefined;
 }
 
 /** Only the leader lists pins and routes. A cluster without one is described without them, and not after the whole timeout of a call. */
@@ -43,6 +48,7 @@ export function snapshotOf({
   networks = [],
   pins,
   ingress,
+  backups,
 }: ClusterObjects): ClusterSnapshot {
   const tasksById = byId(tasks);
   const tasksByService = new Map<string, Task[]>();
@@ -60,20 +66,22 @@ export function snapshotOf({
     tasksByNode,
     pins,
     ingress,
+    backups,
   };
 }
 
 /** Lists the cluster's objects once. @throws ClientError when the manager does not answer */
 export async function takeSnapshot(connection: Connection): Promise<ClusterSnapshot> {
-  const [nodes, services, tasks, networks, pins, ingress] = await Promise.all([
+  const [nodes, services, tasks, networks, pins, ingress, backups] = await Promise.all([
     listNodes(connection),
     listServices(connection),
     listTasks(connection),
     listNetworks(connection),
     askForPins(connection),
     askForIngress(connection),
+    findBackups(connection),
   ]);
-  return snapshotOf({ nodes, services, tasks, networks, pins, ingress });
+  return snapshotOf({ nodes, services, tasks, networks, pins, ingress, backups });
 }
 
 /** Lists the pins; undefined when no leader answers. */

@@ -10,6 +10,7 @@ import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
+import { overview } from "../client/diagnosis/sample-backups.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -101,6 +102,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   const routes = [{ route: { host: "shop.test", path: "/", shares: [{ weight: 100 }] }, backends: [{}] }];
   peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes }));
   t.teardown(() => peer.overrides.delete("getIngress"));
+  peer.overrides.set("getBackups", () => overview());
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

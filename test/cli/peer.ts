@@ -21,6 +21,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
+import { BackupsService } from "../../src/api/generated/tswarm/v1/backups.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { IngressService } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
@@ -96,6 +97,7 @@ export class Peer {
       VolumePinsService,
       NodeMembersService,
       IngressService,
+      BackupsService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

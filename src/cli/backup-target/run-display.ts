@@ -28,7 +28,7 @@ export class RunDisplay {
       this.#screen = terminal.isScreen ? new Redraw(terminal) : undefined;
       this.#loggedAtMs = Number.NEGATIVE_INFINITY;
     }
-    const isReading = run.phase === Phase.COPYING || run.phase === Phase.FINISHING;
+    const isReading = (run.phase === Phase.COPYING && !run.prepared) || run.phase === Phase.FINISHING;
     const line = visible(`  ${phaseText(run, services)}${isReading ? progressText(progress) : ""}`);
     if (this.#screen) this.#screen.draw([line]);
     else if (terminal.now() - this.#loggedAtMs >= LOG_EVERY_MS) {
@@ -38,12 +38,13 @@ export class RunDisplay {
   }
 }
 
-export function phaseText({ phase, volume, consistency }: BackupRun, services = ""): string {
+export function phaseText({ phase, volume, consistency, prepared }: BackupRun, services = ""): string {
   switch (phase) {
     case Phase.CHECKING:
       return "opening the repository";
     case Phase.COPYING:
       if (volume === "") return "copying the manager's state";
+      if (prepared) return "waiting until the tasks can be stopped";
       return consistency === Consistency.CONSISTENCY_DUMP
         ? "saving the output of the dump command"
         : "copying the files";

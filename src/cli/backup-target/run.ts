@@ -11,7 +11,7 @@ import { nameList } from "../../client/name-list.js";
 import { listServices, serviceName } from "../../client/objects.js";
 import { patientConnection } from "../../client/patient-connection.js";
 import type { PollOptions } from "../../client/poll.js";
-import { hasRunEnded, isFinalPass, wasCancelled } from "../../model/backups/health.js";
+import { hasRunEnded, isFinalPass } from "../../model/backups/health.js";
 import { isJob } from "../../model/service-spec.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
@@ -69,7 +69,8 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
       display?.show(now, progress, stop?.names ?? "");
     });
     if (run.phase !== Phase.FAILED) {
-      await waitForServices(invocation, connection, stop ?? (await stopOf(connection, run, undefined)), options);
+      if (run.hasStoppedTasks) stop ??= await stopOf(connection, run, undefined);
+      if (stop) await waitForServices(invocation, connection, stop, options);
       run = await followRun(connection, run, options, hasRunEnded, (now) => display?.show(now, undefined, ""));
       if (run.error !== "") printWarnings(terminal, [`old backups were not removed: ${run.error}`]);
     }
@@ -82,7 +83,7 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
   } finally {
     restore();
   }
-  if (wasCancelled(run)) throw new CommandError(`${what} was cancelled`);
+  if (run.phase === Phase.FAILED && run.isCanceled) throw new CommandError(`${what} was cancelled`);
   if (run.phase === Phase.FAILED || !run.snapshot) throw new CommandError(`${what} failed: ${run.error}`);
   return run.snapshot;
 }

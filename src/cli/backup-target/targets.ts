@@ -42,8 +42,20 @@ function rowOf({ statuses }: BackupOverview, target: BackupTarget): Row {
 }
 
 /** The keys are documented and must not change. */
-function rowJson({ cluster, volumes, ...target }: Row): Record<string, unknown> {
-  return { ...target, clusterBackup: statusJson(cluster), volumes: volumes.map(({ volume }) => volume) };
+function rowJson(row: Row): Record<string, unknown> {
+  return {
+    name: row.name,
+    repository: row.repository,
+    passwordSecret: row.passwordSecret,
+    environmentSecret: row.environmentSecret,
+    fileSecrets: row.fileSecrets,
+    options: row.options,
+    clusterSchedule: row.clusterSchedule,
+    timeZone: row.timeZone,
+    clusterKeep: row.clusterKeep,
+    clusterBackup: statusJson(row.cluster),
+    volumes: row.volumes.map(({ volume }) => volume),
+  };
 }
 
 const listTargets: Action = async (invocation) => {

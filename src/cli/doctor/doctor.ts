@@ -39,7 +39,10 @@ export const doctor: Action = async (invocation) => {
   const containers = assessEngine(engineSocket, engine, info);
   const security = isPreflight ? await preflight(isInSwarm(engine)) : await inspectSecurity(invocation, info);
   const { checkVolumes } = await import("./volumes.js");
-  const volumes = await checkVolumes(invocation, info ? info.controlAvailable : daemon.error === "");
+  const { checkBackups } = await import("./backups.js");
+  const hasManager = info ? info.controlAvailable : daemon.error === "";
+  const volumes = await checkVolumes(invocation, hasManager);
+  const backups = await checkBackups(invocation, hasManager);
   const { checkProxy } = await import("./ingress.js");
   const ingress = info?.proxy ? [checkProxy(info.proxy), ...checkProxyFirewall()] : [];
   const failed = security.filter(({ state }) => state === "fail");
@@ -57,6 +60,7 @@ export const doctor: Action = async (invocation) => {
       gossip,
       containers,
       volumes,
+      backups,
       ingress,
       ...(isPreflight ? { installation: security } : { security, secure: failed.length === 0 }),
     });
@@ -67,6 +71,7 @@ export const doctor: Action = async (invocation) => {
       { title: "FIREWALL", findings: firewall },
       { title: "GOSSIP", findings: gossip },
       { title: "VOLUMES", findings: volumes },
+      { title: "BACKUPS", findings: backups },
       { title: "INGRESS", findings: ingress },
       { title: isPreflight ? "INSTALLATION" : "SECURITY", findings: security },
     ];

@@ -10,8 +10,8 @@ import type { Invocation } from "../invocation.js";
 import { problemLines } from "../volume/state-text.js";
 import type { SecurityResult } from "./security/probe.js";
 
-/** Where the agent looks for rsync. */
-const AGENT_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
+/** Where the agent looks for rsync and restic. */
+export const AGENT_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 /** How many findings of one kind are listed; `tsctl volume ls` has the others. */
 const MAX_LISTED = 10;
 
@@ -31,13 +31,18 @@ export async function checkVolumes(invocation: Invocation, hasManager: boolean):
   }
 }
 
-/** Looks for rsync. @param path folders, as in PATH */
-export function checkRsync(path: string): SecurityResult {
-  const found = path
+/** @param path folders, as in PATH */
+export function findProgram(path: string, name: string): string | undefined {
+  return path
     .split(":")
     .filter((folder) => folder !== "")
-    .map((folder) => join(folder, "rsync"))
+    .map((folder) => join(folder, name))
     .find((file) => existsSync(file));
+}
+
+/** Looks for rsync. @param path folders, as in PATH */
+export function checkRsync(path: string): SecurityResult {
+  const found = findProgram(path, "rsync");
   const about = { name: "rsync", describe: "volumes are moved with rsync", remedy: "apt install rsync" };
   if (found) return { ...about, state: "pass", reason: found };
   return { ...about, state: "warn", reason: "not installed, so no volume can move to or from this host" };

@@ -1,6 +1,7 @@
 import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { findNode, nodeName, SELF } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
+import { isBackupLabel } from "../../model/backups/labels.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -25,6 +26,12 @@ const createVolume: Action = async (invocation) => {
     options: parseLabels(flags.texts("--opt"), "--opt"),
     labels: parseLabels(flags.texts("--label"), "--label"),
   };
+  const ignored = Object.keys(draft.labels).find(isBackupLabel);
+  if (ignored !== undefined) {
+    throw new UsageError(
+      `--label: ${ignored} has no effect here: set it on the service, or as volume-label of its mount`,
+    );
+  }
   const wanted = flags.value("--node", nonEmpty);
   const connection = await invocation.connect();
   const node = await findNode(connection, wanted ?? SELF);

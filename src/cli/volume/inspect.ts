@@ -1,5 +1,9 @@
+import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import { findBackups } from "../../client/backups/calls.js";
+import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
+import { statusSections } from "../backup-target/status-text.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { inspectEach } from "../inspect.js";
@@ -16,6 +20,7 @@ import { knownVolumeJson } from "./volume-json.js";
 const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
+  const backups = volumeStatuses(await findBackups(connection));
   const nowMs = invocation.terminal.now();
   /** The copies on other nodes, by the volume's name. */
   const others = new Map<string, readonly KnownVolume[]>();
@@ -30,7 +35,7 @@ const inspectVolumes: Action = async (invocation) => {
       );
       return volume;
     },
-    toJson: knownVolumeJson,
+    toJson: (volume) => knownVolumeJson(volume, statusOfCopy(backups, volume)),
     shape: ({ name, driver, mountpoint, labels, options, createdAt }) => ({
       Name: name,
       Driver: driver,
@@ -40,7 +45,7 @@ const inspectVolumes: Action = async (invocation) => {
       Labels: new Map(Object.entries(labels)),
       Options: new Map(Object.entries(options)),
     }),
-    describe: async (volume) => describe(volume, others.get(volume.name) ?? [], nowMs),
+    describe: async (volume) => describe(volume, others.get(volume.name) ?? [], backups, nowMs),
   });
 };
 
@@ -55,7 +60,13 @@ export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
   run: inspectVolumes,
 };
 
-function describe(volume: KnownVolume, others: readonly KnownVolume[], nowMs: number): string {
+function describe(
+  volume: KnownVolume,
+  others: readonly KnownVolume[],
+  backups: ReadonlyMap<string, BackupStatus>,
+  nowMs: number,
+): string {
+  const backup = statusOfCopy(backups, volume);
   const copyText = (copy: KnownVolume) =>
     [copy.node, copy.state, sizeText(copy), timeAgo(copy.usage?.changedAt, nowMs)].filter(Boolean).join(", ");
   return renderSections([
@@ -70,7 +81,8 @@ function describe(volume: KnownVolume, others: readonly KnownVolume[], nowMs: nu
     ["Services", volume.services],
     ["Used by", volume.users],
     ["Other copies", others.map(copyText)],
-    ["Problems", problemLines([volume, ...others], nowMs)],
+    ["Backup", backup ? [["Target", backup.target], ...statusSections(backup, nowMs)] : ""],
+    ["Problems", problemLines([volume, ...others], nowMs, backups)],
     ["Labels", labelLines(volume.labels)],
     ["Driver options", labelLines(volume.options)],
   ]);

@@ -1,6 +1,9 @@
+import { findBackups } from "../../client/backups/calls.js";
+import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
+import { backupCell, troubleLines } from "../backup-target/status-text.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -22,12 +25,18 @@ const listVolumes: Action = async (invocation) => {
   const connection = await invocation.connect();
   const isQuiet = flags.isSet("--quiet");
   const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet };
-  const { volumes, problems, nodes, pins } = await findKnownVolumes(connection, query);
+  const [{ volumes, problems, nodes, pins }, overview] = await Promise.all([
+    findKnownVolumes(connection, query),
+    isQuiet ? undefined : findBackups(connection),
+  ]);
+  const backups = volumeStatuses(overview);
+  const backupOf = (volume: KnownVolume) => statusOfCopy(backups, volume);
   const whyNeeded = volumeNeeds(pins);
   const isDangling = ({ users, name, nodeId }: KnownVolume) => users.length === 0 && !whyNeeded(name, nodeId);
   // Bare names are passed on to commands that act on volumes, so only those that exist are printed.
   const rows = volumes.filter((volume) => fits(volume, isDangling(volume)) && (volume.isListed || !isQuiet));
   const nowMs = invocation.terminal.now();
+  const backupText = (volume: KnownVolume) => backupCell(backupOf(volume), nowMs);
   await printList(invocation, {
     rows,
     id: ({ name }) => name,
@@ -47,17 +56,20 @@ const listVolumes: Action = async (invocation) => {
         value: (volume) => stateText(volume, nowMs),
         narrow: (volume, cells) => shortStateText(volume, nowMs, cells),
       },
+      ...(rows.some(backupOf) ? [{ title: "BACKUP", value: backupText }] : []),
     ],
     fields: {
       Name: ({ name }) => name,
+      Backup: backupText,
       Scope: () => "local",
       Mountpoint: ({ mountpoint }) => mountpoint,
       Labels: ({ labels }) => joinLabels(labels),
     },
-    json: knownVolumeJson,
+    json: (volume) => knownVolumeJson(volume, backupOf(volume)),
   });
   printWarnings(invocation.terminal, problems);
-  printRemarks(invocation, problemLines(rows, nowMs), "tsctl volume ls");
+  const troubles = troubleLines([...new Set(rows.flatMap((volume) => backupOf(volume) ?? []))]);
+  printRemarks(invocation, [...problemLines(rows, nowMs, backups), ...troubles], "tsctl volume ls");
   const nobodyAnswered =
     !volumes.some(({ isListed }) => isListed) && nodes.length > 0 && problems.length >= nodes.length;
   return nobodyAnswered ? ExitCode.failure : ExitCode.success;

@@ -1,7 +1,9 @@
 /** Describes the states of volumes for people, with the commands that help. */
 
+import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
 import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
+import { restoreCommand } from "../../client/backups/wording.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import { timeAgo } from "../render/time-ago.js";
@@ -42,8 +44,12 @@ export function stateText(volume: KnownVolume, nowMs: number): string {
   }
 }
 
-/** Returns a line for each volume name that needs the operator. */
-export function problemLines(volumes: readonly KnownVolume[], nowMs: number): readonly string[] {
+/** Returns a line for each volume name that needs the operator. @param backups by the names of the volumes */
+export function problemLines(
+  volumes: readonly KnownVolume[],
+  nowMs: number,
+  backups?: ReadonlyMap<string, BackupStatus>,
+): readonly string[] {
   const undecided = new Map<string, KnownVolume[]>();
   for (const volume of volumes) {
     if (volume.state === "undecided") undecided.set(volume.name, [...(undecided.get(volume.name) ?? []), volume]);
@@ -52,7 +58,7 @@ export function problemLines(volumes: readonly KnownVolume[], nowMs: number): re
     ([name, copies]) =>
       `volume ${name} is undecided between ${copies.map((copy) => copyText(copy, nowMs)).join(" and ")}: choose with "tsctl volume pin ${name} --node NODE"`,
   );
-  return [...choices, ...volumes.flatMap((volume) => absenceText(volume) ?? [])];
+  return [...choices, ...volumes.flatMap((volume) => absenceText(volume, backups?.get(volume.name)) ?? [])];
 }
 
 function copyText(copy: KnownVolume, nowMs: number): string {
@@ -61,16 +67,18 @@ function copyText(copy: KnownVolume, nowMs: number): string {
   return facts.length === 0 ? copy.node : `${copy.node} (${facts.join(", ")})`;
 }
 
-function absenceText({ state, name, node }: KnownVolume): string | undefined {
+function absenceText({ state, name, node }: KnownVolume, backup: BackupStatus | undefined): string | undefined {
+  const command = restoreCommand(backup);
+  const restore = command ? `restore its backup with "${command}", ` : "";
   const release = `start empty with "tsctl volume release ${name}"`;
   const choose = `choose another copy with "tsctl volume pin ${name} --node NODE"`;
   switch (state) {
     case "missing":
-      return `volume ${name} is missing on node ${node}: restore it there, ${choose}, or ${release}`;
+      return `volume ${name} is missing on node ${node}: ${restore || "restore it there, "}${choose}, or ${release}`;
     case "unreachable":
-      return `volume ${name} is on node ${node}, which is unreachable: bring the node back, or ${release}`;
+      return `volume ${name} is on node ${node}, which is unreachable: bring the node back, ${restore}or ${release}`;
     case "node-removed":
-      return `volume ${name} is on node ${node}, which was removed: ${choose}, or ${release}`;
+      return `volume ${name} is on node ${node}, which was removed: ${restore}${choose}, or ${release}`;
     default:
       return undefined;
   }

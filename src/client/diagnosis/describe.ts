@@ -13,6 +13,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
+import { serviceBackupProblems } from "./backup-problems.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { Description } from "./description.js";
 import type { Target } from "./explanation.js";
@@ -76,6 +77,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...routeProblems(the, diagnosis),
       ...routeWayProblems(snapshot, routes, nowMs),
       ...problemsOf(moveProblems(snapshot, nowMs), id),
+      ...serviceBackupProblems(the),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),

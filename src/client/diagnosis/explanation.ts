@@ -13,6 +13,7 @@ export type Source =
   | "scheduler"
   | "allocator"
   | "volumes"
+  | "backups"
   | "agent"
   | "engine"
   | "data plane"

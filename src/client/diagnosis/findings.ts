@@ -27,6 +27,7 @@ import { networkName, serviceName } from "../objects.js";
 import { isUnderWay } from "../volumes/follow-move.js";
 import { heldBy } from "../volumes/volume-states.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
+import { backupFindings } from "./backup-problems.js";
 import type { Finding, Source } from "./explanation.js";
 import { changedMs, engineProblem, errorText, isDown, nodeLabel, type ServiceCase } from "./facts.js";
 import { nodeProxyFindings, routeFindings } from "./ingress-findings.js";
@@ -64,6 +65,7 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     ...fine("scheduler", hosts.length > 0 && `its tasks are on ${nameList(hosts)}`),
     ...fine("allocator", allocated.join("; ")),
     ...volumeFindings(the),
+    ...backupFindings(the),
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
     ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),
     ...routeFindings(snapshot, routesOf(snapshot).byService.get(service.id) ?? [], nowMs, service),
@@ -206,6 +208,7 @@ const SOURCES: readonly Source[] = [
   "allocator",
   "scheduler",
   "volumes",
+  "backups",
   "agent",
   "engine",
   "data plane",

@@ -4,6 +4,7 @@ import { getOrAdd } from "../../collections/get-or-add.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
+import { backupProblems } from "./backup-problems.js";
 import { ingressProblems } from "./ingress-problems.js";
 import { moveProblems } from "./move-problems.js";
 import { type NodeProblem, type NodeTrouble, nodeDiagnosis, quorumProblems } from "./node-problems.js";
@@ -67,6 +68,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
       return hurt ? networkProblem({ kind: "network", id: network.id, name: networkName(network) }, hurt) : [];
     }),
     ...moveProblems(snapshot, nowMs),
+    ...backupProblems(snapshot, nowMs),
     ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),
     ...own,
   ]);

@@ -9,6 +9,7 @@ import { isJob } from "../../model/service-spec.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
+import { stoppedForBackup } from "./backup-problems.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
 import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCause } from "./failure-causes.js";
 import { agentCommand } from "./node-problems.js";
@@ -44,7 +45,9 @@ export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis
   const [running, done] = [count("running"), count("done")];
   const wanted = wantedSlots(service) ?? slots.length;
   const isComplete = (isJob(service.spec) ? done : running + done) >= wanted;
-  const counts = { summary: summaryOf(service, running, done, wanted), isComplete };
+  const backedUp = isComplete ? undefined : stoppedForBackup(the);
+  const pause = backedUp === undefined ? "" : `, while volume ${backedUp} is backed up`;
+  const counts = { summary: summaryOf(service, running, done, wanted) + pause, isComplete };
   if (only) {
     const own = slots.filter(({ tasks }) => tasks.includes(only));
     return { ...counts, slots, problems: slotProblems(the, own, counts.summary) };

@@ -43,7 +43,7 @@ const MAX_RECOVERY_MS = 600_000;
 /** How long a task that listens nowhere is taken to be starting, after the time for which its node has waited. */
 const LISTEN_GRACE_MS = 10_000;
 /** Matches the reasons to hold a task back that end by themselves. */
-const PASSING = /^waits for task \S+ to stop$|^volume \S+ is moving /;
+const PASSING = /^waits for task \S+ to stop$|^volume \S+ is (moving |being (backed up|restored):)/;
 
 /** Returns the slots that should have a task; those of a job are of its present run. */
 export function surveySlots(the: ServiceCase): readonly Slot[] {

@@ -3,13 +3,14 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { networkName, nodeName, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
+import { restoreAdvice } from "./backup-problems.js";
 import { type Cause, engineProblem, isDown, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
 import { hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 
 /**
  * Explains a task that the cluster holds back. The cluster's reason also names the commands that give data up; the one that is offered here never
- * does.
+ * does: a backup is restored only in place of a volume whose node was removed.
  */
 export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause {
   const reason = whyHeldBack(task);
@@ -21,13 +22,20 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
   const hostname = / on node ([^\s,:]+)/.exec(reason)?.[1];
   const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
   const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));
+  const restore = restoreAdvice(snapshot, volume);
+  if (restore && reason.includes(", which was removed")) {
+    const lost = `its volume ${volume} was on node ${hostname}, which was removed; ${restore.backup} can be restored`;
+    return { text: lost, command: restore.command };
+  }
   if (!node || hostname === undefined) return { text, command: inspect };
   const effect = volume ? `waits for its volume ${volume}, which is on that node` : "waits for its task there to stop";
   const blames = { kind: "node", id: node.id, effect } as const;
   if (isDown(node)) {
     const where = `${hostOf(snapshot, node.id)}, which is down`;
     const waits = `it waits for its volume ${volume} on node ${where}, and starts when that node is back`;
-    return { text: volume ? waits : text, command: agentCommand(node), blames };
+    const ifLost = restore ? `; if the node is lost for good, "${restore.command}" restores ${restore.backup}` : "";
+    const command = agentCommand(node);
+    return { text: volume ? waits + ifLost : text, command, blames: { ...blames, effect: effect + ifLost } };
   }
   if (node.spec?.availability === Availability.PAUSE) {
     return { text, command: tsctl("node update --availability active", nodeArgument(snapshot, node)) };

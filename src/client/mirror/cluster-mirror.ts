@@ -4,6 +4,7 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { pause, Wakeup } from "../../async/wakeup.js";
+import { findBackups } from "../backups/calls.js";
 import { askForIngress, askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
@@ -18,6 +19,8 @@ const KINDS = [
   "tswarm.volume-pin",
   "tswarm.volume-move",
   "tswarm.ingress-settings",
+  "tswarm.backup-target",
+  "tswarm.backup-run",
 ];
 const WATCH: WatchRequest = {
   entries: KINDS.map((kind) => ({
@@ -35,6 +38,8 @@ const SNAPSHOT_PAUSE_MS = 200;
 const LEADER_PAUSE_MS = 500;
 /** Counts, proxies and orders change without a write, so the ingress is polled: rarely while it is off, which a write ends. */
 const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
+/** Backups become overdue without a write, so they are polled likewise. */
+const BACKUPS_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** The delay before the objects are listed again after an error. */
 const RETRY_MS = 1000;
 /** A watch is silent both when nothing changes and when its manager is frozen, so the manager is asked a small question. */
@@ -52,11 +57,13 @@ export class ClusterMirror {
   readonly #objectsChanged = new Wakeup();
   readonly #pinsOutdated = new Wakeup();
   readonly #ingressOutdated = new Wakeup();
+  readonly #backupsOutdated = new Wakeup();
   readonly #snapshotTaken = new Wakeup();
   #snapshot: ClusterSnapshot | undefined;
   #isListed = false;
   /** What the last leader that answered has said. */
   #isIngressOn = false;
+  #hasBackups = false;
   #watchProblem = "";
   #probeProblem = "";
 
@@ -80,6 +87,7 @@ export class ClusterMirror {
       this.#follow(signal),
       this.#followPins(signal),
       this.#followIngress(signal),
+      this.#followBackups(signal),
       this.#probe(signal),
       this.#publish(signal),
     ]);
@@ -114,6 +122,7 @@ export class ClusterMirror {
         const kind = event.object?.Object?.$case;
         if (kind !== "task") this.#pinsOutdated.wake();
         if (kind === "resource" || (kind === "service" && this.#isIngressOn)) this.#ingressOutdated.wake();
+        if (kind === "resource") this.#backupsOutdated.wake();
       }
       this.#objectsChanged.wake();
     }
@@ -121,21 +130,24 @@ export class ClusterMirror {
 
   async #list(): Promise<void> {
     const connection = this.#connection;
-    const [nodes, services, tasks, networks, pins, ingress] = await Promise.all([
+    const [nodes, services, tasks, networks, pins, ingress, backups] = await Promise.all([
       listNodes(connection),
       listServices(connection),
       listTasks(connection),
       listNetworks(connection),
       askForPins(connection),
       askForIngress(connection),
+      findBackups(connection),
     ]);
     this.#objects.replace({ nodes, services, tasks, networks });
     this.#objects.setPins(pins);
     this.#objects.setIngress(ingress);
+    this.#objects.setBackups(backups);
     this.#isListed = true;
     this.#watchProblem = "";
     if (!pins) this.#pinsOutdated.wake();
     if (!ingress || ingress.settings?.isEnabled) this.#ingressOutdated.wake();
+    if (!backups || backups.targets.length > 0) this.#backupsOutdated.wake();
   }
 
   async #followPins(signal: AbortSignal): Promise<void> {
@@ -156,6 +168,17 @@ export class ClusterMirror {
       const ingress = await askForIngress(this.#connection).catch(() => undefined);
       if (ingress) this.#isIngressOn = ingress.settings?.isEnabled ?? false;
       if (this.#objects.setIngress(ingress)) this.#objectsChanged.wake();
+      await pause(LEADER_PAUSE_MS, signal);
+    }
+  }
+
+  async #followBackups(signal: AbortSignal): Promise<void> {
+    for (let seen = 0; ; ) {
+      seen = await this.#backupsOutdated.after(seen, signal, BACKUPS_INTERVAL_MS[this.#hasBackups ? "on" : "off"]);
+      if (signal.aborted) return;
+      const backups = await findBackups(this.#connection).catch(() => undefined);
+      if (backups) this.#hasBackups = backups.targets.length > 0;
+      if (this.#objects.setBackups(backups)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
     }
   }

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchMessage_Event } from "../../api/generated/docker/swarmkit/v1/watch.js";
+import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListPinsResponse } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterSnapshot, snapshotOf } from "../cluster-snapshot.js";
@@ -24,6 +25,7 @@ export class MirroredObjects {
   readonly #networks = new Map<string, Network>();
   #pins: ListPinsResponse | undefined;
   #ingress: IngressStatus | undefined;
+  #backups: BackupOverview | undefined;
 
   snapshot(): ClusterSnapshot {
     return snapshotOf({
@@ -33,6 +35,7 @@ export class MirroredObjects {
       networks: this.#networks.values(),
       pins: this.#pins,
       ingress: this.#ingress,
+      backups: this.#backups,
     });
   }
 
@@ -62,6 +65,13 @@ export class MirroredObjects {
   setIngress(ingress: IngressStatus | undefined): boolean {
     if (isDeepStrictEqual(ingress, this.#ingress)) return false;
     this.#ingress = ingress;
+    return true;
+  }
+
+  /** @returns whether they differ from the known ones */
+  setBackups(backups: BackupOverview | undefined): boolean {
+    if (isDeepStrictEqual(backups, this.#backups)) return false;
+    this.#backups = backups;
     return true;
   }
 

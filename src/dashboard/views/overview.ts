@@ -5,6 +5,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { byName } from "../../client/objects.js";
 import type { Route } from "../protocol.js";
+import { isBackedUp } from "./backups.js";
 import { recentEventsPart } from "./history.js";
 import { mapPage, type Page, pageOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRow } from "./problems.js";
@@ -36,6 +37,8 @@ export interface OverviewData {
   readonly tasks: Share;
   readonly nodes: Share;
   readonly managers: Share;
+  /** The volumes and targets that have backups or a schedule for them. */
+  readonly backups: Share;
   readonly rollouts: readonly ServiceRow[];
   readonly stacks: readonly StackOverview[];
   readonly moreStacks: number;
@@ -62,6 +65,7 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
     },
     nodes: shareOf(nodes, ({ status }) => status?.state === NodeState.READY),
     managers: shareOf(managers, ({ reachability }) => reachability === Reachability.REACHABLE),
+    backups: shareOf(assessment.snapshot.backups?.statuses ?? [], isBackedUp),
     rollouts: services
       .filter(({ rollout }) => rollout)
       .sort((a, b) => byName(a.name, b.name))

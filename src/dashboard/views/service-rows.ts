@@ -10,6 +10,7 @@ import {
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { slotKey } from "../../client/convergence/view.js";
+import { isBackupWarning, stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
 import { INGRESS_OFF_KEY } from "../../client/diagnosis/ingress-problems.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
@@ -81,7 +82,12 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
     ports: portTexts(service),
     rollout: rolloutOf(snapshot, service, counts.wanted),
   };
-  const problems = (problemsById.get(service.id) ?? []).filter(({ key }) => key !== INGRESS_OFF_KEY);
+  const problems = (problemsById.get(service.id) ?? []).filter(
+    (one) => one.key !== INGRESS_OFF_KEY && !isBackupWarning(one),
+  );
+  if (problems.length === 0 && row.ready < row.wanted && stoppedForBackup({ snapshot, service }) !== undefined) {
+    return { ...row, status: { tone: "busy", text: "Backing up" } };
+  }
   return { ...row, status: statusOf(row, problems) };
 }
 

@@ -1,11 +1,13 @@
 /** The list of volumes: what the cluster has pinned, joined with what the nodes last said that they have. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { restoreCommand, statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { findVolumes, type VolumeListing } from "../../client/volumes/find-volumes.js";
 import { NO_PINS } from "../../client/volumes/pins.js";
 import { type KnownVolume, knownVolumes, type VolumeState } from "../../client/volumes/volume-states.js";
 import type { Route } from "../protocol.js";
+import { type BackupRow, backupRow, clusterBackupRows } from "./backups.js";
 import { cut, type Reference } from "./objects.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { isTrouble, type Status } from "./tone.js";
@@ -28,6 +30,7 @@ export interface VolumeRow {
   readonly services: readonly Reference[];
   /** What to do about its state. */
   readonly advice: string;
+  readonly backup: BackupRow | undefined;
 }
 
 export interface VolumesData {
@@ -37,6 +40,7 @@ export interface VolumesData {
   readonly isAsking: boolean;
   /** The name of the only node whose volumes are listed. */
   readonly node: string | undefined;
+  readonly clusterBackups: readonly BackupRow[];
 }
 
 /** What some nodes have said. */
@@ -61,7 +65,8 @@ const STATES: Readonly<Record<VolumeState, Status>> = {
   "node-removed": { tone: "error", text: "Node removed" },
 };
 
-function adviceOf({ state, name, node, holder, move }: KnownVolume): string {
+function adviceOf({ state, name, node, holder, move }: KnownVolume, restoring: string | undefined): string {
+  const restore = restoring ? `restore its backup with "${restoring}", ` : "";
   const choose = `choose a copy with "tsctl volume pin ${name} --node NODE"`;
   const release = `start empty with "tsctl volume release ${name}"`;
   switch (state) {
@@ -72,11 +77,11 @@ function adviceOf({ state, name, node, holder, move }: KnownVolume): string {
     case "undecided":
       return `several nodes have a copy: ${choose}`;
     case "missing":
-      return `restore it on ${node}, ${choose}, or ${release}`;
+      return `${restore || `restore it on ${node}, `}${choose}, or ${release}`;
     case "unreachable":
-      return `bring ${node} back, or ${release}`;
+      return `bring ${node} back, ${restore}or ${release}`;
     case "node-removed":
-      return `${choose}, or ${release}`;
+      return `${restore}${choose}, or ${release}`;
     default:
       return "";
   }
@@ -97,6 +102,12 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
   const isWholeCluster = route.node === undefined;
   const matches = searchOf(route);
   const serviceIds = new Map(pins.uses.map(({ serviceName, serviceId }) => [serviceName, serviceId]));
+  const backups = volumeStatuses(snapshot.backups);
+  const backupOf = (volume: KnownVolume) => {
+    const status = statusOfCopy(backups, volume);
+    return status && backupRow(status);
+  };
+  const urgency = (one: KnownVolume) => (isTrouble(STATES[one.state].tone) ? 2 : backupOf(one)?.problem ? 1 : 0);
   const known = knownVolumes({ volumes, nodes, isWholeCluster, silentNodeIds: new Set(unheard) }, pins)
     // Of a node that is up and has not answered, the pin is all that is known.
     .map((one): KnownVolume => {
@@ -104,7 +115,7 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
       return { ...one, state: one.move ? "moving" : "pinned" };
     })
     .filter(({ name, node, services, state }) => matches(() => [name, node, STATES[state].text, ...services]))
-    .sort((a, b) => Number(isTrouble(STATES[b.state].tone)) - Number(isTrouble(STATES[a.state].tone)));
+    .sort((a, b) => urgency(b) - urgency(a));
   const gaps = [
     ...(snapshot.pins ? [] : ["the leader has not said which volumes are pinned"]),
     ...(nodes.length > MAX_ASKED_NODES
@@ -119,13 +130,15 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
     driver: volume.driver,
     sizeBytes: volume.usage?.sizeBytes,
     services: volume.services.slice(0, MAX_NAMED).map((name) => ({ id: serviceIds.get(name) ?? "", name })),
-    advice: adviceOf(volume),
+    advice: adviceOf(volume, restoreCommand(backups.get(volume.name))),
+    backup: backupOf(volume),
   }));
   return {
     page,
     gaps,
     isAsking: !answers,
     node: isWholeCluster ? undefined : (nodes[0]?.description?.hostname ?? route.node),
+    clusterBackups: isWholeCluster ? clusterBackupRows(snapshot) : [],
   };
 }
 

@@ -15,11 +15,7 @@ export function backupState(status: BackupStatus): BackupState {
 
 /** Tells whether the newest run has failed. One that somebody has cancelled needs no attention. */
 export function hasBackupFailed({ run }: BackupStatus): boolean {
-  return run?.phase === Phase.FAILED && !wasCancelled(run);
-}
-
-export function wasCancelled({ phase, error }: BackupRun): boolean {
-  return phase === Phase.FAILED && /^the backup was cancell?ed/.test(error);
+  return run?.phase === Phase.FAILED && !run.isCanceled;
 }
 
 export function hasRunEnded({ phase }: BackupRun): boolean {

@@ -20,6 +20,7 @@ const summary = ofType("summary");
 /** Host names need not be unique: a host that joins again leaves a node of the same name behind. */
 const NODE = ["node", "node_id"] as const;
 const TRAFFIC = ["service", "via"] as const;
+const BACKUP = ["volume", "target"] as const;
 const SITE = ["host", "source"] as const;
 
 /** These have the names of a Docker Engine's metrics, so that existing dashboards and alerts keep working. */
@@ -117,7 +118,14 @@ const PROXY = {
   tswarm_ingress_errors_total: counter("Responses of this node's proxy with an error status", "service", "class"),
 };
 
-export const METRICS = { ...DOCKER, ...CLUSTER, ...MANAGER, ...HOST, ...INGRESS, ...PROXY };
+/** What every manager that has quorum says about the backups of each volume, and of the cluster's state on each target. */
+const BACKUPS = {
+  tswarm_backup_failed: gauge("Whether the last run failed, or the settings cannot be followed", ...BACKUP),
+  tswarm_backup_overdue: gauge("Whether a scheduled backup is overdue", ...BACKUP),
+  tswarm_backup_last_success_timestamp_seconds: gauge("Time of the last backup that succeeded", ...BACKUP),
+};
+
+export const METRICS = { ...DOCKER, ...CLUSTER, ...BACKUPS, ...MANAGER, ...HOST, ...INGRESS, ...PROXY };
 
 export type MetricName = keyof typeof METRICS;
 export type LabelsOf<Name extends MetricName> = Readonly<Record<(typeof METRICS)[Name]["labels"][number], string>>;

@@ -48,7 +48,7 @@ test("every alert has a severity, a summary and a command that exists", (t) => {
   for (const { name, severity, summary, command } of rules()) {
     t.regex(severity, /^(warning|critical)$/, name);
     t.true(summary !== "" && command !== "", name);
-    const [called] = /tsctl(?: [a-z]+)+/.exec(command) ?? [];
+    const [called] = /tsctl(?: [a-z][a-z-]*)+/.exec(command) ?? [];
     if (called) t.true(manual.includes(`<!-- generated: ${called} -->`), `${name}: ${called}`);
   }
 });

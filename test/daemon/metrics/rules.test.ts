@@ -174,6 +174,25 @@ const CASES: Readonly<Record<string, Case>> = {
     ["h1", 'tswarm_ingress_backends_active{service="off"}', always(0)],
   ],
   TswarmHttpServerErrors: [WEB, ...requests("web", 100, 6), ...requests("busy", 1000, 40), ...requests("quiet", 1, 1)],
+  TswarmVolumeBackupFailed: [
+    { volume: "data" },
+    [ALL, 'tswarm_backup_failed{volume="data",target="s3"}', "1+0x64 0 1+0x4"],
+    [ALL, 'tswarm_backup_failed{volume="repaired",target="s3"}', "1+0x55 0+0x14"],
+    [ALL, 'tswarm_backup_failed{target="s3"}', always(1)],
+  ],
+  TswarmVolumeBackupOverdue: [
+    { volume: "data" },
+    [ALL, 'tswarm_backup_overdue{volume="data",target="s3"}', always(1)],
+    [ALL, 'tswarm_backup_overdue{volume="logs",target="s3"}', always(0)],
+    [ALL, 'tswarm_backup_overdue{target="s3"}', always(1)],
+  ],
+  TswarmClusterBackupMissing: [
+    { target: "s3" },
+    [ALL, 'tswarm_backup_failed{target="s3"}', "1+0x60 0+0x9"],
+    [ALL, 'tswarm_backup_overdue{target="s3"}', "0+0x60 1+0x9"],
+    [ALL, 'tswarm_backup_failed{target="nas"}', always(0)],
+    [ALL, 'tswarm_backup_failed{volume="data",target="nas"}', always(1)],
+  ],
   TswarmQuorumLost: [{}, [ALL, "tswarm_manager_quorum{}", always(0)]],
   TswarmManagerNotAnswering: [
     HOST,

@@ -30,6 +30,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
   const { id } = useRoute();
   const isHere = subject.id === id;
   const isOfIngress = subject.kind === "cluster" && problem.key.startsWith("ingress/");
+  const subjectTarget = problem.key.startsWith("backup/") ? { view: "volumes" } : targetOf(subject);
   const others = affected.filter((one) => one.id !== id);
   return (
     <li class={severity}>
@@ -39,7 +40,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
           <h3>
             {!isHere && (
               <>
-                <Link to={isOfIngress ? { view: "ingress" } : targetOf(subject)}>
+                <Link to={isOfIngress ? { view: "ingress" } : subjectTarget}>
                   {isOfIngress ? "ingress" : subject.name}
                 </Link>
                 :{" "}

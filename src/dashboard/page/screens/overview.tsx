@@ -34,6 +34,9 @@ function Overview(data: OverviewData) {
         <ShareStat label="Tasks" state="running" share={data.tasks} to={{ view: "services" }} lacking={lacking} />
         <ShareStat label="Nodes" state="ready" share={data.nodes} to={{ view: "nodes" }} lacking={lacking} />
         <ShareStat label="Managers" state="reachable" share={data.managers} to={{ view: "nodes" }} lacking={lacking} />
+        {data.backups.all > 0 && (
+          <ShareStat label="Backups" state="current" share={data.backups} to={{ view: "volumes" }} lacking={lacking} />
+        )}
       </div>
       <div class="overview">
         <div class="sections">

@@ -1,3 +1,4 @@
+import type { BackupRow } from "../../views/backups.js";
 import type { VolumeRow, VolumesData } from "../../views/volumes.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
 import { Link } from "../components/link.js";
@@ -5,6 +6,7 @@ import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
+import { Ago, When } from "../components/time.js";
 import { capital, formatBytes } from "../format.js";
 import { usePart } from "../live.js";
 import { useRoute } from "../route.js";
@@ -38,8 +40,38 @@ const COLUMNS: readonly Column<VolumeRow>[] = [
   },
 ];
 
+function backupColumns<Row>(backupOf: (row: Row) => BackupRow | undefined): readonly Column<Row>[] {
+  return [
+    { title: "Last backup", width: "16%", cell: (row) => <LastBackup backup={backupOf(row)} /> },
+    { title: "Next", width: "13%", optional: true, cell: (row) => <NextBackup backup={backupOf(row)} /> },
+  ];
+}
+
+/** The backups take the room of the driver. */
+const WITH_BACKUPS = [
+  ...COLUMNS.filter(({ title }) => title !== "Driver").map((column) =>
+    column.width ? { ...column, width: "12%" } : column,
+  ),
+  ...backupColumns<VolumeRow>(({ backup }) => backup),
+];
+
+const CLUSTER_COLUMNS: readonly Column<BackupRow>[] = [
+  { title: "Target", cell: ({ target }) => <span class="name">{target}</span> },
+  ...backupColumns<BackupRow>((backup) => backup),
+];
+
+function LastBackup({ backup }: { readonly backup: BackupRow | undefined }) {
+  if (!backup) return <span class="muted">–</span>;
+  const { tone, text } = backup.status;
+  return <State tone={tone}>{tone === "ok" ? <Ago ms={backup.lastMs} /> : text}</State>;
+}
+
+function NextBackup({ backup }: { readonly backup: BackupRow | undefined }) {
+  return <span class="muted">{backup?.nextMs ? <When ms={backup.nextMs} /> : "–"}</span>;
+}
+
 export function VolumesScreen() {
-  const node = usePart<VolumesData>("volumes").data?.node;
+  const { node, clusterBackups = [] } = usePart<VolumesData>("volumes").data ?? {};
   return (
     <>
       <PageHeader
@@ -52,6 +84,17 @@ export function VolumesScreen() {
       <Card>
         <Loaded<VolumesData> part="volumes">{(data) => <Volumes {...data} />}</Loaded>
       </Card>
+      {clusterBackups.length > 0 && (
+        <Card title="Backups of the cluster's state">
+          <Table
+            label="Backups of the cluster's state"
+            columns={CLUSTER_COLUMNS}
+            rows={clusterBackups}
+            rowKey={({ target }) => target}
+            note={({ problem }) => capital(problem)}
+          />
+        </Card>
+      )}
     </>
   );
 }
@@ -74,10 +117,10 @@ function Volumes({ page, gaps, isAsking }: VolumesData) {
       {page.total > 0 && (
         <Table
           label="Volumes"
-          columns={COLUMNS}
+          columns={page.rows.some(({ backup }) => backup) ? WITH_BACKUPS : COLUMNS}
           rows={page.rows}
           rowKey={({ name, node }) => `${node.id} ${name}`}
-          note={({ advice }) => capital(advice)}
+          note={({ advice, backup }) => [advice, backup?.problem ?? ""].filter(Boolean).map(capital).join(". ")}
         />
       )}
       <Pager page={page} />

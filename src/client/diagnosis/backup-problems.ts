@@ -1,0 +1,123 @@
+/** Finds backups that fail, are overdue or keep services stopped, and says what a backup can bring back. This module is pure. */
+import { type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
+import { humanDuration, timestampMs, utcText } from "../../api/time.js";
+import { getOrAdd } from "../../collections/get-or-add.js";
+import { backupState, isFinalPass } from "../../model/backups/health.js";
+import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand } from "../backups/wording.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import type { Finding } from "./explanation.js";
+import type { ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { CLUSTER, MAX_ALIKE, readable, serviceSubject } from "./wording.js";
+
+/** For how long a backup may keep its services stopped. */
+const MAX_PAUSE_MS = 300_000;
+
+const OF_CLUSTER: Readonly<Record<BackupTrouble["kind"], string>> = {
+  invalid: "the cluster's state is not backed up",
+  failed: "the backup of the cluster's state has failed",
+  overdue: "the backup of the cluster's state is overdue",
+  unpruned: "old backups of the cluster's state were not removed",
+};
+
+/** Tells whether a problem is one of backups from which no task suffers. */
+export function isBackupWarning({ key, severity }: Problem): boolean {
+  return severity === "warning" && /^backup\/|^volume\/.*\/backup$/.test(key);
+}
+
+/** Returns the cluster's problems with backups. The same trouble of many volumes on one target is one problem. */
+export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
+  const alike = new Map<string, Problem[]>();
+  for (const status of snapshot.backups?.statuses ?? []) {
+    const problem = problemOf(snapshot, status, nowMs);
+    if (!problem) continue;
+    const key = status.volume === "" ? problem.key : `backup/${status.target}/${problem.summary}`;
+    getOrAdd(alike, key, () => []).push(problem);
+  }
+  return [...alike].flatMap(([key, problems]) => {
+    if (problems.length <= MAX_ALIKE) return problems;
+    const first = problems[0]!;
+    const volumes = problems.map(({ subject }) => subject);
+    const services = new Map(problems.flatMap(({ affected = [] }) => affected).map((one) => [one.id, one]));
+    return {
+      ...first,
+      key,
+      subject: CLUSTER,
+      affected: [...volumes, ...services.values()],
+      summary: `${volumes.length} volumes have problems with their backups: ${nameList(volumes.map(({ name }) => name))}`,
+      cause: `${first.subject.name}: ${first.summary}: ${first.cause}`,
+    };
+  });
+}
+
+/** Returns the problems with the backups of a service's volumes, each of which names its volume. */
+export function serviceBackupProblems(the: ServiceCase): readonly Problem[] {
+  return statusesOf(the)
+    .flatMap((status) => problemOf(the.snapshot, status, the.nowMs) ?? [])
+    .slice(0, MAX_ALIKE);
+}
+
+function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: number): Problem | undefined {
+  const { volume, target, run } = status;
+  const affected = status.serviceIds.flatMap((id) => snapshot.services.get(id) ?? []).map(serviceSubject);
+  const about = {
+    key: volume === "" ? `backup/${target}` : `volume/${volume}/backup`,
+    subject: volume === "" ? CLUSTER : ({ kind: "volume", id: volume, name: volume } as const),
+    affected,
+  };
+  if (run && isFinalPass(run) && nowMs - timestampMs(run.since) >= MAX_PAUSE_MS) {
+    return {
+      ...about,
+      severity: "error",
+      summary: "its backup keeps its services stopped",
+      cause:
+        run.phase === Phase.STOPPING ? "a task that uses it does not stop" : "the last changes are still being read",
+      command: `${backupCommand(status)} --cancel`,
+      sinceMs: timestampMs(run.since),
+    };
+  }
+  const trouble = backupTrouble(status);
+  if (!trouble) return undefined;
+  const { kind, cause, command, sinceMs } = trouble;
+  const summary = volume === "" ? `${OF_CLUSTER[kind]} (target ${target})` : trouble.summary;
+  return { ...about, severity: "warning", summary, cause: readable(snapshot, cause), command, sinceMs };
+}
+
+/** Says of each volume of a service when it was backed up. */
+export function backupFindings(the: ServiceCase): readonly Finding[] {
+  return statusesOf(the).map((status) => {
+    const { volume, target, run, last, next } = status;
+    const ago = last && humanDuration(Math.max(0, the.nowMs - timestampMs(last.time)));
+    const facts = [
+      last ? `${volume} was backed up to ${target} ${ago} ago` : `${volume} has no backup yet`,
+      run && isFinalPass(run) ? "its tasks are stopped for the final pass of a backup" : "",
+      run && !isFinalPass(run) && backupState(status) === "running" ? "a backup is running" : "",
+      next ? `the next is due at ${utcText(timestampMs(next))}` : "",
+    ];
+    return { source: "backups", isWrong: backupTrouble(status) !== undefined, text: facts.filter(Boolean).join("; ") };
+  });
+}
+
+/** Returns the volume for whose backup a service is stopped now, if any. */
+export function stoppedForBackup({ snapshot, service }: Omit<ServiceCase, "nowMs">): string | undefined {
+  return snapshot.backups?.statuses.find(({ run }) => run && isFinalPass(run) && run.serviceIds.includes(service.id))
+    ?.volume;
+}
+
+/** Says how a volume is brought back without its node; undefined when no backup of it is known. */
+export function restoreAdvice(
+  snapshot: ClusterSnapshot,
+  volume: string | undefined,
+): { readonly command: string; readonly backup: string } | undefined {
+  const status = snapshot.backups?.statuses.find((one) => one.volume === volume);
+  const command = restoreCommand(status);
+  if (!status?.last || !command) return undefined;
+  const kind = status.last.consistency === Consistency.CONSISTENCY_DUMP ? "dump" : "backup";
+  return { command, backup: `its ${kind} of ${utcText(timestampMs(status.last.time))}` };
+}
+
+function statusesOf({ snapshot, service }: ServiceCase): readonly BackupStatus[] {
+  return snapshot.backups?.statuses.filter(({ serviceIds }) => serviceIds.includes(service.id)) ?? [];
+}

@@ -1,0 +1,47 @@
+/** The backups of volumes and of the cluster's state, for the list of volumes and for the overview. */
+import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import { timestampMs } from "../../api/time.js";
+import { backupTrouble } from "../../client/backups/wording.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { type BackupState, backupState } from "../../model/backups/health.js";
+import { cut } from "./objects.js";
+import type { Status } from "./tone.js";
+
+export interface BackupRow {
+  readonly target: string;
+  readonly status: Status;
+  readonly lastMs: number | undefined;
+  readonly nextMs: number | undefined;
+  /** Empty when nothing needs attention. */
+  readonly problem: string;
+}
+
+const STATES: Readonly<Record<BackupState, Status>> = {
+  ok: { tone: "ok", text: "Backed up" },
+  none: { tone: "idle", text: "None yet" },
+  running: { tone: "busy", text: "Running" },
+  failed: { tone: "warning", text: "Failed" },
+  overdue: { tone: "warning", text: "Overdue" },
+  invalid: { tone: "warning", text: "Invalid" },
+};
+
+export function backupRow(status: BackupStatus): BackupRow {
+  const trouble = backupTrouble(status);
+  return {
+    target: status.target,
+    status: STATES[backupState(status)],
+    lastMs: timestampMs(status.last?.time) || undefined,
+    nextMs: timestampMs(status.next) || undefined,
+    problem: trouble ? cut(`${trouble.summary}: ${trouble.cause}`) : "",
+  };
+}
+
+/** Returns a row for each target that has backups of the cluster's state, or a schedule for them. */
+export function clusterBackupRows({ backups }: ClusterSnapshot): readonly BackupRow[] {
+  return backups?.statuses.filter(({ volume }) => volume === "").map(backupRow) ?? [];
+}
+
+/** Tells whether there is a backup, and none that is due is missing. */
+export function isBackedUp(status: BackupStatus): boolean {
+  return status.last !== undefined && ["ok", "running"].includes(backupState(status));
+}

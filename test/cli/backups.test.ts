@@ -1,0 +1,155 @@
+/** Tests the commands of backups, with a leader whose answers are scripted. */
+import { status as Code } from "@grpc/grpc-js";
+import type { ExecutionContext } from "ava";
+import {
+  type BackupRun,
+  type BackupStatus,
+  BackupRun_Phase as Phase,
+} from "../../src/api/generated/tswarm/v1/backups.js";
+import { FAILED, overview, run, SNAPSHOT, status } from "../client/diagnosis/sample-backups.js";
+import { taskOf } from "./fixtures.js";
+import { output } from "./output.js";
+import { Refusal } from "./peer.js";
+import { DB } from "./pinned-shop.js";
+import { start, tsctl } from "./run.js";
+import { type Context, json, test } from "./shop.js";
+
+type T = ExecutionContext<Context>;
+
+const setBackups = (t: T, ...statuses: readonly BackupStatus[]) =>
+  t.context.peer.overrides.set("getBackups", () => overview(...statuses));
+
+/** Lets a run take these steps, one at each request, and stay at the last. */
+function script(t: T, ...steps: readonly (BackupRun | Refusal)[]): void {
+  const { peer } = t.context;
+  let at = 0;
+  peer.services = [DB];
+  peer.tasks = () => [taskOf(DB, 1)];
+  peer.overrides.set("startBackup", ({ volume }: BackupRun) => run(Phase.CHECKING, { volume, nodeName: "h1" }));
+  peer.overrides.set("getBackupRun", () => {
+    const step = steps[Math.min(at++, steps.length - 1)]!;
+    if (step instanceof Refusal) throw step;
+    return { run: step, progress: { bytes: 1 << 20, totalBytes: 3 << 20 } };
+  });
+}
+
+const backUp = (t: T, ...args: string[]) => tsctl(t.context.peer, "volume", "backup", "data", ...args);
+
+test("a backup is followed through an election, and says what it has stopped", async (t) => {
+  const stopped = { serviceIds: [DB.id], hasStoppedTasks: true };
+  script(
+    t,
+    run(Phase.COPYING),
+    new Refusal(Code.UNAVAILABLE, "the swarm does not have a leader"),
+    run(Phase.STOPPING, stopped),
+    run(Phase.PRUNING, { ...stopped, snapshot: SNAPSHOT }),
+    run(Phase.DONE, { ...stopped, snapshot: SNAPSHOT, error: "the repository is locked" }),
+  );
+  const { stderr, ...rest } = await backUp(t);
+  t.deepEqual(rest, { status: 0, stdout: "1a2b3c4d\n" });
+  t.is(
+    stderr.replace(/after [\d.]+ s/, "after N s"),
+    `backing up volume data on h1 to s3
+  copying the files: 1MiB of 3MiB
+  stopping db for the final pass
+  db runs again, after N s
+tsctl: warning: old backups were not removed: the repository is locked
+volume data is backed up to s3 (3MiB)
+`,
+  );
+});
+
+const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>> = {
+  fails: [FAILED.run, /^tsctl: the backup of volume data failed: the repository is full\n$/],
+  "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
+  "is forgotten": [new Refusal(Code.NOT_FOUND, "no such run"), /^tsctl: no such run; /],
+};
+
+for (const [title, [step, error]] of Object.entries(NO_BACKUP)) {
+  test(`the status is 1 when the run ${title}`, async (t) => {
+    script(t, step);
+    const { stderr, ...rest } = await backUp(t, "-q");
+    t.deepEqual(rest, { status: 1, stdout: "" });
+    t.regex(stderr, error);
+  });
+}
+
+test("Ctrl-C ends the waiting, and says how to cancel the backup", async (t) => {
+  script(t, run(Phase.COPYING, { volume: "" }));
+  const running = start(["backup", "--target", "s3"], { SWARM_SOCKET: t.context.peer.socket });
+  await running.untilError("copying");
+  running.signal("SIGINT");
+  const { status, stderr } = await running.outcome;
+  t.is(status, 130);
+  t.regex(stderr, /the backup of the cluster's state continues; .*"tsctl backup --target s3 --cancel"\n$/);
+});
+
+test("--cancel succeeds only when it has prevented a backup", async (t) => {
+  setBackups(t, status());
+  t.is((await backUp(t, "--cancel")).stderr, "tsctl: volume data is not being backed up\n");
+  setBackups(t, status({ run: run(Phase.COPYING) }));
+  t.context.peer.overrides.set("cancelBackupRun", () => run(Phase.FAILED, { isCanceled: true }));
+  t.is((await backUp(t, "--cancel")).status, 0);
+  t.context.peer.overrides.set("cancelBackupRun", () => run(Phase.DONE, { snapshot: SNAPSHOT }));
+  t.like(await backUp(t, "--cancel"), { status: 1, stderr: "tsctl: the backup of volume data is complete already\n" });
+});
+
+test("backups are listed with the newest first", async (t) => {
+  const snapshots = [SNAPSHOT, { ...SNAPSHOT, id: "5e6f7a8b" }];
+  t.context.peer.overrides.set("listSnapshots", () => ({ target: "s3", snapshots }));
+  t.is(await output(t, "backup-target", "backups", "-q"), "5e6f7a8b\n1a2b3c4d\n");
+  t.regex(
+    await output(t, "volume", "backups", "data"),
+    /^ID +TIME +AGE +SIZE +CONSISTENCY +NODE\n5e6f7a8b +2027-01-15T05:00:00Z .* 3MiB +stopped +h1\n/,
+  );
+  const [newest] = await json(t, "volume", "backups", "data", "--format", "json");
+  t.deepEqual(Object.keys(newest), ["id", "volume", "target", "time", "consistency", "sizeBytes", "node"]);
+});
+
+test("volume ls and inspect show a failed backup, and work when the leader cannot say", async (t) => {
+  const { peer } = t.context;
+  setBackups(t, status(FAILED));
+  const { stdout, stderr } = await tsctl(peer, "volume", "ls");
+  t.regex(stdout, /STATE +BACKUP\nlocal +data .* failed\n$/);
+  t.regex(stderr, /^volume data: its backup has failed: the repository is full; the last backup is from 2027/);
+  t.regex(await output(t, "volume", "inspect", "data"), /^Backup:\n +Target: +s3\n(.*\n)+ +Problem: .* is full/m);
+  t.like((await json(t, "volume", "ls", "--format", "json"))[0].backup, { state: "failed", target: "s3" });
+  peer.overrides.set("getBackups", () => {
+    throw new Refusal(Code.INTERNAL, "broken");
+  });
+  t.regex(await output(t, "volume", "ls"), /STATE\nlocal +data /);
+});
+
+test("create reminds of the key, and update keeps what it is not told to change", async (t) => {
+  const { peer } = t.context;
+  setBackups(t);
+  peer.overrides.set("putTarget", () => ({ warnings: [] }));
+  const flags = ["--repository", "/mnt/nas", "--password-secret", "key"];
+  const { stdout, stderr } = await tsctl(peer, "backup-target", "create", "nas", ...flags);
+  t.is(stdout, "nas\n");
+  t.regex(stderr, /^keep .*recovery key \(secret key\) outside the cluster.*state is not backed up.*\n$/);
+  await output(t, "backup-target", "update", "s3", "--cluster-schedule", "", "-o", "s3.region=a=b");
+  const target = { ...overview().targets[0], clusterSchedule: "", options: { "s3.region": "a=b" } };
+  t.deepEqual(peer.requests("putTarget")[1], { target, isUpdate: true });
+});
+
+test("bad input is refused by name, and an older leader is explained", async (t) => {
+  const refusals: Readonly<Record<string, RegExp>> = {
+    "backup-target create s3 --password-secret key": /^2 --repository is required/,
+    "backup-target create s3 --repository /mnt": /^2 --password-secret is required/,
+    "backup-target update s3 --file-secret ca": /^2 --file-secret: "ca" is not PURPOSE=SECRET/,
+    "backup-target update s3 -o a=1 -o a=2": /^2 --option: a is specified twice/,
+    backup: /^2 specify either FILE or --target/,
+    "backup --target s3 file": /^2 specify either FILE or --target/,
+    "backup --target s3 --key-file key": /^2 --key-file: cannot be combined with --target/,
+    "backup --detach file": /^2 --detach: requires --target/,
+    "volume create -l tswarm.backup.schedule=@daily data": /^2 --label: tswarm.backup.schedule has no effect here/,
+    "backup-target ls": /^1 .* earlier release of tswarm: upgrade all managers first/,
+    "volume backup data": /^1 backing up volume data .* upgrade all managers first/,
+    "volume backups data": /^1 listing backups .* upgrade all managers first/,
+  };
+  for (const [line, wanted] of Object.entries(refusals)) {
+    const { status, stderr } = await tsctl(t.context.peer, ...line.split(" "));
+    t.regex(`${status} ${stderr.replace("tsctl: ", "")}`, wanted, line);
+  }
+});

@@ -1,0 +1,146 @@
+/** Tests what each state of backups looks like in `why`, `doctor`, lists, the dashboard and the metrics. */
+import test from "ava";
+import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { type BackupStatus, BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { backupCell } from "../../../src/cli/backup-target/status-text.js";
+import { assessBackups } from "../../../src/cli/doctor/backups.js";
+import { type ClusterSnapshot, snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { describe } from "../../../src/client/diagnosis/describe.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
+import { overviewData } from "../../../src/dashboard/views/overview.js";
+import { assessmentOf } from "../../../src/dashboard/views/problems.js";
+import { serviceRow } from "../../../src/dashboard/views/service-rows.js";
+import { volumesData } from "../../../src/dashboard/views/volumes.js";
+import { addBackups } from "../../../src/manager/metrics/backup-series.js";
+import { strandedReason } from "../../../src/manager/volumes/reasons.js";
+import { Exposition } from "../../../src/model/metrics/exposition.js";
+import { FAILED, overview, run, SNAPSHOT, status } from "./sample-backups.js";
+import { ago, DOWN, NOW_MS, node, pending, service, task } from "./sample-cluster.js";
+
+const H1 = node("h1");
+const DB = service("db");
+const PINS = ListPinsResponse.fromPartial({ pins: [{ name: "data", nodeId: H1.id, nodeName: "h1" }] });
+const LAST = "the last backup is from 2027-01-15T05:00:00Z";
+
+function cluster(statuses: readonly BackupStatus[], one = task(DB), nodes: readonly Node[] = [H1]): ClusterSnapshot {
+  return snapshotOf({ nodes, services: [DB], tasks: [one], pins: PINS, backups: overview(...statuses) });
+}
+
+function lines(snapshot: ClusterSnapshot): readonly string[] {
+  return findProblems(snapshot, NOW_MS).map(
+    ({ severity, subject, summary, cause, command }) =>
+      `${severity} ${subject.name} | ${summary} | ${cause} | ${command}`,
+  );
+}
+
+const assess = (snapshot: ClusterSnapshot) => assessmentOf(snapshot, findProblems(snapshot, NOW_MS));
+
+type Case = readonly [fields: Partial<BackupStatus>, cell: string, failedAndOverdue: string, problem?: string];
+
+const CASES: Readonly<Record<string, Case>> = {
+  "a recent backup": [{}, "3 hours ago", "0 0"],
+  "a schedule whose first time has not come": [{ last: undefined }, "none", "0 0"],
+  "a run": [{ run: run(Phase.COPYING) }, "running", "0 0"],
+  "a cancelled run": [{ run: run(Phase.FAILED, { isCanceled: true }) }, "3 hours ago", "0 0"],
+  "a failure": [
+    FAILED,
+    "failed",
+    "1 0",
+    `its backup has failed | the repository is full; ${LAST} | tsctl volume backup data`,
+  ],
+  "failures from the start": [
+    { ...FAILED, last: undefined, isOverdue: true },
+    "failed",
+    "1 1",
+    "its backup has failed | the repository is full; there is no backup yet | tsctl volume backup data",
+  ],
+  "a run that is overdue": [
+    { run: run(Phase.COPYING), isOverdue: true },
+    "overdue",
+    "0 1",
+    `its backup is overdue | its schedule is "0 5 * * *", and ${LAST}; a run began at 2027-01-15T07:59:40Z | tsctl volume backup data`,
+  ],
+  "labels that cannot be followed": [
+    { problem: "there is no target nas" },
+    "invalid",
+    "1 0",
+    "it is not backed up | there is no target nas | tsctl volume inspect data",
+  ],
+  "a retention that fails": [
+    { run: run(Phase.DONE, { error: "the repository is locked" }) },
+    "3 hours ago",
+    "0 0",
+    "its old backups were not removed | the repository is locked | tsctl volume backup data",
+  ],
+};
+
+for (const [title, [fields, cell, failedAndOverdue, problem]] of Object.entries(CASES)) {
+  test(`all views agree on ${title}`, (t) => {
+    const one = status(fields);
+    const snapshot = viewerSnapshot(cluster([one]));
+    const count = problem === undefined ? 0 : 1;
+    t.is(backupCell(one, NOW_MS), cell);
+    t.deepEqual(lines(snapshot), problem === undefined ? [] : [`warning data | ${problem}`]);
+    t.is(describe(snapshot, { kind: "service", id: DB.id }, NOW_MS).problems.length, count);
+    t.is(assessBackups(overview(one), "/usr/bin/restic").filter(({ state }) => state === "warn").length, count);
+    t.is(volumesData(snapshot, undefined, { view: "volumes" }).page.rows[0]?.backup?.problem !== "", count > 0);
+    t.is(serviceRow(assess(snapshot), DB).status.text, "Healthy");
+    const page = new Exposition();
+    addBackups(page, overview(one));
+    const values = page.text.matchAll(/^tswarm_backup_(?:failed|overdue)\{volume="data",target="s3"\} (\d)$/gm);
+    t.is([...values].map(([, value]) => value).join(" "), failedAndOverdue);
+    t.is(/^tswarm_backup_last_success_timestamp_seconds.* 1799989200$/m.test(page.text), one.last !== undefined);
+  });
+}
+
+test("the cluster's state has a problem of its own, and many volumes on one target share one", (t) => {
+  const snapshot = cluster(["", "a", "b", "c", "d"].map((volume) => status({ ...FAILED, volume })).concat(status()));
+  t.deepEqual(lines(snapshot), [
+    `warning cluster | the backup of the cluster's state has failed (target s3) | the repository is full; ${LAST} | tsctl backup --target s3`,
+    `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl volume backup a`,
+  ]);
+  t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
+});
+
+test("a service that is stopped for the final pass has no problem, until that takes minutes", (t) => {
+  const waiting = pending(DB, "volume data is being backed up: the task starts when the last changes are copied");
+  const stopped = (seconds: number) =>
+    cluster([status({ run: run(Phase.FINISHING, { serviceIds: [DB.id], since: ago(seconds) }) })], waiting);
+  const { summary, problems, findings } = describe(stopped(30), { kind: "service", id: DB.id }, NOW_MS);
+  t.deepEqual([summary, problems], ["0 of 1 replicas run, while volume data is backed up", []]);
+  t.regex(
+    findings.find(({ source }) => source === "backups")!.text,
+    /3 hours ago; its tasks are stopped for the final/,
+  );
+  t.is(serviceRow(assess(stopped(30)), DB).status.text, "Backing up");
+  t.regex(lines(stopped(300)).join("\n"), /^error data \| its backup keeps its services stopped .* data --cancel$/);
+});
+
+test("a volume on a lost node is restored, if it has a backup", (t) => {
+  const down = node("h2", DOWN);
+  const lost = (holder: Node | undefined, fields: Partial<BackupStatus> = {}) => {
+    const waiting = pending(DB, strandedReason("data", "h2", holder, ""));
+    return lines({ ...cluster([status(fields)], waiting, holder ? [H1, holder] : [H1]), pins: undefined }).join("\n");
+  };
+  t.regex(
+    lost(down),
+    /lost for good, "tsctl volume restore data --to NODE" restores its backup of 2027-01-15T05:00:00Z \| ssh /,
+  );
+  t.regex(lost(undefined), /was on node h2, which was removed; .* \| tsctl volume restore data --to NODE$/);
+  const dump = { last: { ...SNAPSHOT, consistency: Consistency.CONSISTENCY_DUMP } };
+  t.regex(lost(undefined, dump), /its dump of .* \| tsctl volume restore data --as data-dump --to NODE$/);
+  t.regex(lost(undefined, { last: undefined }), /\| tsctl volume inspect data$/);
+});
+
+test("doctor misses restic only where backups may need it, and notes a state without a schedule", (t) => {
+  const found = (...args: Parameters<typeof assessBackups>) =>
+    assessBackups(...args).map(({ state, name }) => `${state} ${name}`);
+  t.deepEqual(found({ targets: [], statuses: [] }, undefined), []);
+  t.deepEqual(found(undefined, undefined), ["note restic"]);
+  t.deepEqual(found(overview(), undefined), ["warn restic", "pass backups"]);
+  const targets = overview().targets.map((target) => ({ ...target, clusterSchedule: "" }));
+  t.deepEqual(found({ targets, statuses: [] }, "/usr/bin/restic"), ["pass restic", "pass backups", "note backups"]);
+});
