@@ -1,4 +1,5 @@
 /** Guards a cluster with Docker's managers against the features that they cannot honor; `src/model/docker-limits.ts` lists them. */
+
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
@@ -7,6 +8,7 @@ import { isDockerNode } from "../model/labels/node-labels.js";
 import { hostnamesText } from "../model/load-balancing.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
+import { TARGETS } from "./backups/records.js";
 import { ingressSettings } from "./ingress/settings.js";
 import { isUnderWay } from "./volumes/move-steps.js";
 import { hostnameOf, MOVES } from "./volumes/records.js";
@@ -58,6 +60,7 @@ function* harmfulUses(read: StoreReader): Iterable<string> {
     for (const { what, effect, isHarmless } of limits) if (!isHarmless) yield `${object} uses ${what}: ${effect}`;
   }
   if (ingressSettings(read).isEnabled) yield "the ingress is enabled: a Docker leader renews no certificates";
+  for (const { name } of TARGETS.all(read)) yield `backup target ${name} exists: a Docker leader makes no backups`;
   for (const { volumes } of MOVES.all(read).filter(isUnderWay)) yield `volume ${volumes[0]?.name} is moving`;
 }
 

@@ -6,6 +6,7 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import { usesBackupLabels } from "../model/backups/labels.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
 import { HTTP_HOST_LABEL, serviceRouting } from "../model/http-routes.js";
 import { type Feature, hasFeature, isDockerNode } from "../model/labels/node-labels.js";
@@ -16,6 +17,7 @@ import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
 import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
+import { TARGETS } from "./backups/records.js";
 import { checkDockerManager, checkNoDockerManager } from "./docker-support.js";
 import { ingressSettings } from "./ingress/settings.js";
 import { isDrained } from "./task-life.js";
@@ -66,6 +68,7 @@ export function checkPromotion(read: StoreReader, node: Node): void {
   const what =
     (ignoresIngress ? "the ingress" : undefined) ??
     (knowsPins(node) ? undefined : useOfPins(read)) ??
+    (hasFeature(node.description, "backups") ? undefined : useOfBackups(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
     (hasFeature(node.description, "publish-address") ? undefined : useOfPublishLabel(read)) ??
     (hasFeature(node.description, "http-routes") ? undefined : useOfRoutes(read)) ??
@@ -82,6 +85,13 @@ function useOfPins(read: StoreReader): string | undefined {
   if (service) return `the label ${AT_MOST_ONE_LABEL} of service ${serviceName(service)}`;
   const move = MOVES.all(read).find(isUnderWay);
   return move && `the move of volume ${move.volumes[0]?.name}`;
+}
+
+function useOfBackups(read: StoreReader): string | undefined {
+  const [target] = TARGETS.all(read);
+  if (target) return `the backups to target ${target.name}`;
+  const service = read.all("service").find(({ spec }) => usesBackupLabels(spec));
+  return service && `the backups of service ${serviceName(service)}`;
 }
 
 function useOfSteps(read: StoreReader): string | undefined {

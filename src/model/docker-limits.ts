@@ -6,6 +6,7 @@
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
+import { usesBackupLabels } from "./backups/labels.js";
 import { chosenSocket, isSocketMount, READ_ONLY_SOCKET_LABEL } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
@@ -130,6 +131,7 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (atMostOneSetting(spec) === true) {
     yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");
   }
+  if (usesBackupLabels(spec)) yield harmful("manager", "a label of backups", "Docker's managers make no backups");
   if (restrictsPorts(spec)) yield RESTRICTED_PORTS;
   if (algorithmOf(spec) !== "round-robin") {
     yield harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin");

@@ -2,10 +2,12 @@
  * Clients write the same task in many ways: a default is left out, spelled out or written as zero, and `docker service update` sorts lists. This
  * module gives each meaning one form, in which specifications are compared. The form is never stored. The module is pure.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { ContainerSpec, EndpointSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { HealthConfig, type Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
+import { isBackupLabel, mountBackupLabels } from "./backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE } from "./policy-defaults.js";
 import { containerOf, processRuntime, readWorkload } from "./workload.js";
 
@@ -43,6 +45,7 @@ export function isSameEndpoint(a: EndpointSpec | undefined, b: EndpointSpec | un
  */
 export function withStoredForm(spec: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {
   if (!spec.task || !stored?.task) return spec;
+  if (!isDeepStrictEqual(mountBackupLabels(spec.task), mountBackupLabels(stored.task))) return spec;
   const [now, before] = [meaningOf(spec.task), meaningOf(stored.task)];
   const task = keepingSame(spec.task, stored.task, now, before);
   const [container, known] = [containerOf(task), containerOf(stored.task)];
@@ -108,9 +111,13 @@ function sharedMeaning({ stopGracePeriod, healthcheck, mounts, ulimits }: Shared
 function mountMeaning({ volumeOptions: volume, tmpfsOptions: tmpfs, ...mount }: Mount): Mount {
   // Docker's daemon keeps a list of tmpfs options as JSON, also an empty one.
   const options = tmpfs?.options.replace(/^(null|\[\])$/, "") ?? "";
+  // The leader reads the labels of backups from the service. They mean nothing to a task.
+  const labels = Object.entries(volume?.labels ?? {}).filter(([key]) => !isBackupLabel(key));
   return {
     ...mount,
-    volumeOptions: unlessEmpty(volume && { ...volume, driverConfig: unlessEmpty(volume.driverConfig) }),
+    volumeOptions: unlessEmpty(
+      volume && { ...volume, labels: Object.fromEntries(labels), driverConfig: unlessEmpty(volume.driverConfig) },
+    ),
     tmpfsOptions: unlessEmpty(tmpfs && { ...tmpfs, options }),
   };
 }

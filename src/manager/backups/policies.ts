@@ -1,6 +1,5 @@
 /** Finds the labels that hold for each volume, among those of all services that mount it. The functions read the store and nothing else. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import {
   BACKUP_LABELS,
@@ -10,11 +9,10 @@ import {
   type Labels,
   overridden,
   parseBackupLabels,
+  usesBackupLabels,
 } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
-import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { type VolumeUse, volumeBinding } from "../../model/volume-use.js";
-import { readWorkload } from "../../model/workload.js";
 import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "../volumes/records.js";
 import { isUnpinned } from "../volumes/slot-rules.js";
@@ -38,14 +36,6 @@ export interface VolumePolicy {
 interface LabelledUse {
   readonly service: Service;
   readonly use: VolumeUse;
-}
-
-/** Whether a service or one of its mounts has labels of backups. The job of a service's steps only repeats that service's mounts. */
-export function usesBackupLabels(spec: ServiceSpec | undefined): boolean {
-  const labels = spec?.annotations?.labels ?? {};
-  if (PRE_START_OF_LABEL in labels) return false;
-  const { mounts } = readWorkload(spec?.task).settings;
-  return hasBackupLabels(labels) || mounts.some(({ volumeOptions }) => hasBackupLabels(volumeOptions?.labels));
 }
 
 /** Says why a service's volume has no single copy to back up; undefined when it has one. */

@@ -10,6 +10,7 @@ import { serviceRouting } from "../../model/http-routes.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { checkBackupLabels } from "../backups/label-checks.js";
 import { checkNetworkUnderDocker, checkServiceUnderDocker } from "../docker-support.js";
 import { checkRoutes, checkSecret, routeWarnings } from "../ingress/route-checks.js";
 import { queueClaims } from "../ingress/route-claims.js";
@@ -100,6 +101,7 @@ function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: C
   checkSteps(read, service.id, service.spec!, nodeId);
   checkReadOnlySocket(read, service.id, service.spec!, nodeId);
   checkAlgorithm(read, service.id, service.spec!, nodeId);
+  checkBackupLabels(read, service.id, service.spec!, nodeId);
   const spec = checkReferences(service.id, service.spec!, read);
   put(read, { ...service, spec, endpoint: undefined });
 }

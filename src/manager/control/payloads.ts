@@ -8,6 +8,7 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { checkSecretRemoval } from "../backups/target-secrets.js";
 import { routesUsing } from "../ingress/certificates/secret-use.js";
 import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
@@ -142,6 +143,7 @@ const UPDATE_IN_PROGRESS: readonly UpdateState[] = [UpdateState.UPDATING, Update
  * @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words
  */
 export function refuseWhileUsed(kind: "secret" | "config", id: string, name: string, read: StoreReader): void {
+  if (kind === "secret") checkSecretRemoval(read, name);
   const mounting = read
     .all("service")
     .filter((service) => uses(service, kind, id))

@@ -27,6 +27,7 @@ import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
+import { checkNoTargetSecret } from "../backups/target-secrets.js";
 import { checkServiceUnderDocker, dockerManagers } from "../docker-support.js";
 import type { ImageWrite, Resolution } from "../images/image-resolver.js";
 import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
@@ -242,6 +243,7 @@ function listStatuses(
 export function checkReferences(serviceId: string, asked: ServiceSpec, read: StoreReader): ServiceSpec {
   const spec = withReferences(asked);
   if (spec.task) checkFilesExist(spec.task, read);
+  checkNoTargetSecret(read, spec);
   checkNamedTemplates(spec, read);
   checkPortConflicts(serviceId, spec.endpoint, read);
   checkWireguardPort(spec.endpoint, read);

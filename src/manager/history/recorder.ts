@@ -1,4 +1,5 @@
 /** Adds the events and revisions that follow from a transaction to that transaction, so that no change is committed without them. */
+
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { Author, HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
@@ -9,10 +10,12 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { RUNS, TARGETS } from "../backups/records.js";
 import { SETTINGS } from "../ingress/settings.js";
 import { addExtension } from "../resource-records.js";
 import { MOVES, PINS } from "../volumes/records.js";
 import { isTermOver } from "../write-error.js";
+import { runEvent, targetEvent } from "./backup-events.js";
 import { clusterCreation, clusterUpdate } from "./cluster-events.js";
 import { ingressEvent } from "./ingress-events.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
@@ -103,8 +106,19 @@ function eventsOf(
       if (object.kind === SETTINGS.kind) {
         return listed(ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)));
       }
-      // The events of a move tell what it does to pins.
-      if (object.kind !== PINS.kind || all.some(isMove)) return [];
+      if (object.kind === TARGETS.kind) {
+        return [
+          action === "remove"
+            ? targetEvent(TARGETS.of(object), undefined)
+            : targetEvent(previous && TARGETS.of(previous), TARGETS.of(object)),
+        ];
+      }
+      if (object.kind === RUNS.kind && action !== "remove") {
+        const run = RUNS.of(object);
+        return listed(runEvent(previous && RUNS.of(previous), run, PINS.get(tx, run.volume)?.serviceIds[0] ?? ""));
+      }
+      // The events of an operation tell what it does to pins.
+      if (object.kind !== PINS.kind || all.some(isOperation)) return [];
       const pin = action === "remove" ? undefined : PINS.of(object);
       return listed(pinEvent(previous && PINS.of(previous), pin, author !== undefined));
     }
@@ -140,8 +154,8 @@ function completed(event: NewEvent, author: Author | undefined, sequence: number
   return { sequence, time, type, id, action, attributes, message, author, changes, serviceId, nodeId, warning, count };
 }
 
-function isMove(change: StoreEvent): boolean {
-  return change.kind === "resource" && change.object.kind === MOVES.kind;
+function isOperation(change: StoreEvent): boolean {
+  return change.kind === "resource" && [MOVES.kind, RUNS.kind].includes(change.object.kind);
 }
 
 function listed(event: NewEvent | undefined): readonly NewEvent[] {

@@ -15,6 +15,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { NodeCalls } from "../access/node-calls.js";
 import { Allocator } from "../allocator/allocator.js";
+import { LeaderBackups } from "../backups/leader-backups.js";
 import { addNodeLocalNetworks, bootstrapCluster, type ClusterDefaults, subnetSources } from "../bootstrap.js";
 import type { ExternalSigner } from "../ca/cluster-signer.js";
 import { LeaderAuthority } from "../ca/leader-authority.js";
@@ -93,6 +94,8 @@ export interface LeaderServices {
   readonly imageNeeds: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NetworkKeys. */
   readonly networkKeys: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.Backups. */
+  readonly backups: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.Ingress. */
   readonly ingress: UntypedServiceImplementation;
   readonly membership: UntypedServiceImplementation;
@@ -120,6 +123,7 @@ export class LeaderTerm implements Term {
   readonly volumeChecks: ServiceChecks;
   readonly images: ImageResolver;
   readonly #volumes: LeaderVolumes;
+  readonly #backups: LeaderBackups;
   readonly #ingress: LeaderIngress;
   readonly #relay: RelayService;
   readonly #links: LinkService;
@@ -156,6 +160,7 @@ export class LeaderTerm implements Term {
     const resources = new ResourceAllocator({ store, clock, random, identity, log });
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links: this.#links, log });
     this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, causeOf, log });
+    this.#backups = new LeaderBackups({ store, random, nodeId, caller: nodeCalls, causeOf, log });
     this.volumeChecks = this.#volumes.checks;
     this.images = new ImageResolver(store, nodeCalls, nodeId);
     this.services = {
@@ -179,6 +184,7 @@ export class LeaderTerm implements Term {
         ),
       },
       networkKeys: networkKeysService({ store, clock, random, causeOf, log }),
+      backups: this.#backups.service(),
       ingress: this.#ingress.service(),
       membership: new MembershipService({ store, raft, identity, log }).service(),
       nodeIdentity: this.#authority.nodeIdentity,
@@ -232,6 +238,7 @@ export class LeaderTerm implements Term {
     this.#loops = [work, roles, statuses, keys, history, this.#volumes.loop, ...certificates];
     for (const one of this.#loops) one.start();
     this.#volumes.mover.start();
+    this.#backups.start();
   }
 
   /** Accepts nothing from now on; resolves when all parts have stopped. */
@@ -244,7 +251,12 @@ export class LeaderTerm implements Term {
     this.services.nodeCalls.stop(reason);
     this.#logs.stop(reason);
     this.#authority.stop();
-    await Promise.all([...this.#loops.map((loop) => loop.stop()), this.#volumes.mover.stop(), this.#ingress.stop()]);
+    await Promise.all([
+      ...this.#loops.map((loop) => loop.stop()),
+      this.#volumes.mover.stop(),
+      this.#backups.stop(),
+      this.#ingress.stop(),
+    ]);
   }
 
   ingressStatus(): IngressStatus {

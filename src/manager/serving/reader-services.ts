@@ -29,7 +29,7 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
 
 /**
  * The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, what an update would do,
- * what a node knows of the others, and the state of the ingress.
+ * what a node knows of the others, and the state of the ingress and of backups.
  */
 const READS: ReadonlySet<string> = new Set([
   "usage",
@@ -41,6 +41,9 @@ const READS: ReadonlySet<string> = new Set([
   "checkService",
   "view",
   "getIngress",
+  "getBackups",
+  "getBackupRun",
+  "listSnapshots",
 ]);
 
 /**

@@ -13,6 +13,7 @@ import { RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/ra
 import { ResourceAllocatorService } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
+import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import { CallBatchesService } from "../../api/generated/tswarm/v1/calls.js";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { NodeSessionService, SessionRelayService } from "../../api/generated/tswarm/v1/dispatcher.js";
@@ -115,6 +116,7 @@ export class Services {
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
     add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
     add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
+    add(server, waiting(this.#service(BackupsService, ({ leading }) => leading?.backups, this.#own)));
     add(server, waiting(this.#service(IngressService, ({ leading }) => leading?.ingress, this.#own)));
     add(
       server,
@@ -156,6 +158,9 @@ export class Services {
     );
     waiting(VolumePinsService, ({ leading }) =>
       isReader ? readerCalls(VolumePinsService, leading?.volumePins) : leading?.volumePins,
+    );
+    waiting(BackupsService, ({ leading }) =>
+      isReader ? readerCalls(BackupsService, leading?.backups) : leading?.backups,
     );
     waiting(IngressService, ({ leading }) =>
       isReader ? readerCalls(IngressService, leading?.ingress) : leading?.ingress,
@@ -207,6 +212,10 @@ export class Services {
     add(
       server,
       atLeader(VolumePinsService, ({ leading }) => leading?.volumePins),
+    );
+    add(
+      server,
+      atLeader(BackupsService, ({ leading }) => leading?.backups),
     );
     add(
       server,

@@ -1,7 +1,9 @@
 /** Compares how a service defines its volumes with the volumes that exist. An engine mounts an existing volume as it is, whatever the mount says. Pure. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { isBackupLabel } from "../../model/backups/labels.js";
 import { slotUser, VOLUME_SCOPE_LABEL, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { mounts } from "./pin-plan.js";
@@ -65,7 +67,7 @@ export function definitionProblem(
 
 /** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */
 export function missingLabels(use: VolumeUse, copy: NodeVolume): readonly string[] {
-  const isOwn = (key: string) => key === VOLUME_SCOPE_LABEL || key.startsWith("com.docker.");
+  const isOwn = (key: string) => key === VOLUME_SCOPE_LABEL || isBackupLabel(key) || key.startsWith("com.docker.");
   return Object.entries(use.labels).flatMap(([key, value]) =>
     isOwn(key) || value.includes("{{") || copy.labels[key] === value ? [] : [key],
   );

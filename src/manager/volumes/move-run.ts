@@ -11,8 +11,6 @@ import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampMs } from "../../api/time.js";
 import type { Log } from "../../log/log.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
-import { stopGraceMs } from "../../model/task-limits.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -23,7 +21,7 @@ import { plannedTasks, volumeGroup } from "./move-start.js";
 import { advanced, failed, isUnderWay, stepsOf } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import { MOVES, PINS } from "./records.js";
-import { liveUsers } from "./users.js";
+import { lateUser, liveUsers } from "./users.js";
 
 export interface MoveDependencies {
   readonly store: Store;
@@ -39,8 +37,6 @@ const SILENCE_LIMIT_MS = 20_000;
 const CALL_RETRY_MS = 250;
 /** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
 const STOP_POLL_MS = 25;
-/** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
-const STOP_REPORT_MS = 30_000;
 /** The pause before a clean-up is tried again, as while its node is down. */
 const CLEAN_UP_RETRY_MS = 5000;
 /** How long the record of a failed move stays, so that people can read why it failed. */
@@ -116,11 +112,7 @@ export class MoveRun {
     const users = store.view((read) => liveUsers(read, move.fromNodeId, names));
     const nowMs = store.clock.now();
     if (users.length === 0) return this.#write(move, advanced(move, [], nowMs));
-    const late = users.find((task) => {
-      const service = store.view((read) => read.get("service", task.serviceId));
-      const stopMs = drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec);
-      return nowMs > timestampMs(move.since) + stopMs + STOP_REPORT_MS;
-    });
+    const late = store.view((read) => lateUser(read, users, timestampMs(move.since), nowMs));
     return late ? this.#fail(move, `task ${taskName(late)} did not stop in time`) : STOP_POLL_MS;
   }
 

@@ -1,4 +1,5 @@
 /** Checks a service's specification against the volumes that the nodes have. Only what differs from the stored service can be refused. */
+
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -12,6 +13,7 @@ import {
 import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
+import { backupWarnings, checkBackupLabels } from "../backups/label-checks.js";
 import { checkManagers } from "../manager-support.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { serviceWarnings } from "./service-warnings.js";
@@ -43,6 +45,7 @@ export class ServiceChecks {
     const store = this.#store;
     const stored = store.view((read) => read.get("service", serviceId));
     checkLabels(spec, stored?.spec);
+    store.view((read) => checkBackupLabels(read, serviceId, spec, this.#selfId));
     if (atMostOneSetting(spec) === true && atMostOneSetting(stored?.spec) !== true) {
       store.view((read) => checkManagers(read, this.#selfId, "volume-pins", `the label ${AT_MOST_ONE_LABEL}=true`));
     }
@@ -66,7 +69,10 @@ export class ServiceChecks {
     const service = proposed(stored, spec);
     const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
     const survey = await this.#surveyor.survey([...new Set(names)], !stored);
-    return store.view((read) => serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read));
+    return store.view((read) => [
+      ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
+      ...backupWarnings(read, service, survey),
+    ]);
   }
 }
 

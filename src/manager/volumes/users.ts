@@ -2,6 +2,8 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
+import { stopGraceMs } from "../../model/task-limits.js";
 import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -24,6 +26,8 @@ export interface SlotUses {
 
 /** The limit on slots whose volumes are listed for one service. Larger services have their further volumes listed once those have pins. */
 const MAX_SLOTS = 20_000;
+/** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
+const STOP_REPORT_MS = 30_000;
 
 export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[] {
   const { id, spec } = service;
@@ -60,6 +64,14 @@ export function isTiedTo(use: VolumeUse, service: Service, read: StoreReader): b
 export function liveUsers(read: StoreReader, nodeId: string, names: readonly string[]): readonly Task[] {
   const uses = (task: Task) => volumeUses(task).some(({ name }) => names.includes(name));
   return read.find("task", "node", nodeId).filter((task) => isOnNode(task) && uses(task));
+}
+
+/** Finds a task that was told to stop at a moment, and whose end is past due. */
+export function lateUser(read: StoreReader, users: readonly Task[], sinceMs: number, nowMs: number): Task | undefined {
+  return users.find((task) => {
+    const drainMs = drainAllowanceMs(task, drainTimeoutMs(read.get("service", task.serviceId)?.spec));
+    return nowMs > sinceMs + drainMs + stopGraceMs(task.spec) + STOP_REPORT_MS;
+  });
 }
 
 /** Whether a task would follow the volumes to another node. That of a removed service is on its way out, and needs no node. */

@@ -1,5 +1,8 @@
 /** The labels that say how a volume is backed up. They are on a service, for all of its volumes, or on a volume in its mount. The module is pure. */
+import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Retention } from "../../api/generated/tswarm/v1/restic.js";
+import { PRE_START_OF_LABEL } from "../pre-start.js";
+import { readWorkload } from "../workload.js";
 import { BackupSettingError } from "./setting-error.js";
 
 const PREFIX = "tswarm.backup";
@@ -51,6 +54,24 @@ export function hasBackupLabels(labels: Labels | undefined): boolean {
 
 export function backupLabelsOf(labels: Labels | undefined): Labels {
   return Object.fromEntries(Object.entries(labels ?? {}).filter(([key]) => isBackupLabel(key)));
+}
+
+/** Returns the labels of backups in a task's mounts, by the targets of those that have any. */
+export function mountBackupLabels(task: TaskSpec | undefined): Readonly<Record<string, Labels>> {
+  const labelled = readWorkload(task).settings.mounts.filter(({ volumeOptions }) =>
+    hasBackupLabels(volumeOptions?.labels),
+  );
+  return Object.fromEntries(
+    labelled.map(({ target, volumeOptions }) => [target, backupLabelsOf(volumeOptions?.labels)]),
+  );
+}
+
+/** Whether a service or one of its mounts has labels of backups. The job of a service's steps only repeats that service's mounts. */
+export function usesBackupLabels(spec: ServiceSpec | undefined): boolean {
+  const labels = spec?.annotations?.labels ?? {};
+  if (PRE_START_OF_LABEL in labels) return false;
+  const { mounts } = readWorkload(spec?.task).settings;
+  return hasBackupLabels(labels) || mounts.some(({ volumeOptions }) => hasBackupLabels(volumeOptions?.labels));
 }
 
 /** Returns the labels that hold for a volume. A dump and a live copy are two answers to one question, so either replaces both. */

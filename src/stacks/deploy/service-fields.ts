@@ -18,6 +18,7 @@ import {
   UpdateConfig as UpdateJson,
 } from "../../api/generated-json/docker/swarmkit/v1/types.js";
 import { ProcessSpec as ProcessJson } from "../../api/generated-json/tswarm/v1/process.js";
+import { mountBackupLabels } from "../../model/backups/labels.js";
 import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { isJob } from "../../model/service-spec.js";
 import { meaningOf } from "../../model/task-meaning.js";
@@ -194,6 +195,7 @@ function* runtimeFields(task: TaskSpec | undefined, naming: Naming): Iterable<re
   for (const { target = "", source = "", ...mount } of mounts) {
     yield [`mount ${target}`, text({ type: "BIND", source: withoutTrailingSlash(source), ...mount })];
   }
+  for (const [target, own] of Object.entries(mountBackupLabels(task))) yield* named(`mount ${target} label`, own);
   for (const { name = "", ...limits } of ulimits) yield [`ulimit ${name}`, text(limits)];
   yield ["capability add", listText([...capabilityAdd].sort())];
   yield ["capability drop", listText([...capabilityDrop].sort())];

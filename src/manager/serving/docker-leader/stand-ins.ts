@@ -7,6 +7,7 @@ import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc
 import { TASK_ACCESS } from "../../../api/access-services.js";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { ContainerNetworksService } from "../../../api/generated/tswarm/v1/attachment.js";
+import { BackupsService } from "../../../api/generated/tswarm/v1/backups.js";
 import { ClientCertificatesService } from "../../../api/generated/tswarm/v1/client.js";
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { ImageNeedsService } from "../../../api/generated/tswarm/v1/images.js";
@@ -26,6 +27,7 @@ import { unary } from "../../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import type { CallerIdentity } from "../../../security/identity.js";
 import { NODE_SERVICES } from "../../access/node-calls.js";
+import { backupOverview } from "../../backups/overview.js";
 import { type ControlContext, control } from "../../control/context.js";
 import { checkChanges } from "../../control/dry-run.js";
 import { compareSecret } from "../../control/payloads.js";
@@ -85,6 +87,8 @@ export class StandIns {
     this.#add(PlannerService, this.#planner(), "a dry run of an update");
     this.#add(HistoryService, {}, "rolling back to a revision");
     this.#add(InspectorService, {}, "inspecting the data plane");
+    const getBackups = unary(() => store.view((read) => backupOverview(read, store.clock.now())), log);
+    this.#add(BackupsService, { getBackups }, "managing backups");
     this.#add(IngressService, {}, "managing the ingress");
     this.#add(NetworkKeysService, {}, "rotating the network keys");
     this.#add(ClientCertificatesService, {}, "issuing a client certificate");

@@ -1,0 +1,120 @@
+/** Takes one run from the phase in which it is recorded to its end. The node's steps can be asked again, so a new leader begins that phase again. */
+import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { type ResticProgress, ResticService } from "../../api/generated/tswarm/v1/restic.js";
+import type { Log } from "../../log/log.js";
+import { StatusError } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { scrubbed } from "../history/wording.js";
+import type { Operation } from "../volumes/operation-driver.js";
+import { CALL_TIMEOUT_MS, isPassing, nodeError, type Step, type StepDependencies } from "./node-steps.js";
+import { isRunning, RUNS, subjectText, TARGETS } from "./records.js";
+import { repositoryOf } from "./repositories.js";
+import { advanced, failed, planRun, type RunAction } from "./run-plan.js";
+import { writePlanned, writeRun } from "./run-writes.js";
+
+/** How long a node may be out of reach before the run fails. It covers a change of leader, and a restart of the agent. */
+const SILENCE_LIMIT_MS = 30_000;
+const CALL_RETRY_MS = 250;
+
+export interface RunDependencies extends StepDependencies {
+  readonly log: Log;
+}
+
+export class BackupRunner implements Operation {
+  readonly #id: string;
+  readonly #deps: RunDependencies;
+  readonly #termMs: number;
+  /** The state of the run that the following fields belong to. */
+  #seen: BackupRun | undefined;
+  #progress: ResticProgress | undefined;
+  #progressMs = 0;
+  #heardMs = 0;
+
+  /** @param termMs when this manager began to lead */
+  constructor(id: string, dependencies: RunDependencies, termMs: number) {
+    this.#id = id;
+    this.#deps = dependencies;
+    this.#termMs = termMs;
+  }
+
+  /** The progress of the run's current step. */
+  progress(run: BackupRun): ResticProgress | undefined {
+    return run === this.#seen ? this.#progress : undefined;
+  }
+
+  async advance(): Promise<number | undefined> {
+    const { store, random } = this.#deps;
+    const run = store.view((read) => RUNS.get(read, this.#id));
+    if (!run || run.isClosed) return undefined;
+    if (run !== this.#seen) {
+      this.#seen = run;
+      this.#progress = undefined;
+      this.#progressMs = this.#heardMs = store.clock.now();
+    }
+    if (!isRunning(run)) return this.#close(run);
+    const action = store.view((read) => this.#plan(run, read));
+    if (action.kind === "wait") return action.pauseMs;
+    if (action.kind === "ask") return this.#ask(run, action.step);
+    await store.update((tx) => {
+      // A job may have started since, or the run was canceled.
+      const current = RUNS.get(tx, run.id) === run ? this.#plan(run, tx) : undefined;
+      if (current?.kind === "write") writePlanned(tx, current.runs, random, store.clock.now());
+    });
+    return 0;
+  }
+
+  #plan(run: BackupRun, read: StoreReader): RunAction {
+    const { store, nodeId: selfId } = this.#deps;
+    return planRun(run, read, { nowMs: store.clock.now(), selfId, termMs: this.#termMs, progressMs: this.#progressMs });
+  }
+
+  async #ask(run: BackupRun, step: Step): Promise<number> {
+    const { store, caller } = this.#deps;
+    const { id: runId, nodeId, volume } = run;
+    try {
+      const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
+      const answer = await caller.ask(ResticService.step, { nodeId, runId, volume, repository, step }, CALL_TIMEOUT_MS);
+      this.#heardMs = store.clock.now();
+      if (answer.progress?.bytes !== this.#progress?.bytes) this.#progressMs = this.#heardMs;
+      this.#progress = answer.progress;
+      if (answer.isDone) await this.#write(run, (read, nowMs) => advanced(run, answer.snapshots[0], read, nowMs));
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return CALL_RETRY_MS;
+      await this.#write(run, (read, nowMs) => failed(run, errorText(run, error, read), nowMs));
+    }
+    return 0;
+  }
+
+  /** Has the node end what it may still be doing. One that is out of reach does so by itself after a while. */
+  async #close(run: BackupRun): Promise<number> {
+    const { store, caller, log } = this.#deps;
+    const { id: runId, nodeId, volume } = run;
+    try {
+      const step = { $case: "end", value: {} } as const;
+      await caller.ask(ResticService.step, { nodeId, runId, volume, repository: undefined, step }, CALL_TIMEOUT_MS);
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return 4 * CALL_RETRY_MS;
+    }
+    await this.#write(run, () => ({ ...run, isClosed: true }));
+    if (run.phase === Phase.FAILED) log(`the backup of ${subjectText(run)} has failed: ${run.error}`, "warning");
+    else log(`${subjectText(run)} was backed up to ${run.target}`);
+    return 0;
+  }
+
+  /** Nothing is written when the run has changed meanwhile, as when it was canceled. */
+  async #write(seen: BackupRun, next: (read: StoreReader, nowMs: number) => BackupRun): Promise<void> {
+    const { store } = this.#deps;
+    await store.update((tx) => {
+      if (RUNS.get(tx, seen.id) === seen) writeRun(tx, next(tx, store.clock.now()));
+    });
+  }
+}
+
+/** The error of a dump quotes the command's output, which may show the task's secrets. */
+function errorText({ nodeName, taskId }: BackupRun, error: StatusError, read: StoreReader): string {
+  const text = nodeError(nodeName, error);
+  const task = read.get("task", taskId);
+  return task ? scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read) : text;
+}

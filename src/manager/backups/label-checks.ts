@@ -1,0 +1,113 @@
+/** Checks the labels of backups in a service's specification. Only labels that change can be refused. */
+import { isDeepStrictEqual } from "node:util";
+import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  BACKUP_LABELS,
+  backupLabelsOf,
+  hasBackupLabels,
+  type Labels,
+  mountBackupLabels,
+  NO_SCHEDULE,
+  parseBackupLabels,
+  usesBackupLabels,
+} from "../../model/backups/labels.js";
+import { BackupSettingError } from "../../model/backups/setting-error.js";
+import { slotUser, volumeUses } from "../../model/volume-use.js";
+import { readWorkload } from "../../model/workload.js";
+import { invalidArgument } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { checkManagers } from "../manager-support.js";
+import { PINS } from "../volumes/records.js";
+import type { Survey } from "../volumes/survey.js";
+import { slotsOf } from "../volumes/users.js";
+import { chosenTarget, volumePolicies, whyNotCovered } from "./policies.js";
+import { wantedSubjects } from "./subjects.js";
+import { timetableProblem } from "./timetable.js";
+
+const MAX_WARNINGS = 5;
+
+/** @param serviceId empty for a new service @throws StatusError */
+export function checkBackupLabels(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+  if (!usesBackupLabels(spec)) return;
+  const stored = read.get("service", serviceId)?.spec;
+  const [labels, before] = [spec, stored].map((one) => ({
+    ofService: backupLabelsOf(one?.annotations?.labels),
+    ofMounts: mountBackupLabels(one?.task),
+  }));
+  if (isDeepStrictEqual(labels, before)) return;
+  checkValues(labels!.ofService, "");
+  for (const [target, own] of Object.entries(labels!.ofMounts)) checkValues(own, `the mount at ${target}: `);
+  checkCoverage(read, { ...Service.fromPartial({ id: serviceId }), spec });
+  checkManagers(read, selfId, "backups", "a label of backups");
+}
+
+function checkValues(labels: Labels, where: string): void {
+  try {
+    const problem = timetableProblem(parseBackupLabels(labels));
+    if (problem) throw new BackupSettingError(`label ${BACKUP_LABELS[problem.setting]}: ${problem.reason}`);
+  } catch (error) {
+    throw error instanceof BackupSettingError ? invalidArgument(where + error.message) : error;
+  }
+}
+
+function checkCoverage(read: StoreReader, service: Service): void {
+  const { id, spec } = service;
+  const only = "and only named volumes that are pinned to a node are backed up";
+  const uses = volumeUses(slotUser(id, spec, 1));
+  const labelled = uses.filter((use) => hasBackupLabels(use.labels));
+  const mounts = readWorkload(spec?.task).settings.mounts.filter(({ volumeOptions }) =>
+    hasBackupLabels(volumeOptions?.labels),
+  );
+  if (mounts.length > labelled.length) {
+    throw invalidArgument(`a volume with labels of backups has no name, or another for each node or task, ${only}`);
+  }
+  const covered = uses.filter((use) => whyNotCovered(use, service, read) === undefined);
+  const ofService = backupLabelsOf(spec?.annotations?.labels);
+  const isInVain = hasBackupLabels(ofService) && covered.length === 0;
+  const uncovered = (isInVain ? uses : labelled).find((use) => !covered.includes(use));
+  if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
+  if (isInVain)
+    throw invalidArgument(`label ${Object.keys(ofService)[0]}: the service has no volume of its own, ${only}`);
+  const policies = volumePolicies(read, [service]);
+  for (const { policy, problem } of policies.values()) if (!policy) throw invalidArgument(problem);
+  const dumped = new Set(
+    covered.flatMap(({ name, labels }) => {
+      const isExempt = BACKUP_LABELS.dump in labels || labels[BACKUP_LABELS.schedule] === NO_SCHEDULE;
+      return policies.get(name)?.policy?.dump && !isExempt ? [name] : [];
+    }),
+  );
+  if (dumped.size <= 1) return;
+  throw invalidArgument(
+    `label ${BACKUP_LABELS.dump}: one dump cannot stand for the volumes ${[...dumped].join(" and ")}: put the label on the mount of the volume that it dumps`,
+  );
+}
+
+/**
+ * Lists why a service's volumes would not be backed up as their labels say.
+ * @param service as it would be
+ */
+export function backupWarnings(read: StoreReader, service: Service, survey: Survey): readonly string[] {
+  const names = new Set(slotsOf(service, read).flatMap(({ uses }) => uses.map(({ name }) => name)));
+  if (names.size === 0) return [];
+  const services = [...read.all("service").filter(({ id }) => id !== service.id), service];
+  const [before, policies] = [volumePolicies(read), volumePolicies(read, services)];
+  const subjects = new Map(wantedSubjects(read, services).map((subject) => [subject.volume, subject]));
+  const warnings = [...names].flatMap((name) => {
+    const policy = policies.get(name)?.policy;
+    const problem = subjects.get(name)?.problem || (policy?.target ? chosenTarget(read, policy.target).problem : "");
+    if (problem) return [`volume ${name} will not be backed up: ${problem}`];
+    if (before.get(name)?.policy?.schedule && !policy?.schedule) return [`volume ${name} will no longer be backed up`];
+    const { found } = survey(name);
+    const copy = found.get(PINS.get(read, name)?.nodeId ?? "") ?? [...found.values()][0];
+    // A volume keeps the labels of the mount that created it, which say nothing new once the cluster follows labels for it.
+    const ignored = Object.keys(backupLabelsOf(copy?.labels)).filter(
+      (key) => !(key in (policies.get(name)?.labels ?? {})),
+    );
+    if (ignored.length === 0 || before.has(name)) return [];
+    return [
+      `the label ${ignored[0]} of the existing volume ${name} has no effect: put it on the service, or on its mount`,
+    ];
+  });
+  return warnings.slice(0, MAX_WARNINGS);
+}

@@ -1,0 +1,157 @@
+/** The leader's part of backups, for one term: it runs the schedules and the runs, and serves tswarm.v1.Backups. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import {
+  type BackupOverview,
+  type BackupRun,
+  type BackupRunRequest,
+  type BackupRunStatus,
+  BackupsService,
+  type ListSnapshotsRequest,
+  type ListSnapshotsResponse,
+  type PutTargetRequest,
+  type PutTargetResponse,
+  type RemoveTargetRequest,
+  type StartBackupRequest,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { unary } from "../../rpc/server-call.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { CauseOf } from "../history/authors.js";
+import { ControlLoop } from "../loop/control-loop.js";
+import { checkManagers } from "../manager-support.js";
+import { OperationDriver } from "../volumes/operation-driver.js";
+import { planPin } from "../volumes/pin-plan.js";
+import { PINS } from "../volumes/records.js";
+import { Surveyor } from "../volumes/survey.js";
+import { writing } from "../write-error.js";
+import { BackupRunner, type RunDependencies } from "./backup-runner.js";
+import { BackupScheduler } from "./backup-scheduler.js";
+import { listSnapshots } from "./node-steps.js";
+import { backupOverview, shownRun } from "./overview.js";
+import { isRunning, RUNS } from "./records.js";
+import { targetFor } from "./repositories.js";
+import { failed } from "./run-plan.js";
+import { startAsked } from "./run-start.js";
+import { writeRun } from "./run-writes.js";
+import { putTarget, removeTarget } from "./targets.js";
+
+export interface LeaderBackupsOptions extends RunDependencies {
+  readonly causeOf?: CauseOf | undefined;
+}
+
+export class LeaderBackups {
+  readonly #options: LeaderBackupsOptions;
+  readonly #loop: ControlLoop;
+  readonly #runs: OperationDriver<BackupRun, BackupRunner>;
+
+  constructor(options: LeaderBackupsOptions) {
+    const { store, log } = options;
+    const termMs = store.clock.now();
+    this.#options = options;
+    this.#loop = new ControlLoop(store, store.clock, [new BackupScheduler(options)], log);
+    this.#runs = new OperationDriver(options, RUNS, "backup", (id) => new BackupRunner(id, options, termMs));
+  }
+
+  start(): void {
+    this.#runs.start();
+    this.#loop.start();
+  }
+
+  /** The calls to nodes must have been ended before. */
+  async stop(): Promise<void> {
+    await Promise.all([this.#loop.stop(), this.#runs.stop()]);
+  }
+
+  /** Resolves when no schedule has anything to do until something changes or time passes. */
+  idle(): Promise<void> {
+    return this.#loop.idle();
+  }
+
+  /** Creates the handlers of tswarm.v1.Backups. */
+  service(): UntypedServiceImplementation {
+    const { causeOf, log } = this.#options;
+    const method = <Request, Response>(handler: (request: Request, cause?: Cause) => Response | Promise<Response>) =>
+      unary((request: Request, call) => writing(() => handler.call(this, request, causeOf?.(call))), log);
+    const handlers = {
+      putTarget: method(this.putTarget),
+      removeTarget: method(this.removeTarget),
+      getBackups: method(this.getBackups),
+      listSnapshots: method(this.listSnapshots),
+      startBackup: method(this.startBackup),
+      getBackupRun: method(this.getBackupRun),
+      cancelBackupRun: method(this.cancelBackupRun),
+    };
+    return partialService(BackupsService, handlers, log);
+  }
+
+  async putTarget(request: PutTargetRequest, cause?: Cause): Promise<PutTargetResponse> {
+    return { warnings: await putTarget(this.#options, request, cause) };
+  }
+
+  async removeTarget(request: RemoveTargetRequest, cause?: Cause): Promise<object> {
+    const { store } = this.#options;
+    await store.update((tx) => removeTarget(tx, request, store.clock.now()), cause);
+    return {};
+  }
+
+  getBackups(): BackupOverview {
+    const { store } = this.#options;
+    return store.view((read) => backupOverview(read, store.clock.now()));
+  }
+
+  async listSnapshots({ volume, target: asked }: ListSnapshotsRequest): Promise<ListSnapshotsResponse> {
+    checkName(volume);
+    const target = this.#options.store.view((read) => targetFor(read, volume, asked));
+    return { target: target.name, snapshots: await listSnapshots(this.#options, target, volume) };
+  }
+
+  async startBackup({ volume, target: asked }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
+    const { store, caller, random, nodeId: selfId } = this.#options;
+    checkName(volume);
+    const before = store.view((read) => PINS.get(read, volume));
+    // A volume that no service has used yet, or that has one copy left, gets its holder now.
+    const isUnheld = volume !== "" && !before?.nodeId && !before?.moveId;
+    const survey = isUnheld ? (await new Surveyor(store, caller).survey([volume]))(volume) : undefined;
+    const id = newObjectId(random);
+    return store.update((tx) => {
+      const { name: target } = targetFor(tx, volume, asked);
+      checkManagers(tx, selfId, "backups", "a backup");
+      if (survey && PINS.get(tx, volume) === before) {
+        PINS.put(tx, planPin({ name: volume, pin: before, askers: [], survey, isPatient: false }, tx));
+      }
+      return shownRun(
+        startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, nowMs: store.clock.now() }),
+      );
+    }, cause);
+  }
+
+  getBackupRun({ id }: BackupRunRequest): BackupRunStatus {
+    const run = this.#options.store.view((read) => findRun(read, id));
+    return { run: shownRun(run), progress: this.#runs.get(id)?.progress(run) };
+  }
+
+  /** A run that has ended stays as it is. */
+  cancelBackupRun({ id }: BackupRunRequest, cause?: Cause): Promise<BackupRun> {
+    const { store } = this.#options;
+    return store.update((tx) => {
+      const run = findRun(tx, id);
+      if (isRunning(run)) writeRun(tx, { ...failed(run, "it was canceled", store.clock.now()), isCanceled: true });
+      return shownRun(findRun(tx, id));
+    }, cause);
+  }
+}
+
+function findRun(read: StoreReader, id: string): BackupRun {
+  const run = RUNS.get(read, id);
+  if (!run) throw notFound(`backup run ${id} not found`);
+  return run;
+}
+
+function checkName(volume: string): void {
+  const problem = volume === "" ? undefined : volumeNameProblem(volume);
+  if (problem !== undefined) throw invalidArgument(problem);
+}

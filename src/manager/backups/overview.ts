@@ -1,0 +1,56 @@
+/** Says how the backups stand. It reads the store and nothing else. */
+import {
+  type BackupOverview,
+  type BackupRecord,
+  type BackupRun,
+  BackupStatus,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { timestampOf } from "../../api/time.js";
+import type { StoreReader } from "../../store/tables.js";
+import { PINS } from "../volumes/records.js";
+import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
+import { isOverdue, nextRun, scheduleKey } from "./schedule-plan.js";
+import { type WantedSubject, wantedSubjects } from "./subjects.js";
+import { nextTimeMs } from "./timetable.js";
+
+/** Returns the answer of GetBackups. */
+export function backupOverview(read: StoreReader, nowMs: number): BackupOverview {
+  const subjects = wantedSubjects(read);
+  const wanted = new Set(subjects.map(subjectKey));
+  const others = BACKUPS.all(read).filter((one) => !wanted.has(subjectKey(one)) && (one.last || one.runIds.length > 0));
+  const statuses = [
+    ...subjects.map((subject) => scheduledStatus(subject, read, nowMs)),
+    ...others.map((record) => statusOf(record, read, [])),
+  ];
+  return {
+    targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
+    statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),
+  };
+}
+
+/** Returns a run as clients see it. A command may have a password in it, which the dashboard's viewers are not shown. */
+export function shownRun(run: BackupRun): BackupRun {
+  return { ...run, command: [] };
+}
+
+function statusOf(record: BackupRecord, read: StoreReader, labelling: readonly string[]): BackupStatus {
+  const { volume, target, last } = record;
+  const run = newestRun(read, record);
+  const users = new Set([...labelling, ...(PINS.get(read, volume)?.serviceIds ?? [])]);
+  const serviceIds = [...users].filter((id) => read.get("service", id));
+  return { ...BackupStatus.fromPartial({ volume, target }), last, run: run && shownRun(run), serviceIds };
+}
+
+function scheduledStatus(subject: WantedSubject, read: StoreReader, nowMs: number): BackupStatus {
+  const { schedule, timeZone, problem, labels } = subject;
+  const record = recordOf(read, subject);
+  const status = { ...statusOf(record, read, labels?.serviceIds ?? []), schedule, timeZone, problem };
+  if (schedule === "") return status;
+  const hasBegun = record.schedule === scheduleKey(subject);
+  const nextMs = hasBegun ? nextRun(subject, record, status.run).atMs : nextTimeMs(subject, nowMs);
+  return {
+    ...status,
+    next: problem === "" && Number.isFinite(nextMs) ? timestampOf(nextMs) : undefined,
+    isOverdue: hasBegun && isOverdue(subject, record, status.run, nowMs),
+  };
+}

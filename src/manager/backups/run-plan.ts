@@ -1,0 +1,196 @@
+/** Decides what a run does next, and which phase follows a step. The functions read the store and nothing else. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { humanDuration, timestampMs, timestampOf } from "../../api/time.js";
+import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { taskName } from "../../model/labels/task-label.js";
+import type { StoreReader } from "../../store/tables.js";
+import { createdMs } from "../orchestrator/slot.js";
+import { isWanted, stateOf } from "../task-life.js";
+import { nodeNameOf, PINS } from "../volumes/records.js";
+import { followsVolumes, lateUser, liveUsers } from "../volumes/users.js";
+import { backupNodeProblem, type Step } from "./node-steps.js";
+import { RUNS, recordOf, TARGETS } from "./records.js";
+
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const CHECK_LIMIT_MS = 10 * MINUTE_MS;
+/** The limit on steps that read everything, or prune. It only ends runs that hang. */
+const LONG_LIMIT_MS = 24 * HOUR_MS;
+/** While tasks are stopped, the final pass gets this, and twice the time of the live pass: it may have as much to read. */
+const OUTAGE_LIMIT_MS = 10 * MINUTE_MS;
+/** A final pass that reads nothing for this long is taken to hang. */
+const STALL_LIMIT_MS = 5 * MINUTE_MS;
+/** How long a run waits for a job that uses the volume. */
+const JOB_LIMIT_MS = HOUR_MS;
+/** How long it waits for another replica to start. */
+const START_LIMIT_MS = 5 * MINUTE_MS;
+const WAIT_POLL_MS = 500;
+/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
+const STOP_POLL_MS = 25;
+
+export type RunAction =
+  | { readonly kind: "ask"; readonly step: Step }
+  | { readonly kind: "wait"; readonly pauseMs: number }
+  | { readonly kind: "write"; readonly runs: readonly BackupRun[] };
+
+export interface RunContext {
+  readonly nowMs: number;
+  /** The id of this manager's node. */
+  readonly selfId: string;
+  /** When this manager began to lead. */
+  readonly termMs: number;
+  /** When the current step last made progress, as far as this leader knows. */
+  readonly progressMs: number;
+}
+
+/** @param run one that is under way */
+export function planRun(run: BackupRun, read: StoreReader, context: RunContext): RunAction {
+  const { nowMs, selfId, termMs } = context;
+  // Each backup of the state has its own run in it, which is long overdue when that state is restored, or on a node that is gone.
+  if (run.volume === "" && (run.nodeId !== selfId || timestampMs(run.since) < termMs)) {
+    const phase = run.phase === Phase.PRUNING ? run.phase : Phase.CHECKING;
+    return write({ ...entering(run, phase, nowMs), nodeId: selfId, nodeName: nodeNameOf(read, selfId) });
+  }
+  const problem = obstacle(run, read) ?? lateness(run, context);
+  if (problem !== undefined) return write(failed(run, problem, nowMs));
+  switch (run.phase) {
+    case Phase.CHECKING:
+      // A repository that has vanished is on a share that is not mounted, more likely than not.
+      return ask({ $case: "open", value: { creates: run.volume !== "" && !recordOf(read, run).last } });
+    case Phase.COPYING:
+      return run.prepared ? planStop(run, read, nowMs) : ask(copyingStep(run));
+    case Phase.STOPPING:
+      return awaitUsers(run, read, nowMs);
+    case Phase.FINISHING:
+      return ask({ $case: "copy", value: { isLive: false } });
+    default:
+      return ask({ $case: "prune", value: { retention: run.retention, keepsBefore: recordOf(read, run).keepsBefore } });
+  }
+}
+
+/** Returns the run as it is when its step has succeeded. @param snapshot the backup that the step has made */
+export function advanced(run: BackupRun, snapshot: Snapshot | undefined, read: StoreReader, nowMs: number): BackupRun {
+  if (run.phase === Phase.PRUNING) return entering(run, Phase.DONE, nowMs);
+  if (run.phase === Phase.CHECKING) {
+    const isIdle = stopsTasks(run) && usersOf(run, read).length === 0;
+    return { ...entering(run, Phase.COPYING, nowMs), prepared: isIdle ? timestampOf(nowMs) : undefined };
+  }
+  if (run.phase === Phase.COPYING && stopsTasks(run)) {
+    return { ...run, prepared: timestampOf(nowMs), livePassMs: Math.round(nowMs - timestampMs(run.since)) };
+  }
+  if (!snapshot) return failed(run, `node ${run.nodeName} reported no new backup`, nowMs);
+  return { ...entering(run, Phase.PRUNING, nowMs), snapshot: { ...snapshot, consistency: run.consistency } };
+}
+
+/** Ends a run. One that has made its backup has succeeded, whatever happens afterwards. */
+export function failed(run: BackupRun, error: string, nowMs: number): BackupRun {
+  return { ...entering(run, run.phase === Phase.PRUNING ? Phase.DONE : Phase.FAILED, nowMs), error };
+}
+
+export function stopsTasks({ volume, consistency }: BackupRun): boolean {
+  return volume !== "" && consistency === Consistency.CONSISTENCY_STOPPED;
+}
+
+export function usersOf({ nodeId, volume }: BackupRun, read: StoreReader): readonly Task[] {
+  return liveUsers(read, nodeId, [volume]);
+}
+
+/** Says why the users of a volume must not be stopped: they would not stay stopped, or would not start again. */
+export function whyNoStop(run: BackupRun, read: StoreReader): string | undefined {
+  const users = usersOf(run, read);
+  const free = users.find((task) => !followsVolumes(task, [run.volume], read));
+  const otherwise = `set ${BACKUP_LABELS.dump} or ${BACKUP_LABELS.live}`;
+  if (free) {
+    return `service ${free.serviceAnnotations?.name} uses the volume without being pinned to it, so it cannot be stopped for the backup: ${otherwise}`;
+  }
+  if (!users.some(isWanted) || read.get("node", run.nodeId)?.spec?.availability === Availability.ACTIVE)
+    return undefined;
+  return `node ${run.nodeName} is paused or drained, so stopped tasks would not start again: make it active, or ${otherwise}`;
+}
+
+function copyingStep({ volume, consistency, taskId, command }: BackupRun): Step {
+  if (volume === "") return { $case: "copyState", value: {} };
+  if (consistency === Consistency.CONSISTENCY_DUMP) return { $case: "dump", value: { taskId, command } };
+  if (consistency === Consistency.CONSISTENCY_LIVE) return { $case: "copy", value: { isLive: true } };
+  return { $case: "prepare", value: {} };
+}
+
+/** Stops the tasks for all runs of the group at once, when each has had its live pass. */
+function planStop(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
+  const group = RUNS.all(read).filter(
+    (one) => one.groupId === run.groupId && one.phase <= Phase.COPYING && stopsTasks(one),
+  );
+  if (!group.every(({ prepared }) => prepared)) return { kind: "wait", pauseMs: WAIT_POLL_MS };
+  const users = group.flatMap((one) => usersOf(one, read)).filter(isWanted);
+  const job = users.find(({ jobIteration }) => jobIteration);
+  const limitMs = job ? JOB_LIMIT_MS : hasStartingReplica(users, read, nowMs) ? START_LIMIT_MS : 0;
+  if (nowMs < Math.max(...group.map(({ prepared }) => timestampMs(prepared))) + limitMs) {
+    return { kind: "wait", pauseMs: WAIT_POLL_MS };
+  }
+  const problem = job
+    ? `job ${job.serviceAnnotations?.name} has used the volume for over an hour, and is not stopped for a backup: choose another time`
+    : group.map((one) => whyNoStop(one, read)).find(Boolean);
+  const runs = group.map((one) => (problem ? failed(one, problem, nowMs) : entering(one, Phase.STOPPING, nowMs)));
+  return { kind: "write", runs };
+}
+
+/** Whether a replica with another volume is on its way up, as after its own backup. A replicated database may need it for its majority. */
+function hasStartingReplica(users: readonly Task[], read: StoreReader, nowMs: number): boolean {
+  const isStarting = (task: Task) =>
+    isWanted(task) && stateOf(task) < TaskState.RUNNING && nowMs < createdMs(task) + START_LIMIT_MS;
+  const isOther = (task: Task) =>
+    !users.some(({ serviceId, slot }) => serviceId === task.serviceId && slot === task.slot);
+  const serviceIds = new Set(users.map(({ serviceId }) => serviceId));
+  return [...serviceIds].some((id) =>
+    read.find("task", "service", id).some((task) => isStarting(task) && isOther(task)),
+  );
+}
+
+function awaitUsers(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
+  const users = usersOf(run, read);
+  if (users.length === 0) return write(entering(run, Phase.FINISHING, nowMs));
+  const late = lateUser(read, users, timestampMs(run.since), nowMs);
+  return late
+    ? write(failed(run, `task ${taskName(late)} did not stop in time`, nowMs))
+    : { kind: "wait", pauseMs: STOP_POLL_MS };
+}
+
+/** Checks again what may have changed since the run began. A node is asked nothing about a volume that it does not hold. */
+function obstacle(run: BackupRun, read: StoreReader): string | undefined {
+  const { id, volume, target, nodeId, nodeName } = run;
+  if (!TARGETS.get(read, target)) return `backup target ${target} was removed`;
+  const node = read.get("node", nodeId);
+  if (!node) return `node ${nodeName} was removed`;
+  const pin = PINS.get(read, volume);
+  if (volume !== "" && (pin?.moveId !== id || pin.nodeId !== nodeId)) return `the pin of volume ${volume} was changed`;
+  return backupNodeProblem(node);
+}
+
+function lateness(run: BackupRun, { nowMs, progressMs }: RunContext): string | undefined {
+  const { phase, hasStoppedTasks, livePassMs } = run;
+  const isFinal = phase === Phase.FINISHING;
+  if (isFinal && nowMs > progressMs + STALL_LIMIT_MS) {
+    return `the final pass made no progress for ${humanDuration(STALL_LIMIT_MS)}: check the repository and the node's disk`;
+  }
+  const isOutage = isFinal && hasStoppedTasks;
+  const limitMs =
+    phase === Phase.CHECKING ? CHECK_LIMIT_MS : isOutage ? OUTAGE_LIMIT_MS + 2 * livePassMs : LONG_LIMIT_MS;
+  if (nowMs <= timestampMs(run.since) + limitMs) return undefined;
+  return `${isFinal ? "the final pass" : "restic"} did not finish within ${humanDuration(limitMs)}`;
+}
+
+function entering(run: BackupRun, phase: Phase, nowMs: number): BackupRun {
+  return { ...run, phase, since: timestampOf(nowMs) };
+}
+
+function ask(step: Step): RunAction {
+  return { kind: "ask", step };
+}
+
+function write(run: BackupRun): RunAction {
+  return { kind: "write", runs: [run] };
+}

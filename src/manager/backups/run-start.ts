@@ -1,0 +1,111 @@
+/** Checks that a backup can be made, and records its run. */
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampOf } from "../../api/time.js";
+import { BACKUP_LABELS, DEFAULT_KEEP, parseKeep } from "../../model/backups/labels.js";
+import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { RecordWriter } from "../resource-records.js";
+import { isWanted, stateOf } from "../task-life.js";
+import { undecidedReason } from "../volumes/reasons.js";
+import { nodeNameOf, PINS } from "../volumes/records.js";
+import { isUnpinned } from "../volumes/slot-rules.js";
+import { serviceName } from "../volumes/task-demand.js";
+import { checkUnlocked, locked } from "../volumes/volume-lock.js";
+import { backupNodeProblem } from "./node-steps.js";
+import { type VolumePolicy, volumePolicies } from "./policies.js";
+import { BACKUPS, isRunning, newestRun, RUNS, recordOf, type Subject, TARGETS } from "./records.js";
+import { stopsTasks, usersOf, whyNoStop } from "./run-plan.js";
+
+/** The limit on runs at once, for those that are asked for. The schedule stays far below it. */
+const MAX_RUNS = 64;
+
+export interface RunRequest extends Subject {
+  readonly id: string;
+  readonly groupId: string;
+  readonly attempt: number;
+  /** The id of this manager's node. */
+  readonly selfId: string;
+  readonly nowMs: number;
+}
+
+/** Records a run that a client asks for. @returns the run, which may have been under way already @throws StatusError */
+export function startAsked(tx: RecordWriter, request: RunRequest): BackupRun {
+  const { volume } = request;
+  const running = newestRun(tx, recordOf(tx, request));
+  if (running && isRunning(running)) return running;
+  const labels = volumePolicies(tx).get(volume);
+  if (volume !== "") checkHeld(tx, volume);
+  if (labels && !labels.policy) throw failedPrecondition(labels.problem);
+  if (RUNS.all(tx).filter(isRunning).length >= MAX_RUNS) {
+    throw resourceExhausted(`${MAX_RUNS} backups are already in progress: try again when one has finished`);
+  }
+  const run = newRun(tx, request, labels);
+  if (run.phase === Phase.FAILED) throw failedPrecondition(run.error);
+  return recordRun(tx, run);
+}
+
+function checkHeld(read: StoreReader, volume: string): void {
+  checkUnlocked(read, volume);
+  const pin = PINS.get(read, volume);
+  if (pin?.nodeId) return;
+  if (!pin || pin.copies.length === 0) throw notFound(`no such volume: ${volume}`);
+  if (isUnpinned(pin))
+    throw failedPrecondition(`volume ${volume} is remote or per-node, and only pinned volumes are backed up`);
+  if (!pin.isReleased) throw failedPrecondition(undecidedReason(pin));
+  throw failedPrecondition(
+    `volume ${volume} was released: first choose one of its copies with "tsctl volume pin ${volume} --node NODE"`,
+  );
+}
+
+/**
+ * Returns a new run, which has failed already if it cannot begin. Its volume must have a holder.
+ * @param labels undefined for a volume without labels, of whose backups none is removed: nobody has said how many to keep
+ */
+export function newRun(read: StoreReader, request: RunRequest, labels: VolumePolicy | undefined): BackupRun {
+  const { id, groupId, attempt, volume, target, selfId, nowMs } = request;
+  const pin = PINS.get(read, volume);
+  const nodeId = pin?.nodeId ?? selfId;
+  const nodeName = nodeNameOf(read, nodeId, pin?.nodeName);
+  const { dump, isLive } = labels?.policy ?? {};
+  const { CONSISTENCY_DUMP, CONSISTENCY_LIVE, CONSISTENCY_STOPPED } = Consistency;
+  const run = BackupRun.fromPartial({
+    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, command: dump ?? [] },
+    consistency: dump ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
+    retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
+    started: timestampOf(nowMs),
+    since: timestampOf(nowMs),
+  });
+  const refused = (error: string): BackupRun => ({ ...run, phase: Phase.FAILED, error, isClosed: true });
+  const node = read.get("node", nodeId);
+  const problem = node ? backupNodeProblem(node) : `node ${nodeName} was removed`;
+  if (problem !== undefined) return refused(problem);
+  const users = usersOf(run, read).filter(isWanted);
+  if (labels && dump) {
+    const task = users.find((one) => one.serviceId === labels.dumpServiceId && stateOf(one) === TaskState.RUNNING);
+    const name = serviceName(read.get("service", labels.dumpServiceId)!);
+    if (task) return { ...run, taskId: task.id };
+    return refused(
+      `service ${name} has no running task for the command of ${BACKUP_LABELS.dump}: see "tsctl why ${name}"`,
+    );
+  }
+  if (!stopsTasks(run)) return run;
+  const why = whyNoStop(run, read);
+  return why === undefined
+    ? { ...run, serviceIds: [...new Set(users.map(({ serviceId }) => serviceId))] }
+    : refused(why);
+}
+
+/** Stores a new run, and gives it the volume. */
+export function recordRun(tx: RecordWriter, run: BackupRun): BackupRun {
+  const record = recordOf(tx, run);
+  const [newest, oldest = ""] = record.runIds;
+  if (RUNS.get(tx, oldest)?.isClosed) RUNS.remove(tx, oldest);
+  const handled = run.attempt > 0 ? run.started : record.handled;
+  BACKUPS.put(tx, { ...record, runIds: newest === undefined ? [run.id] : [run.id, newest], handled });
+  RUNS.put(tx, run);
+  const pin = PINS.get(tx, run.volume);
+  if (pin && isRunning(run)) PINS.put(tx, locked(pin, "backup", run.id));
+  return run;
+}

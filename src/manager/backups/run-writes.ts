@@ -1,0 +1,35 @@
+/** Records the progress of a run, in one transaction with what that means for its pin and tasks. No way out of a run leaves the pin frozen. */
+import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { Transaction } from "../../store/transaction.js";
+import { isWanted } from "../task-life.js";
+import { PINS } from "../volumes/records.js";
+import { restartElsewhere } from "../volumes/users.js";
+import { unlocked } from "../volumes/volume-lock.js";
+import { noteBackup } from "./lineage.js";
+import { isRunning, RUNS, TARGETS } from "./records.js";
+import { usersOf } from "./run-plan.js";
+
+/** Replaces a run by its next state, which does not stop tasks. */
+export function writeRun(tx: Transaction, run: BackupRun): void {
+  const isNews = run.snapshot && !RUNS.get(tx, run.id)?.snapshot;
+  if (isNews && TARGETS.get(tx, run.target)) noteBackup(tx, run, run.snapshot);
+  RUNS.put(tx, run);
+  const pin = PINS.get(tx, run.volume);
+  if (pin?.moveId !== run.id) return;
+  const isFrozen = run.phase === Phase.STOPPING || run.phase === Phase.FINISHING;
+  PINS.put(tx, isRunning(run) ? { ...pin, isFrozen } : unlocked(pin));
+}
+
+/** Writes what a plan has decided. Tasks that are stopped get their replacements at once, which wait for the pins. */
+export function writePlanned(tx: Transaction, runs: readonly BackupRun[], random: RandomBytes, nowMs: number): void {
+  // Runs of a group share tasks, so these are listed before the first is stopped.
+  const stops = runs.map((run) => (run.phase === Phase.STOPPING ? usersOf(run, tx).filter(isWanted) : undefined));
+  for (const [at, run] of runs.entries()) {
+    const users = stops[at];
+    for (const { id } of users ?? [])
+      restartElsewhere(tx, id, `its volume ${run.volume} is being backed up`, random, nowMs);
+    const serviceIds = [...new Set(users?.map(({ serviceId }) => serviceId))];
+    writeRun(tx, users ? { ...run, serviceIds, hasStoppedTasks: users.length > 0 } : run);
+  }
+}

@@ -1,0 +1,50 @@
+/** Lists what the labels and the targets ask to be backed up. The functions read the store and nothing else. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { VolumeCopy_Kind as CopyKind } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import type { StoreReader } from "../../store/tables.js";
+import { undecidedReason } from "../volumes/reasons.js";
+import { PINS } from "../volumes/records.js";
+import { chosenTarget, type VolumePolicy, volumePolicies } from "./policies.js";
+import { type Subject, TARGETS } from "./records.js";
+import { type Timetable, timetableProblem } from "./timetable.js";
+
+export interface WantedSubject extends Subject, Timetable {
+  /** Why no scheduled backup can be made; empty when it can. */
+  readonly problem: string;
+  /** Undefined for the cluster's own state. */
+  readonly labels: VolumePolicy | undefined;
+}
+
+/** Lists all that has a schedule, or labels that cannot be read. */
+export function wantedSubjects(read: StoreReader, services?: readonly Service[]): readonly WantedSubject[] {
+  const states = TARGETS.all(read).flatMap(({ name: target, clusterSchedule: schedule, timeZone }) =>
+    schedule === "" ? [] : { volume: "", target, schedule, timeZone, problem: "", labels: undefined },
+  );
+  const volumes = [...volumePolicies(read, services)].flatMap(([volume, labels]) =>
+    labels.policy?.schedule === "" ? [] : volumeSubject(volume, labels, read),
+  );
+  return [...states, ...volumes];
+}
+
+function volumeSubject(volume: string, labels: VolumePolicy, read: StoreReader): WantedSubject {
+  const { schedule = "", timeZone = "" } = labels.policy ?? {};
+  const named = labels.labels[BACKUP_LABELS.target]?.trim() ?? "";
+  const { target, problem: ofTarget } = chosenTarget(read, named);
+  const choice = named === "" && TARGETS.all(read).length > 1 ? ` with the label ${BACKUP_LABELS.target}` : "";
+  const ofTimes = timetableProblem({ schedule, timeZone });
+  const pin = PINS.get(read, volume);
+  const isUndecided = pin?.nodeId === "" && !pin.isReleased && pin.copies.some(({ kind }) => kind === CopyKind.LOCAL);
+  const problem =
+    labels.problem ||
+    (ofTimes && `label ${BACKUP_LABELS[ofTimes.setting]}: ${ofTimes.reason}`) ||
+    (ofTarget && ofTarget + choice) ||
+    (isUndecided ? undecidedReason(pin) : "");
+  return { volume, target, schedule: ofTimes ? "" : schedule, timeZone, problem, labels };
+}
+
+/** Whether there is anything to back up. A volume has nothing until a task has run on it. */
+export function hasData(read: StoreReader, { volume }: Subject): boolean {
+  const pin = PINS.get(read, volume);
+  return volume === "" || Boolean(pin?.nodeId && pin.hasData);
+}

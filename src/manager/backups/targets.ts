@@ -1,0 +1,169 @@
+/** Creates, changes and removes targets. */
+import { isDeepStrictEqual } from "node:util";
+import {
+  BackupTarget,
+  type PutTargetRequest,
+  type RemoveTargetRequest,
+} from "../../api/generated/tswarm/v1/backups.js";
+import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
+import { BACKUP_LABELS, parseKeep, TARGET_NAME } from "../../model/backups/labels.js";
+import { BackupSettingError, checkLocation, repositoryLocation } from "../../model/backups/repository.js";
+import {
+  alreadyExists,
+  failedPrecondition,
+  invalidArgument,
+  notFound,
+  resourceExhausted,
+} from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { checkManagers } from "../manager-support.js";
+import { addExtension, type RecordWriter } from "../resource-records.js";
+import { checkBackupNode, runErrand, type StepDependencies } from "./node-steps.js";
+import { volumePolicies } from "./policies.js";
+import { BACKUPS, isRunning, RUNS, subjectKey, subjectText, TARGETS } from "./records.js";
+import { repositoryOf } from "./repositories.js";
+import { failed } from "./run-plan.js";
+import { writeRun } from "./run-writes.js";
+import { wantedSubjects } from "./subjects.js";
+import { checkSecretsUnused, secretsOf } from "./target-secrets.js";
+import { timetableProblem } from "./timetable.js";
+
+const MAX_TARGETS = 16;
+const MAX_TARGET_BYTES = 8192;
+
+/** Stores a target, once this manager's node has opened or created the repository of the cluster's state there. @returns warnings @throws StatusError */
+export async function putTarget(
+  dependencies: StepDependencies,
+  { target, isUpdate }: PutTargetRequest,
+  cause: Cause | undefined,
+): Promise<readonly string[]> {
+  const { store, nodeId } = dependencies;
+  if (!target) throw invalidArgument("invalid argument: the target is missing");
+  checkSettings(target);
+  const repository = store.view((read) => checkAgainstCluster(read, target, isUpdate, nodeId));
+  const before = store.view((read) => TARGETS.get(read, target.name));
+  const isNewPlace = !before || !isSamePlace(before, target);
+  // A repository that has vanished is not created again: without it, nothing would notice another key.
+  const open = { $case: "open", value: { creates: isNewPlace } } as const;
+  const steps = isNewPlace ? ([open, { $case: "list", value: {} }] as const) : [open];
+  const { snapshots } = await runErrand(dependencies, { nodeId, volume: "", repository }, steps);
+  return store.update((tx) => {
+    const isSame = isDeepStrictEqual(checkAgainstCluster(tx, target, isUpdate, nodeId), repository);
+    if (!isSame || TARGETS.get(tx, target.name) !== before) {
+      throw failedPrecondition(`backup target ${target.name} or one of its secrets was changed meanwhile: try again`);
+    }
+    for (const { kind } of [TARGETS, RUNS, BACKUPS]) addExtension(tx, kind);
+    if (isNewPlace) forgetRecords(tx, target.name);
+    TARGETS.put(tx, target);
+    return isNewPlace ? placeWarnings(tx, target, snapshots.length) : [];
+  }, cause);
+}
+
+/** @throws StatusError (INVALID_ARGUMENT) */
+function checkSettings(target: BackupTarget): void {
+  const { name, repository, passwordSecret, clusterSchedule: schedule, timeZone, clusterKeep } = target;
+  if (BackupTarget.encode(target).finish().length > MAX_TARGET_BYTES) {
+    throw invalidArgument(`the settings of a backup target take at most ${MAX_TARGET_BYTES} bytes`);
+  }
+  if (!TARGET_NAME.test(name)) {
+    throw invalidArgument(
+      `invalid name ${JSON.stringify(name)}: a backup target's name has up to 63 letters, digits and "_.-", and begins with a letter or digit`,
+    );
+  }
+  if (passwordSecret === "") throw invalidArgument("a backup target needs a password secret, with its recovery key");
+  const problem = timetableProblem({ schedule, timeZone });
+  if (problem) throw invalidArgument(problem.reason);
+  refusing("", () => checkLocation(repository));
+  if (clusterKeep !== "") refusing("the retention of the cluster's state: ", () => parseKeep(clusterKeep));
+}
+
+function refusing(where: string, check: () => unknown): void {
+  try {
+    check();
+  } catch (error) {
+    throw error instanceof BackupSettingError ? invalidArgument(where + error.message) : error;
+  }
+}
+
+/** @returns the repository of the cluster's state @throws StatusError */
+function checkAgainstCluster(read: StoreReader, target: BackupTarget, isUpdate: boolean, selfId: string): Repository {
+  const { name } = target;
+  const before = TARGETS.get(read, name);
+  if (isUpdate && !before) throw notFound(`no such backup target: ${name}`);
+  if (!isUpdate && before) throw alreadyExists(`backup target ${name} already exists`);
+  const others = TARGETS.all(read).filter((one) => one !== before);
+  if (others.length >= MAX_TARGETS) throw resourceExhausted(`a cluster has at most ${MAX_TARGETS} backup targets`);
+  const twin = others.find((other) => isSamePlace(other, target));
+  if (twin) throw alreadyExists(`backup target ${twin.name} already has this repository`);
+  checkManagers(read, selfId, "backups", "a backup target");
+  const node = read.get("node", selfId);
+  if (node) checkBackupNode(node);
+  if (before && !isSamePlace(before, target)) checkIdle(read, name, "");
+  checkKeysStayHere([...others, target]);
+  checkSecretsUnused(read, target);
+  return repositoryOf(read, target, "");
+}
+
+/** All other secrets of a target go to the nodes that make backups. */
+function checkKeysStayHere(targets: readonly BackupTarget[]): void {
+  const sent = targets.flatMap((target) => secretsOf({ ...target, passwordSecret: "" })).map(nameKey);
+  const key = targets.map(({ passwordSecret }) => passwordSecret).find((name) => sent.includes(nameKey(name)));
+  if (key === undefined) return;
+  throw invalidArgument(
+    `secret ${key} cannot be both a recovery key and an environment or a file, which nodes are given`,
+  );
+}
+
+function checkIdle(read: StoreReader, name: string, otherwise: string): void {
+  const run = RUNS.all(read).find((one) => one.target === name && isRunning(one));
+  if (run) throw failedPrecondition(`${subjectText(run)} is being backed up to ${name}: wait for that${otherwise}`);
+}
+
+function isSamePlace(a: BackupTarget, b: BackupTarget): boolean {
+  const [one, other] = [a, b].map(({ repository }) => repositoryLocation(repository, "").replace(/^local:/, ""));
+  return one === other;
+}
+
+function placeWarnings(read: StoreReader, { name, repository }: BackupTarget, backups: number): readonly string[] {
+  const warnings: string[] = [];
+  if (checkLocation(repository) === "local") {
+    warnings.push(
+      `${repository} must be the same shared folder on all nodes: a backup on a node's own disk is lost with it`,
+    );
+  }
+  if (backups > 0) {
+    warnings.push(
+      "the repository has backups of a cluster's state already: they stay, but two clusters must not share a target",
+    );
+  }
+  const open = wantedSubjects(read).filter(({ target }) => target === "");
+  if (open.length > 0) {
+    const more = open.length > 1 ? ` and ${open.length - 1} more` : "";
+    warnings.push(
+      `with ${name} there are several targets, so volume ${open[0]!.volume}${more} cannot be backed up until the label ${BACKUP_LABELS.target} names one`,
+    );
+  }
+  return warnings;
+}
+
+/** @throws StatusError */
+export function removeTarget(tx: Transaction, { name, force }: RemoveTargetRequest, nowMs: number): void {
+  if (!TARGETS.get(tx, name)) throw notFound(`no such backup target: ${name}`);
+  if (!force) {
+    checkIdle(tx, name, ", or use --force");
+    const naming = [...volumePolicies(tx)].find(([, { policy }]) => policy?.target === name)?.[0];
+    const volume = naming ?? wantedSubjects(tx).find((one) => one.target === name && one.volume !== "")?.volume;
+    if (volume) throw failedPrecondition(`volume ${volume} is backed up to ${name}: change its labels, or use --force`);
+  }
+  for (const run of RUNS.all(tx).filter((one) => one.target === name && isRunning(one))) {
+    writeRun(tx, failed(run, `backup target ${name} was removed`, nowMs));
+  }
+  forgetRecords(tx, name);
+  TARGETS.remove(tx, name);
+}
+
+function forgetRecords(tx: RecordWriter, name: string): void {
+  for (const record of BACKUPS.all(tx)) if (record.target === name) BACKUPS.remove(tx, subjectKey(record));
+}

@@ -1,0 +1,51 @@
+/** Derives the events of backups from the changes of targets and runs. The module is pure. */
+import { type BackupRun, type BackupTarget, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { Fields } from "../../model/field-changes.js";
+import type { NewEvent } from "../../store/cause.js";
+import { subjectText } from "../backups/records.js";
+import { changesText, clipped, clippedChanges } from "./wording.js";
+
+/** @param target undefined when it was removed */
+export function targetEvent(before: BackupTarget | undefined, target: BackupTarget | undefined): NewEvent {
+  const { name } = (target ?? before)!;
+  const event = (action: string, done: string): NewEvent => ({
+    ...{ type: "backup-target", id: name, action, attributes: { name } },
+    message: `backup target ${name} ${done}`,
+  });
+  if (!target) return event("remove", "removed");
+  const changes = clippedChanges(fieldsOf(target).since(before && fieldsOf(before)));
+  return { ...(before ? event("update", `updated${changesText(changes)}`) : event("create", "created")), changes };
+}
+
+function fieldsOf(target: BackupTarget): Fields {
+  const fields = new Fields();
+  fields.set("repository", target.repository);
+  fields.set("password-secret", target.passwordSecret);
+  fields.set("env-secret", target.environmentSecret);
+  fields.setEach("file-secret", target.fileSecrets);
+  fields.hideEach("option", target.options);
+  fields.set("cluster-schedule", target.clusterSchedule);
+  fields.set("time-zone", target.timeZone);
+  fields.set("cluster-keep", target.clusterKeep);
+  return fields;
+}
+
+/**
+ * Returns the event of a run that ends, or that somebody starts.
+ * @param serviceId a service that uses the volume
+ */
+export function runEvent(before: BackupRun | undefined, run: BackupRun, serviceId: string): NewEvent | undefined {
+  const { volume, target, phase, nodeId, error } = run;
+  const event = (state: string, text: string, warning = false): NewEvent => ({
+    ...{ type: volume === "" ? "backup-target" : "volume", id: volume || target, action: "backup" },
+    attributes: { name: volume || target, "state.new": state, target, ...(error && { error }) },
+    ...{ message: `${subjectText(run)} ${text}`, serviceId, nodeId, warning },
+  });
+  if (phase === before?.phase) return undefined;
+  if (phase === Phase.FAILED)
+    return event("failed", `was not backed up to ${target}: ${clipped(error)}`, !run.isCanceled);
+  if (phase !== Phase.DONE)
+    return before || run.attempt > 0 ? undefined : event("started", `is being backed up to ${target}`);
+  const leftover = error && `, but old backups were not removed: ${clipped(error)}`;
+  return event("completed", `was backed up to ${target}${leftover}`, error !== "");
+}
