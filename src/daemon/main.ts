@@ -130,6 +130,11 @@ async function main(): Promise<void> {
     process.stdout.write(`${await runImport(command.stateDir, command.importing)}\n`);
     return;
   }
+  if (command.kind === "restore-target") {
+    const { restoreFromTarget } = await import("./state/target-restore.js");
+    process.stdout.write(`${await restoreFromTarget(command.stateDir, command.restoring)}\n`);
+    return;
+  }
   const state = StateDirectory.open(command.kind === "run" ? command.flags.stateDir : command.stateDir);
   try {
     if (command.kind === "run") await run(command.flags, state);

@@ -30,6 +30,7 @@ import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
 import type { NodeSettings } from "./state/membership.js";
 import type { RestoreFlags } from "./state/restore.js";
+import { addRestoreFlags, readRestoreFlags, type TargetRestoreFlags } from "./state/restore-options.js";
 
 export interface ContainerSettings {
   /** The socket of the Docker Engine; undefined when the node runs no containers. */
@@ -105,6 +106,7 @@ export type DaemonCommand =
   | { readonly kind: "run"; readonly flags: RunFlags }
   | { readonly kind: "leave"; readonly stateDir: string; readonly force: boolean }
   | { readonly kind: "restore"; readonly stateDir: string; readonly restoring: RestoreFlags }
+  | { readonly kind: "restore-target"; readonly stateDir: string; readonly restoring: TargetRestoreFlags }
   | { readonly kind: "import"; readonly stateDir: string; readonly importing: ImportFlags }
   | { readonly kind: "engine-setup"; readonly stateDir: string; readonly setup: EngineSetup };
 
@@ -264,16 +266,18 @@ export function daemonProgram(accept: (command: DaemonCommand) => void): Command
     .action((flags: Flags, self: Command) => {
       accept({ kind: "leave", stateDir: stateDirOf(self, program), force: flags.force === true });
     });
-  program
+  const restore = program
     .command("restore")
-    .argument("<backup>", 'File written by "tsctl backup"')
-    .description("Restore a manager from a backup into an unused state directory")
+    .argument("[backup]", 'File written by "tsctl backup"')
+    .description("Restore a manager from a backup file or a backup target into an unused state directory")
     .option("-d, --state-dir <dir>", STATE_DIR_HELP, DEFAULT_STATE_DIR)
-    .option("--key-file <file>", "File with the backup key, or '-' for standard input", "-")
-    .action((backup: string, flags: Flags, self: Command) => {
-      const restoring = { backup: resolve(backup), keyFile: String(flags.keyFile) };
-      accept({ kind: "restore", stateDir: stateDirOf(self, program), restoring });
+    .action((backup: string | undefined, flags: Flags, self: Command) => {
+      const restoring = readRestoreFlags(self, backup, requestedAddresses({ ...program.opts(), ...flags }));
+      const stateDir = stateDirOf(self, program);
+      if ("backup" in restoring) accept({ kind: "restore", stateDir, restoring });
+      else accept({ kind: "restore-target", stateDir, restoring });
     });
+  addRestoreFlags(restore);
   program
     .command("import")
     .description("Import a Docker swarm from the swarm folder of a manager; this host becomes its only manager")

@@ -17,6 +17,7 @@ export const BUNDLES = {
   remove: "src/daemon/remove.ts",
   "host-checks": "src/host/main.ts",
   remount: "src/daemon/engine-api/remount.ts",
+  "state-writer": "src/daemon/state/state-writer.ts",
   "proxy-starter": "src/agent/ingress/proxy-starter.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",
   dashboard: "src/daemon/dashboard/dashboard-thread.ts",

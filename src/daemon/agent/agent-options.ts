@@ -46,6 +46,8 @@ export interface AgentOptions {
   readonly onRegistered: (registered: boolean) => void;
   /** Called with the reason why no dispatcher has registered the node. */
   readonly onBroken: (reason: string) => void;
+  /** Writes the state of this node's manager to a file, for a backup. @throws Error with a message of one line */
+  readonly writeState?: (path: string, signal: AbortSignal) => Promise<void>;
   readonly version: string;
   readonly log: Log;
   /** Called when the data plane cannot continue. */

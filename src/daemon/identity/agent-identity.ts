@@ -85,6 +85,11 @@ export class AgentIdentity {
     this.#renewer.start();
   }
 
+  /** Ends the backoff of an expired certificate, which has grown while no manager could be asked. */
+  renewIfExpired(): void {
+    if (this.problem) void this.#renewer.renewNow();
+  }
+
   stop(): Promise<void> {
     return this.#renewer.stop();
   }

@@ -72,6 +72,11 @@ export class ManagerClient {
     return (await this.#call(LocalManagerService.countObjects, {}, STATUS_TIMEOUT_MS)).counts;
   }
 
+  /** Makes the manager write a snapshot of its store. @throws ServiceError */
+  async takeSnapshot(timeoutMs: number): Promise<void> {
+    await this.#call(LocalManagerService.takeSnapshot, {}, timeoutMs);
+  }
+
   /** Returns the manager's metrics in Prometheus' text format. @throws ServiceError */
   async metrics(): Promise<string> {
     return (await this.#call(LocalManagerService.metrics, {}, STATUS_TIMEOUT_MS)).text;

@@ -17,7 +17,7 @@ import { type ManagerUser, writeOwnedFile } from "./manager-user.js";
 /** A file in the manager's folder; the unit runs while it exists. */
 export const ENABLED_FILE = "enabled";
 /** An environment file in the manager's folder, with one variable. */
-const FLAGS_FILE = "flags";
+export const FLAGS_FILE = "flags";
 const FLAGS_VARIABLE = "TSWARM_MANAGER_FLAGS";
 /** The mode of the unit's files, which only the manager's user and group may read. */
 const FLAGS_MODE = 0o640;

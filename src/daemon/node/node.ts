@@ -29,6 +29,7 @@ import { type NodeContext, NodeManager } from "../manager/node-manager.js";
 import { version } from "../options.js";
 import { type Membership, otherManagers, unmarkJoining, writeMembership } from "../state/membership.js";
 import { openRunFolder } from "../state/run-folder.js";
+import { writeState } from "../state/target-backup.js";
 import { driverProblems } from "./load-balancer.js";
 import { onRemovedFromRaft, onRole } from "./role.js";
 import type { ManagerStart, ResumePlan } from "./start-plan.js";
@@ -209,7 +210,7 @@ export class ClusterNode {
   }
 
   async #startAgent(): Promise<void> {
-    const { log, onFailure } = this.#context;
+    const { state, sockets, log, onFailure } = this.#context;
     this.#interfaces ??= new InterfaceCache();
     const interfaces = this.#interfaces;
     this.#watch ??= new AddressWatch(this.#addresses!, {
@@ -235,6 +236,7 @@ export class ClusterNode {
         this.#onRegistered();
       },
       onBroken: (reason) => this.#onSessionError(reason),
+      writeState: (path, signal) => writeState(state.path, sockets.control, path, signal),
       version: version(),
       log,
       onFailure: (error) => onFailure(`the data plane failed: ${error.message}`),
@@ -377,10 +379,10 @@ export class ClusterNode {
   #onManager(isOpen: boolean): void {
     this.#isManaging = isOpen;
     this.#updateLocalManager();
-    if (isOpen)
-      this.#context.log(
-        `manager is ready: control API at ${this.#context.sockets.control}, nodes join at ${this.advertiseAddress}`,
-      );
+    if (!isOpen) return;
+    const { log, sockets } = this.#context;
+    log(`manager is ready: control API at ${sockets.control}, nodes join at ${this.advertiseAddress}`);
+    this.#identity?.renewIfExpired();
   }
 
   #updateLocalManager(): void {

@@ -10,8 +10,8 @@ import { isInDockerSwarm } from "../agent/docker-swarm.js";
 import type { ImportFlags } from "../options.js";
 import { prepareImport, writeImport } from "./import.js";
 import { describeImport, describeNextSteps } from "./import-report.js";
-import { checkUnused, STAGING_FOLDER } from "./staging.js";
-import { CERTIFICATES_FOLDER, MANAGER_FOLDER, StateDirectory, StateDirectoryBusyError } from "./state-directory.js";
+import { checkUnused, openStopped, STAGING_FOLDER } from "./staging.js";
+import { CERTIFICATES_FOLDER, MANAGER_FOLDER } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
 /** An engine answers within a second, unless it is still starting. */
@@ -26,7 +26,7 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
   const { dockerState, engineSocket } = flags;
   checkSwarmFolder(dockerState);
   checkApart(stateDir, dockerState);
-  const state = openState(stateDir);
+  const state = openStopped(stateDir);
   try {
     checkUnused(stateDir);
     const imported = await prepareImport(stateDir, { ...flags, unlockKey: await unlockKeyOf(flags) });
@@ -38,16 +38,6 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
     return description;
   } finally {
     state.unlock();
-  }
-}
-
-function openState(stateDir: string): StateDirectory {
-  try {
-    return StateDirectory.open(stateDir);
-  } catch (error) {
-    // The package starts the daemon when it is installed.
-    if (!(error instanceof StateDirectoryBusyError)) throw error;
-    throw new Error(`${error.message}: stop it first, e.g. with "systemctl stop tswarmd"`);
   }
 }
 

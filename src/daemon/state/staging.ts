@@ -3,9 +3,21 @@ import { readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { markJoining, readMembership, unmarkJoining } from "./membership.js";
+import { StateDirectory, StateDirectoryBusyError } from "./state-directory.js";
 
 /** The folder in the state folder that holds the new files until all of them are there. */
 export const STAGING_FOLDER = "restore";
+
+/** Opens the state folder of a daemon that has to be stopped. @throws Error with a message of one line */
+export function openStopped(stateDir: string): StateDirectory {
+  try {
+    return StateDirectory.open(stateDir);
+  } catch (error) {
+    // The package starts the daemon when it is installed.
+    if (!(error instanceof StateDirectoryBusyError)) throw error;
+    throw new Error(`${error.message}: stop it first, e.g. with "systemctl stop tswarmd"`);
+  }
+}
 
 /** @throws Error with a message of one line when the folder belongs to a node */
 export function checkUnused(stateDir: string): void {

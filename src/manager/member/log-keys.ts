@@ -33,6 +33,11 @@ export async function openLogKeys(stateDir: string, kek: Uint8Array | undefined)
   return KeyFile.create({ file });
 }
 
+/** Returns whether the log in a state folder needs the unlock key. @throws KeyFileError */
+export async function isLogLocked(stateDir: string): Promise<boolean> {
+  return (await KeyFile.look(textFileAt(join(stateDir, RAFT_FOLDER, FILE)))) === "sealed";
+}
+
 /** Returns whether the folder contains the log of an earlier member. */
 export function hasLog(stateDir: string): Promise<boolean> {
   return holdsFiles(logFolder(stateDir));

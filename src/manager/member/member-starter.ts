@@ -31,6 +31,7 @@ import type { ServiceHost } from "../serving/services.js";
 import { nodeNameOf } from "../volumes/records.js";
 import { logFolder, openLogKeys, sealedKeys } from "./log-keys.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
+import { isRestored, unmarkRestored } from "./restored-mark.js";
 import { RunningMember } from "./running-member.js";
 
 export interface MemberStarterOptions
@@ -127,11 +128,12 @@ export class MemberStarter {
       clock: systemClock,
       random: { bytes: (count) => randomBytes(count), next: Math.random },
       settings: this.#options.raft ?? {},
-      start: this.#mode(),
+      start: isRestored(stateDir) ? { kind: "force-new-cluster" } : this.#mode(),
       probe: (address) => probe(address, tls),
       hostnameOf,
       log,
     });
+    await unmarkRestored(stateDir);
     this.#raft = raft;
     replicated.attach(raft);
     return new RunningMember({

@@ -1,0 +1,61 @@
+/** Decides which backup of the cluster's state is restored, and what the manager keeps of its former host. Pure. */
+import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import type { RequestedAddresses } from "../addresses/choose.js";
+import type { HostInterface } from "../addresses/interfaces.js";
+import { importedAddresses } from "./import-addresses.js";
+import type { Membership } from "./membership.js";
+
+/** The variables with which restic's back ends get their credentials. Others, such as RESTIC_PASSWORD, are meant for another repository. */
+const STORE_VARIABLE = /^(AWS|AZURE|B2|GOOGLE|OS|ST|RCLONE|RESTIC_REST)_|^(HTTPS?|NO)_PROXY$/i;
+
+/** Returns the store's credentials in an environment, in the form of a target's environment secret. */
+export function storeEnvironment(environment: NodeJS.ProcessEnv): Buffer {
+  const chosen = Object.entries(environment).filter(([name]) => STORE_VARIABLE.test(name));
+  return Buffer.from(chosen.map(([name, value]) => `${name}=${value}\n`).join(""));
+}
+
+/**
+ * Chooses the newest backup up to a time. Lists show whole seconds, and such a time means the backup that it was shown for.
+ * @param backups the oldest first
+ * @throws Error with a message of one line when there is none
+ */
+export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POSITIVE_INFINITY): Snapshot {
+  const [oldest] = backups;
+  if (!oldest) throw new Error("this target has no backup of the cluster's state");
+  const chosen = backups.findLast(({ time }) => Math.floor(timestampMs(time) / 1000) * 1000 <= atMs);
+  if (chosen) return chosen;
+  throw new Error(`--at: no backup is that old; the oldest is of ${utcText(timestampMs(oldest.time))}`);
+}
+
+/** Returns the "HOST:PORT" at which the other nodes knew a manager. */
+export function formerAddress({ nodeId, managers, settings }: Membership): string {
+  return managers.find((one) => one.nodeId === nodeId)?.address ?? settings.advertiseAddress ?? "";
+}
+
+/**
+ * Returns the membership of a restored manager. It knows no other manager, takes the name and the sockets of its new host, and keeps the addresses that
+ * this host has too, so that surviving workers find it.
+ * @throws AddressError when the host has several addresses, and none is chosen
+ */
+export function restoredMembership(
+  saved: Membership,
+  requested: RequestedAddresses,
+  interfaces: readonly HostInterface[],
+): Membership {
+  const { listenAddress = "", dataPathAddress = "", dataPathPort, clusterLoadBalancer } = saved.settings;
+  const former = { listenAddr: listenAddress, advertiseAddr: formerAddress(saved), dataPathAddr: dataPathAddress };
+  const chosen = importedAddresses({ ...former, localAddr: "" }, requested, interfaces);
+  return {
+    ...{ nodeId: saved.nodeId, role: "manager", isExpelled: false, joinAddresses: [] },
+    managers: [{ nodeId: saved.nodeId, address: chosen.advertise }],
+    settings: {
+      listenAddress: chosen.listen,
+      advertiseAddress: chosen.advertise,
+      ...(chosen.dataPath && { dataPathAddress: chosen.dataPath }),
+      ...(chosen.interfaces && { interfaces: chosen.interfaces }),
+      ...(dataPathPort && { dataPathPort }),
+      ...(clusterLoadBalancer && { clusterLoadBalancer }),
+    },
+  };
+}

@@ -1,0 +1,127 @@
+/** `tswarmd restore --repository` makes this host the only manager of the cluster whose state is on a backup target. */
+import { createWriteStream, readFileSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { Restic } from "../../agent/backups/restic.js";
+import { ResticError } from "../../agent/backups/restic-errors.js";
+import { STATE_FILE } from "../../agent/backups/snapshots.js";
+import type { Repository, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { wrapText } from "../../help/wrapping-command.js";
+import { isLogLocked } from "../../manager/member/log-keys.js";
+import { markRestored } from "../../manager/member/restored-mark.js";
+import { repositoryAt } from "../../model/backups/repository.js";
+import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
+import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
+import { hostInterfaces } from "../addresses/interfaces.js";
+import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
+import { readMembership, writeMembership } from "./membership.js";
+import type { TargetRestoreFlags } from "./restore-options.js";
+import { backupAt, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
+import { checkUnused, openStopped, stageNode } from "./staging.js";
+import { MANAGER_FOLDER } from "./state-directory.js";
+import { TARGET_ARCHIVE_KEY } from "./target-backup.js";
+
+const STANDARD_INPUT = 0;
+/** The folder in the state folder for restic's files and the download. */
+const WORK_FOLDER = "restore-download";
+
+/**
+ * Restores the state into the state folder.
+ * @returns the text that is shown to the user
+ * @throws Error with a message of one line; the folder is then as it was before
+ */
+export async function restoreFromTarget(stateDir: string, flags: TargetRestoreFlags): Promise<string> {
+  const state = openStopped(stateDir);
+  try {
+    checkUnused(stateDir);
+    return await restore(stateDir, flags);
+  } finally {
+    state.unlock();
+  }
+}
+
+async function restore(stateDir: string, flags: TargetRestoreFlags): Promise<string> {
+  const repository = readRepository(flags);
+  const work = join(stateDir, WORK_FOLDER);
+  // Without this, Ctrl-C would leave restic running, and the download with its keys behind.
+  const interrupted = new AbortController();
+  const interrupt = () => interrupted.abort(new Error("interrupted"));
+  process.once("SIGINT", interrupt).once("SIGTERM", interrupt);
+  await rm(work, { recursive: true, force: true });
+  try {
+    await mkdir(work, { mode: 0o700 });
+    const archive = join(work, STATE_FILE);
+    const restic = new Restic(
+      { nodeId: "restore", folder: join(work, "restic"), unitFolder: undefined },
+      repository,
+      "",
+    );
+    const backup = backupAt(await restic.backups(interrupted.signal).catch(explain), flags.atMs);
+    await restic.read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal);
+    return await stageNode(stateDir, (folder) => unpack(archive, folder, backup, flags));
+  } finally {
+    process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
+    await rm(work, { recursive: true, force: true });
+  }
+}
+
+function readRepository({ repository: location, keyFile, envFile, files, options }: TargetRestoreFlags): Repository {
+  if (keyFile === "-" && process.stdin.isTTY) process.stderr.write("Enter the recovery key, then press Ctrl-D:\n");
+  const contents = Object.entries(files).map(([purpose, path]) => [purpose, readFlagFile(`--file ${purpose}`, path)]);
+  return repositoryAt(
+    {
+      location,
+      key: readFlagFile("--key-file", keyFile === "-" ? STANDARD_INPUT : keyFile),
+      environment: envFile === undefined ? storeEnvironment(process.env) : readFlagFile("--env-file", envFile),
+      files: Object.fromEntries(contents) as Record<string, Buffer>,
+      options,
+    },
+    "",
+  );
+}
+
+function readFlagFile(flag: string, path: string | number): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    // The name is left out, since it may be the key itself.
+    throw new Error(`${flag}: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+/** Rewords the errors whose usual remedy is a command of the cluster that is lost. */
+function explain(error: unknown): never {
+  if (!(error instanceof ResticError)) throw error;
+  if (error.problem === "password") throw new Error("the recovery key is not that of this target: check --key-file");
+  if (error.problem !== "missing") throw error;
+  throw new Error('--repository: there is no backup target: give the location that has the folder "cluster" in it');
+}
+
+async function unpack(archive: string, folder: string, backup: Snapshot, flags: TargetRestoreFlags): Promise<string> {
+  const which = `${backup.id} of ${utcText(timestampMs(backup.time))}`;
+  const unusable = (reason: string) =>
+    new Error(`the backup ${which} cannot be restored: ${reason}; choose an earlier one with --at`);
+  await unpackArchive(archive, TARGET_ARCHIVE_KEY, folder).catch((error: unknown) => {
+    throw error instanceof ArchiveError ? unusable(error.message) : error;
+  });
+  const saved = readMembership(folder);
+  if (!saved) throw unusable("it contains no manager state");
+  const membership = restoredMembership(saved, flags.addresses, hostInterfaces());
+  writeMembership(folder, membership);
+  const managerDir = join(folder, MANAGER_FOLDER);
+  // With these files systemd would start the manager at once, with the addresses of the lost host.
+  for (const name of [ENABLED_FILE, FLAGS_FILE]) await rm(join(managerDir, name), { force: true });
+  await markRestored(managerDir);
+  const address = membership.settings.advertiseAddress;
+  const former = formerAddress(saved);
+  const commands = ["systemctl start tswarmd", ...((await isLogLocked(managerDir)) ? ["tsctl unlock"] : [])];
+  const paragraphs = [
+    `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` Other nodes knew it at ${former}, so those that are left must leave and join again.`}`,
+    "Never start one of the former managers with its old state directory. Next, run:",
+    commands.map((command) => `    ${command}`).join("\n"),
+    'Then remove the lost nodes, join new ones, and restore each volume with "tsctl volume restore". Services wait for their volumes until then.',
+  ];
+  return wrapText(paragraphs.join("\n\n"));
+}
