@@ -55,6 +55,7 @@ export async function runRestic(
   let verdict: Error | undefined;
   let movedBytes = 0;
   let hasSkipped = false;
+  let isCutOff = false;
 
   /** Lets restic remove its lock. What it reports from now on is only the result of that. */
   const stop = (error: Error) => {
@@ -97,7 +98,11 @@ export async function runRestic(
     input.write(resticInput(repository, args));
     if (verdict) input.end();
     if (!read) output.resume();
-    reading = read?.(output).catch(stop);
+    reading = read?.(output).catch((error: NodeJS.ErrnoException) => {
+      // A unit that fails before it has read its input resets the socket. Its own message says more.
+      if (error.code === "ECONNRESET") isCutOff = true;
+      else stop(error);
+    });
   };
   const onAbort = () => stop(signal.reason);
   signal.addEventListener("abort", onAbort);
@@ -107,7 +112,7 @@ export async function runRestic(
     const status = await scripts.run(script, kill.signal);
     await reading;
     if (verdict) throw verdict;
-    if (status === 0 || (status === INCOMPLETE && hasSkipped)) return;
+    if (!isCutOff && (status === 0 || (status === INCOMPLETE && hasSkipped))) return;
     throw resticFailure(repository, lines, new ResticError(`restic failed on ${name} with status ${status}`));
   } finally {
     signal.removeEventListener("abort", onAbort);

@@ -10,7 +10,7 @@ import { ResticSteps } from "../../../src/agent/backups/restic-steps.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Repository, ResticStepRequest, type Snapshot } from "../../../src/api/generated/tswarm/v1/restic.js";
-import { type BedOwner, shell } from "../volumes/transfer-bed.js";
+import { type BedOwner, shell, VARIED_FILES } from "../volumes/transfer-bed.js";
 
 export type Step = NonNullable<Parameters<typeof ResticStepRequest.fromPartial>[0]["step"]>;
 
@@ -23,6 +23,8 @@ export const PRUNE: Step = { $case: "prune", value: {} };
 export const LIST: Step = { $case: "list", value: {} };
 export const END: Step = { $case: "end", value: {} };
 export const NEVER: AbortSignal = new AbortController().signal;
+/** restic 0.14 keeps no attributes of symbolic links. */
+export const RESTORABLE_FILES = `${VARIED_FILES}\nsetfattr -h -x trusted.c relative`;
 
 export class ResticBed {
   readonly nodeId = randomBytes(8).toString("hex");

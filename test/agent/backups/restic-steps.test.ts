@@ -4,12 +4,11 @@ import { join } from "node:path";
 import test from "ava";
 import { backupsFolder } from "../../../src/agent/backups/backup-run.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
-import { describeTree, shell, VARIED_FILES } from "../volumes/transfer-bed.js";
-import { COPY, CREATE, END, LIST, NEVER, OPEN, PREPARE, ResticBed } from "./restic-bed.js";
+import { describeTree, shell } from "../volumes/transfer-bed.js";
+import { COPY, CREATE, END, LIST, NEVER, OPEN, PREPARE, RESTORABLE_FILES, ResticBed } from "./restic-bed.js";
 
 test("a volume comes back with all its metadata, and only the final pass is listed", async (t) => {
-  // restic 0.14 keeps no attributes of symbolic links.
-  const bed = await ResticBed.of(t, `${VARIED_FILES}\nsetfattr -h -x trusted.c relative`);
+  const bed = await ResticBed.of(t, RESTORABLE_FILES);
   await bed.step("run", CREATE);
   t.deepEqual(await bed.step("run", PREPARE), []);
   shell(bed.data, "echo more >>deep/er/table; rm link3");

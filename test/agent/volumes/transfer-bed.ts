@@ -195,3 +195,7 @@ find . -print0 | sort -z | xargs -0 getfattr -h -d -m - -e hex
 export function describeTree(folder: string): readonly string[] {
   return shell(folder, DESCRIBE_TREE).split("\n");
 }
+
+/** Maps the file `pages` (PROT_READ | PROT_WRITE, MAP_SHARED), and reads each byte of its input into the mapping. */
+export const MAPPED_WRITER = `require "syscall.ph"; $| = 1; open F, "+<", "pages" or die;
+  $page = syscall(&SYS_mmap, 0, 4096, 3, 1, fileno F, 0); print "written" while syscall(&SYS_read, 0, $page, 1) == 1`;

@@ -17,7 +17,7 @@ import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { processTask, until } from "../runtime/task-bed.js";
 import { draft } from "./compliance.js";
-import { BedMove, BedNode, describeTree, shell, VARIED_FILES, workerIdentity } from "./transfer-bed.js";
+import { BedMove, BedNode, describeTree, MAPPED_WRITER, shell, VARIED_FILES, workerIdentity } from "./transfer-bed.js";
 
 test.beforeEach((t) => t.timeout(300_000));
 
@@ -86,10 +86,6 @@ test.serial("the final pass finds changes that keep size and time, and sends not
   await move.commit();
   t.deepEqual(describeTree((await move.target.volume(move.name))!.mountpoint), wanted);
 });
-
-/** Maps the file `pages` (PROT_READ | PROT_WRITE, MAP_SHARED), and reads each byte of its input into the mapping. */
-const MAPPED_WRITER = `require "syscall.ph"; $| = 1; open F, "+<", "pages" or die;
-  $page = syscall(&SYS_mmap, 0, 4096, 3, 1, fileno F, 0); print "written" while syscall(&SYS_read, 0, $page, 1) == 1`;
 
 test("a page that was dirty in a shared mapping before a pass is sent again when it is written after it", async (t) => {
   const move = await newMove(t, "printf 0 >pages");
