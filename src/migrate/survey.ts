@@ -1,4 +1,5 @@
 /** Reads all objects of a cluster whose managers may be Docker's, tswarm's or both. */
+
 import type {
   Cluster,
   Config,
@@ -8,6 +9,7 @@ import type {
   Service,
   Task,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { findBackups } from "../client/backups/calls.js";
 import type { Connection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import {
@@ -36,6 +38,8 @@ export interface Survey {
   readonly configs: readonly Config[];
   /** The pins and moves of volumes; undefined while the leader is Docker's. */
   readonly pins?: Pins | undefined;
+  /** The names of the backup targets. */
+  readonly backupTargets?: readonly string[] | undefined;
 }
 
 export async function takeSurvey(connection: Connection): Promise<Survey> {
@@ -51,7 +55,8 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
   if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
   const hasPins = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
   const pins = hasPins ? await listPins(connection) : undefined;
-  return { cluster, nodes, services, tasks, networks, secrets, configs, pins };
+  const backupTargets = hasPins ? (await findBackups(connection))?.targets.map(({ name }) => name) : undefined;
+  return { cluster, nodes, services, tasks, networks, secrets, configs, pins, backupTargets };
 }
 
 /** @returns undefined for a node whose agent has never registered */

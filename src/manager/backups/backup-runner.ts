@@ -75,7 +75,7 @@ export class BackupRunner implements Operation {
       const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
       const answer = await caller.ask(ResticService.step, { nodeId, runId, volume, repository, step }, CALL_TIMEOUT_MS);
       this.#heardMs = store.clock.now();
-      if (answer.progress?.bytes !== this.#progress?.bytes) this.#progressMs = this.#heardMs;
+      if ((answer.progress?.bytes ?? 0) !== (this.#progress?.bytes ?? 0)) this.#progressMs = this.#heardMs;
       this.#progress = answer.progress;
       if (answer.isDone) await this.#write(run, (read, nowMs) => advanced(run, answer.snapshots[0], read, nowMs));
     } catch (error) {
@@ -90,12 +90,13 @@ export class BackupRunner implements Operation {
   async #close(run: BackupRun): Promise<number> {
     const { store, caller, log } = this.#deps;
     const { id: runId, nodeId, volume } = run;
+    const hasTime = () => store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS;
     try {
-      const step = { $case: "end", value: {} } as const;
-      await caller.ask(ResticService.step, { nodeId, runId, volume, repository: undefined, step }, CALL_TIMEOUT_MS);
+      const request = { nodeId, runId, volume, repository: undefined, step: { $case: "end", value: {} } } as const;
+      if (!(await caller.ask(ResticService.step, request, CALL_TIMEOUT_MS)).isDone && hasTime()) return 0;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
-      if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return 4 * CALL_RETRY_MS;
+      if (isPassing(error) && hasTime()) return CALL_RETRY_MS;
     }
     await this.#write(run, () => ({ ...run, isClosed: true }));
     if (run.phase === Phase.FAILED) log(`the backup of ${subjectText(run)} has failed: ${run.error}`, "warning");

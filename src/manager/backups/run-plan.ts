@@ -83,7 +83,7 @@ export function advanced(run: BackupRun, snapshot: Snapshot | undefined, read: S
     return { ...run, prepared: timestampOf(nowMs), livePassMs: Math.round(nowMs - timestampMs(run.since)) };
   }
   if (!snapshot) return failed(run, `node ${run.nodeName} reported no new backup`, nowMs);
-  return { ...entering(run, Phase.PRUNING, nowMs), snapshot: { ...snapshot, consistency: run.consistency } };
+  return { ...entering(run, Phase.PRUNING, nowMs), snapshot };
 }
 
 /** Ends a run. One that has made its backup has succeeded, whatever happens afterwards. */
@@ -91,8 +91,8 @@ export function failed(run: BackupRun, error: string, nowMs: number): BackupRun 
   return { ...entering(run, run.phase === Phase.PRUNING ? Phase.DONE : Phase.FAILED, nowMs), error };
 }
 
-export function stopsTasks({ volume, consistency }: BackupRun): boolean {
-  return volume !== "" && consistency === Consistency.CONSISTENCY_STOPPED;
+export function stopsTasks({ consistency }: BackupRun): boolean {
+  return consistency === Consistency.CONSISTENCY_STOPPED;
 }
 
 export function usersOf({ nodeId, volume }: BackupRun, read: StoreReader): readonly Task[] {

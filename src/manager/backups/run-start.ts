@@ -72,7 +72,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
   const { CONSISTENCY_DUMP, CONSISTENCY_LIVE, CONSISTENCY_STOPPED } = Consistency;
   const run = BackupRun.fromPartial({
     ...{ id, groupId, attempt, volume, target, nodeId, nodeName, command: dump ?? [] },
-    consistency: dump ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
+    consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
     started: timestampOf(nowMs),
     since: timestampOf(nowMs),

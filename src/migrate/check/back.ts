@@ -36,7 +36,13 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
       judge(`service ${serviceName(one)}`, serviceLimits(one.spec), usedHere.has(one.id)),
     ),
     ...(mayLead ? survey.services.flatMap(ofPortOrder) : []),
+    ...(mayLead ? (survey.backupTargets ?? []).map(ofBackupTarget) : []),
   ];
+}
+
+function ofBackupTarget(name: string): Finding {
+  const effect = "Docker's managers make no backups, and would give its recovery key to any service";
+  return refusal(`backup target ${name}`, `${effect}: run "tsctl backup-target rm ${name}" first`);
 }
 
 /** Each new Docker leader lists the ports that it chose last, and Docker's nodes take tasks with another order of ports for another service. */

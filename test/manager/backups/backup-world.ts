@@ -1,0 +1,189 @@
+/** The leader's part of backups in the world of volumes. The nodes' restic is a script. */
+import { status } from "@grpc/grpc-js";
+import type { ExecutionContext } from "ava";
+import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { type BackupRun, type BackupStatus, BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
+import {
+  Consistency,
+  ResticService,
+  type ResticStepRequest,
+  ResticStepResponse,
+  Snapshot,
+} from "../../../src/api/generated/tswarm/v1/restic.js";
+import { NodeVolume, type VolumeListRequest } from "../../../src/api/generated/tswarm/v1/volumes.js";
+import { timestampOf } from "../../../src/api/time.js";
+import type { NodeCaller } from "../../../src/manager/access/own-call.js";
+import { LeaderBackups } from "../../../src/manager/backups/leader-backups.js";
+import { StatusError } from "../../../src/rpc/status-error.js";
+import { seededBytes } from "../manual-clock.js";
+import { VolumeWorld, type Wish } from "../volumes/volume-world.js";
+
+export const MINUTE_MS = 60_000;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const KEY = "0123456789abcdef0123456789abcdef";
+
+/** Returns labels of backups, from their last words. */
+export function labelled(settings: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(settings).map(([key, value]) => [`tswarm.backup.${key}`, value]));
+}
+
+export function mount(source: string, settings: Readonly<Record<string, string>>) {
+  return { source, volumeOptions: { labels: labelled(settings) } };
+}
+
+export function stepName({ step }: ResticStepRequest): string {
+  return step?.$case === "copy" ? (step.value.isLive ? "live copy" : "final pass") : step!.$case;
+}
+
+export class BackupWorld {
+  readonly volumes: VolumeWorld;
+  backups!: LeaderBackups;
+  /** The steps that were done. */
+  readonly done: ResticStepRequest[] = [];
+  /** Called before each step. It may throw, or return false to leave the step unfinished. */
+  onStep: (request: ResticStepRequest) => boolean | undefined = () => true;
+  bytes = 1000;
+  /** What unfinished steps have read. */
+  readBytes = 0;
+  readonly #waiting = new Set<() => void>();
+  #terms = 0;
+  #calls = 0;
+
+  private constructor(volumes: VolumeWorld) {
+    this.volumes = volumes;
+  }
+
+  /** Starts the manager a with the target "nas", and the service db on the volume "data" of node b. */
+  static async of(t: ExecutionContext, wish: Wish | null = {}): Promise<BackupWorld> {
+    const world = new BackupWorld(await VolumeWorld.of(t));
+    t.teardown(() => world.#endTerm());
+    world.#beginTerm("a");
+    await world.addSecret("key", `${KEY}\n`);
+    await world.putTarget();
+    world.done.length = 0;
+    world.volumes.put("b");
+    if (wish) await world.deploy("db", wish);
+    return world;
+  }
+
+  async changeLeader(nodeId = "c", awayMs = 1): Promise<void> {
+    await this.#endTerm();
+    this.volumes.clock.advance(awayMs);
+    await this.volumes.beginTerm();
+    this.#beginTerm(nodeId);
+    await this.settle();
+  }
+
+  async addSecret(name: string, text: string): Promise<void> {
+    const secret = Secret.fromPartial({ id: `${name}-id`, spec: { annotations: { name }, data: Buffer.from(text) } });
+    await this.volumes.store.update((tx) => tx.create("secret", secret));
+  }
+
+  async putTarget(settings: Partial<BackupTarget> = {}, isUpdate = false): Promise<readonly string[]> {
+    const usual = { name: "nas", repository: "s3:host/bucket", passwordSecret: "key" };
+    const target = BackupTarget.fromPartial({ ...usual, ...settings });
+    const { warnings } = await this.backups.putTarget({ target, isUpdate });
+    await this.settle();
+    return warnings;
+  }
+
+  async deploy(name: string, wish: Wish): Promise<void> {
+    await this.volumes.deploy(name, wish);
+    await this.settle();
+  }
+
+  /** Asks for a backup. @returns a function that gives its run */
+  async start(volume = "data"): Promise<() => BackupRun> {
+    const { id } = await this.backups.startBackup({ volume, target: "" });
+    await this.settle();
+    await this.pass(100);
+    return () => this.backups.getBackupRun({ id }).run!;
+  }
+
+  status(volume = "data"): BackupStatus {
+    return this.backups.getBackups().statuses.find((one) => one.volume === volume)!;
+  }
+
+  count(name: string): number {
+    return this.done.filter((request) => stepName(request) === name).length;
+  }
+
+  hold(name: string): void {
+    this.onStep = (request) => stepName(request) !== name;
+  }
+
+  fail(name: string): void {
+    this.onStep = (request) => {
+      if (stepName(request) === name) throw new StatusError(status.FAILED_PRECONDITION, "the repository is full");
+      return true;
+    };
+  }
+
+  /** Lets time pass at once, and then the few moments for which a run pauses between its phases. */
+  async pass(ms: number): Promise<void> {
+    for (const step of [ms, 25, 25]) {
+      this.volumes.clock.advance(step);
+      await this.settle();
+    }
+  }
+
+  async settle(): Promise<void> {
+    for (let seen = ""; seen !== `${this.volumes.store.version} ${this.#calls}`; ) {
+      seen = `${this.volumes.store.version} ${this.#calls}`;
+      await this.backups.idle();
+      await this.volumes.settle();
+    }
+  }
+
+  #beginTerm(nodeId: string): void {
+    const { store, logged } = this.volumes;
+    const caller = { ask: (method, request) => this.#answer(method.path, request) } as NodeCaller;
+    const log = (line: string) => void logged.push(line);
+    this.backups = new LeaderBackups({ store, caller, random: seededBytes(100 + ++this.#terms), nodeId, log });
+    this.backups.start();
+  }
+
+  async #endTerm(): Promise<void> {
+    const stopped = this.backups.stop();
+    for (const wake of this.#waiting) wake();
+    await stopped;
+  }
+
+  async #answer(path: string, request: { readonly nodeId: string }): Promise<unknown> {
+    this.#calls++;
+    const { nodeId } = request;
+    if (this.volumes.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
+    if (path === ResticService.step.path) return this.#step(request as ResticStepRequest);
+    const { name } = request as VolumeListRequest;
+    return {
+      volumes: this.volumes.copies(name).includes(nodeId) ? [NodeVolume.fromPartial({ name })] : [],
+      problem: "",
+    };
+  }
+
+  async #step(request: ResticStepRequest): Promise<ResticStepResponse> {
+    const { clock } = this.volumes;
+    if (this.onStep(request) === false) {
+      let wake = () => {};
+      await new Promise<void>((resolve) => {
+        wake = resolve;
+        this.#waiting.add(wake);
+        clock.after(1000, wake);
+      });
+      this.#waiting.delete(wake);
+      return ResticStepResponse.fromPartial({ progress: { bytes: this.readBytes } });
+    }
+    this.done.push(request);
+    const consistency = CONSISTENCIES[stepName(request)];
+    const facts = { id: `s${this.done.length}`, time: timestampOf(clock.now()), bytes: this.bytes };
+    const snapshots = consistency === undefined ? [] : [Snapshot.fromPartial({ ...facts, consistency })];
+    return { isDone: true, progress: undefined, snapshots };
+  }
+}
+
+const CONSISTENCIES: Readonly<Record<string, Consistency>> = {
+  "final pass": Consistency.CONSISTENCY_STOPPED,
+  "live copy": Consistency.CONSISTENCY_LIVE,
+  dump: Consistency.CONSISTENCY_DUMP,
+  copyState: Consistency.CONSISTENCY_DUMP,
+};

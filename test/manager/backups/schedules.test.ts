@@ -1,0 +1,146 @@
+/** Tests when the leader begins backups. The clock starts at midnight UTC. */
+import test from "ava";
+import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { timestampMs } from "../../../src/api/time.js";
+import { BACKUPS, RUNS } from "../../../src/manager/backups/records.js";
+import { BackupWorld, HOUR_MS, labelled, MINUTE_MS, mount, stepName } from "./backup-world.js";
+
+const NIGHTLY = labelled({ schedule: "0 3 * * *" });
+
+test("a backup runs at its time in its zone, once across leaders, and once for all missed times", async (t) => {
+  const world = await BackupWorld.of(t, { labels: { ...NIGHTLY, ...labelled({ "time-zone": "Europe/Berlin" }) } });
+  t.is(timestampMs(world.status().next), Date.UTC(2026, 0, 1, 2));
+  await world.pass(2 * HOUR_MS - 1000);
+  t.is(world.count("open"), 0);
+  await world.pass(1000);
+  await world.changeLeader();
+  t.is(world.count("final pass"), 1);
+  await world.changeLeader("a", 100 * HOUR_MS);
+  await world.pass(MINUTE_MS);
+  t.is(world.count("final pass"), 2);
+  t.like(world.status(), { isOverdue: false, problem: "", serviceIds: [world.volumes.idOf("db")] });
+});
+
+for (const [step, attempts] of [
+  ["open", 4],
+  ["final pass", 1],
+] as const) {
+  test(`a backup whose step "${step}" fails has ${attempts} attempts, and is overdue until one succeeds`, async (t) => {
+    const world = await BackupWorld.of(t, { labels: NIGHTLY });
+    world.fail(step);
+    await world.pass(3 * HOUR_MS);
+    t.like(world.status(), { isOverdue: false, run: { phase: Phase.FAILED, attempt: 1 } });
+    for (let round = 0; round < 5; round++) await world.pass(30 * MINUTE_MS);
+    t.like(world.status(), { isOverdue: true, run: { phase: Phase.FAILED, attempt: attempts } });
+    t.true(world.volumes.store.view((read) => RUNS.all(read)).length <= 2);
+    world.onStep = () => true;
+    await world.start();
+    t.false(world.status().isOverdue);
+  });
+}
+
+test("the time of a volume whose node is lost gives a failure", async (t) => {
+  const world = await BackupWorld.of(t, { labels: NIGHTLY });
+  await world.volumes.removeNode("b");
+  await world.pass(3 * HOUR_MS);
+  t.like(world.status().run, { phase: Phase.FAILED, error: "node b was removed" });
+  t.deepEqual(world.done, []);
+});
+
+test("a scheduled backup waits for a move, and follows it", async (t) => {
+  const world = await BackupWorld.of(t, { labels: NIGHTLY });
+  await world.pass(3 * HOUR_MS - 2000);
+  world.volumes.onStep = () => false;
+  await world.volumes.volumes.pins.startMove({ name: "data", toNodeId: "c" });
+  await world.pass(3000);
+  t.deepEqual(world.done, []);
+  world.volumes.onStep = () => true;
+  for (let round = 0; round < 2; round++) await world.pass(1000);
+  t.like(world.status().run, { phase: Phase.DONE, nodeId: "c" });
+});
+
+test("the volumes of a task are backed up at one moment, with one stop", async (t) => {
+  const volumes = ["data", "wal", mount("cache", { schedule: "off" })];
+  const world = await BackupWorld.of(t, { labels: NIGHTLY, volumes });
+  world.onStep = (request) => stepName(request) !== "prepare" || request.volume !== "wal";
+  await world.pass(3 * HOUR_MS);
+  t.deepEqual([world.count("final pass"), world.volumes.running("db").length], [0, 1]);
+  await world.changeLeader();
+  world.onStep = (request) => stepName(request) !== "final pass" || request.volume !== "data";
+  await world.pass(1000);
+  t.deepEqual([world.count("final pass"), world.volumes.running("db").length], [1, 0]);
+  world.onStep = () => true;
+  await world.pass(1000);
+  t.deepEqual(
+    world.backups.getBackups().statuses.map(({ volume, run }) => [volume, run?.phase]),
+    [
+      ["data", Phase.DONE],
+      ["wal", Phase.DONE],
+    ],
+  );
+  t.is(world.volumes.disks.get("b")!.get("wal")!.rows.length, 2, "one task before, and one after");
+});
+
+test("replicas with volumes of their own take turns, each when the last is up again", async (t) => {
+  const world = await BackupWorld.of(t, { labels: NIGHTLY, replicas: 3, volumes: ["data{{.Task.Slot}}"] });
+  const running: number[] = [];
+  world.onStep = (request) => {
+    if (stepName(request) === "final pass") running.push(world.volumes.running("db").length);
+    return true;
+  };
+  await world.pass(3 * HOUR_MS);
+  for (let round = 0; round < 3; round++) await world.pass(1000);
+  t.deepEqual(running, [2, 2, 2]);
+});
+
+test("a node makes two backups at a time", async (t) => {
+  const world = await BackupWorld.of(t, null);
+  for (const name of ["one", "two", "three"]) {
+    world.volumes.put("b", name);
+    await world.deploy(name, { labels: NIGHTLY, volumes: [name] });
+  }
+  world.hold("prepare");
+  await world.pass(3 * HOUR_MS);
+  t.is(world.count("open"), 2);
+  world.onStep = () => true;
+  await world.pass(1000);
+  t.is(world.count("final pass"), 3);
+});
+
+test("the cluster's state has its own schedule and retention", async (t) => {
+  const world = await BackupWorld.of(t, null);
+  await world.putTarget({ clusterSchedule: "@hourly", clusterKeep: "last=3" }, true);
+  await world.pass(HOUR_MS);
+  t.like(world.status(""), { schedule: "@hourly", run: { phase: Phase.DONE, nodeId: "a", retention: { last: 3 } } });
+});
+
+test("labels that name no target show as a problem until it exists", async (t) => {
+  const world = await BackupWorld.of(t, { labels: { ...NIGHTLY, ...labelled({ target: "far" }) } });
+  await world.pass(3 * HOUR_MS);
+  t.like(world.status(), { target: "far", next: undefined, run: undefined });
+  t.regex(world.status().problem, /^backup target far does not exist/);
+  await world.putTarget({ name: "far", repository: "/far" });
+  await world.pass(24 * HOUR_MS);
+  t.like(world.status(), { problem: "", run: { phase: Phase.DONE, target: "far" } });
+  await t.throwsAsync(world.backups.removeTarget({ name: "far", force: false }), {
+    message: /^volume data is backed up to far/,
+  });
+});
+
+test("changing the labels of a mount replaces no task, and records end with their volume", async (t) => {
+  const world = await BackupWorld.of(t);
+  const [task] = world.volumes.running("db");
+  await world.deploy("db", { volumes: [mount("data", { schedule: "@hourly", live: "true" })] });
+  await world.pass(HOUR_MS);
+  t.deepEqual([world.count("live copy"), world.volumes.running("db").map(({ id }) => id)], [1, [task!.id]]);
+  await world.volumes.remove("db");
+  await world.pass(25 * HOUR_MS);
+  t.like(world.status(), { schedule: "", isOverdue: false, run: undefined, last: { bytes: 1000 } });
+  world.volumes.disks.get("b")!.clear();
+  await world.volumes.volumes.pins.forgetCopies(["data"], "b");
+  await world.pass(HOUR_MS);
+  t.deepEqual(
+    world.volumes.store.view((read) => [...BACKUPS.all(read), ...RUNS.all(read)]),
+    [],
+  );
+});
