@@ -2,7 +2,7 @@
  * Records on the disk which move may still remove or rename a volume. A manager that is restored from a backup repeats steps of moves that ended long
  * ago, so its word is not enough: a claim ends with its move, and as soon as a task is given the volume.
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { makeFolder, syncFolder } from "../../security/at-rest/durable-folder.js";
@@ -22,17 +22,23 @@ export class MoveClaims {
   }
 
   has(name: string, moveId: string): boolean {
-    return this.#isClaimed(name) && readFileSync(join(this.#folder, name), "utf8") === moveId;
+    return this.isClaimed(name) && readFileSync(join(this.#folder, name), "utf8") === moveId;
   }
 
   /** Ends the claim on a volume, if there is one. @param moveId ends only the claim of this move */
   async end(name: string, moveId?: string): Promise<void> {
-    if (!(moveId === undefined ? this.#isClaimed(name) : this.has(name, moveId))) return;
+    if (!(moveId === undefined ? this.isClaimed(name) : this.has(name, moveId))) return;
     rmSync(join(this.#folder, name));
     await syncFolder(this.#folder);
   }
 
-  #isClaimed(name: string): boolean {
+  /** Lists the claimed volumes, each with the id of its move. */
+  entries(): readonly (readonly [name: string, moveId: string])[] {
+    const names = existsSync(this.#folder) ? readdirSync(this.#folder).filter((name) => this.isClaimed(name)) : [];
+    return names.map((name) => [name, readFileSync(join(this.#folder, name), "utf8")]);
+  }
+
+  isClaimed(name: string): boolean {
     return volumeNameProblem(name) === undefined && existsSync(join(this.#folder, name));
   }
 }

@@ -39,6 +39,8 @@ const ENGINE_SEEN = ".engine";
 
 export class NodeVolumes {
   readonly claims: MoveClaims;
+  /** The volumes whose copies a restore is renaming, so that the name may stand for no copy, or for an empty one. */
+  readonly swaps: MoveClaims;
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
   readonly #client: EngineClient | undefined;
@@ -48,6 +50,7 @@ export class NodeVolumes {
     this.#stateDir = stateDir;
     const tasks = join(stateDir, TASK_VOLUMES);
     this.claims = new MoveClaims(join(tasks, "claims"));
+    this.swaps = new MoveClaims(join(tasks, "swaps"));
     this.#folder = new FolderVolumes(join(stateDir, VOLUMES), join(tasks, "folder"));
     if (engineSocket === undefined) return;
     this.#client = new EngineClient(engineSocket);
@@ -87,11 +90,17 @@ export class NodeVolumes {
    */
   async checkExisting(names: readonly string[]): Promise<void> {
     for (const name of names) {
+      this.checkSettled(name);
       if (this.#folder.has(name)) continue;
       if (this.#hasEngine() && (await this.#withEngine((engine) => engine.has(name)))) continue;
       const advice = `restore it, or start empty with "tsctl volume release ${name}"`;
       throw new VolumeError(`volume ${name} is missing on this node: ${advice}`, "missing");
     }
+  }
+
+  /** @throws VolumeError: "away" while a restore renames the volume's copies */
+  checkSettled(name: string): void {
+    if (this.swaps.isClaimed(name)) throw new VolumeError(`volume ${name} is being restored on this node`, "away");
   }
 
   /**
@@ -101,7 +110,7 @@ export class NodeVolumes {
    * @throws VolumeError
    */
   async hold(user: VolumeUser, drafts: readonly VolumeDraft[]): Promise<readonly string[]> {
-    for (const { name } of drafts) await this.claims.end(name);
+    for (const { name } of drafts) await this.#handOver(name);
     const stores = drafts.map((draft) => this.#storeOf(draft, true));
     const paths = new Map<VolumeDraft, string>();
     for (const store of new Set(stores)) {
@@ -123,7 +132,7 @@ export class NodeVolumes {
    */
   async containerMounts(user: VolumeUser, mounts: readonly Mount[]): Promise<readonly Mount[]> {
     const drafts = mounts.filter(isVolume).map(volumeDraft);
-    for (const { name } of drafts) await this.claims.end(name);
+    for (const { name } of drafts) await this.#handOver(name);
     const own = drafts.filter(({ name }) => this.#folder.has(name));
     for (const draft of own) this.#storeOf(draft);
     if (own.length === 0) return mounts;
@@ -175,6 +184,12 @@ export class NodeVolumes {
 
   close(): void {
     this.#client?.close();
+  }
+
+  /** From now on, no move or restore may remove or rename the volume. @throws VolumeError */
+  async #handOver(name: string): Promise<void> {
+    this.checkSettled(name);
+    await this.claims.end(name);
   }
 
   #storeOf(draft: VolumeDraft, isForTask = false) {
