@@ -37,6 +37,11 @@ export const VOLUME_GROUP: GroupEntry = {
       load: async () => (await import("./backup.js")).VOLUME_BACKUPS_COMMAND,
     },
     {
+      usage: "restore <volume>",
+      summary: "Restore a volume from a backup",
+      load: async () => (await import("./restore.js")).VOLUME_RESTORE_COMMAND,
+    },
+    {
       usage: "pin <volume>",
       summary: "Choose which copy of a volume tasks use",
       load: async () => (await import("./pin.js")).VOLUME_PIN_COMMAND,

@@ -15,6 +15,7 @@ import { ContainerAttachments } from "../../agent/attachments/container-attachme
 import { ContainerRecords } from "../../agent/attachments/container-records.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
 import { ResticSteps } from "../../agent/backups/restic-steps.js";
+import { RestoreSteps } from "../../agent/backups/restore-steps.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
 import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js";
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
@@ -45,6 +46,7 @@ import { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import { nodeIngress } from "../../agent/volumes/transfer/node-ingress.js";
 import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.js";
+import type { TransferNode } from "../../agent/volumes/transfer/transfer-context.js";
 import { VolumeTransfers } from "../../agent/volumes/transfer/volume-transfers.js";
 import { volumeAccess } from "../../agent/volumes/volume-calls.js";
 import { systemClock } from "../../agent/worker/clock.js";
@@ -89,6 +91,7 @@ export class Agent {
   readonly #containers: DockerExecutor | undefined;
   readonly #volumes: NodeVolumes;
   readonly #transfers: VolumeTransfers;
+  readonly #restores: RestoreSteps;
   readonly #backups: ResticSteps;
   readonly #worker: Worker;
   readonly #session: DispatcherSession;
@@ -245,12 +248,14 @@ export class Agent {
       onSilent: (address) => this.#link.leave(address),
     });
     let ingress: PeerNetwork["ingress"];
-    this.#transfers = new VolumeTransfers({
+    const transferNode: TransferNode = {
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, identity: options.identity, isUnit: isUnitProcess() },
       network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#ports.published }),
       tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
-    });
+    };
+    this.#transfers = new VolumeTransfers(transferNode);
+    this.#restores = new RestoreSteps(transferNode);
     this.#backups = new ResticSteps({
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
       isUnit: isUnitProcess(),
@@ -296,6 +301,7 @@ export class Agent {
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
+        ...this.#restores.handlers,
         ...this.#backups.handlers,
         ...probeAccess(nodeId, (name) => this.#gossip.sealedPing(name)),
         ...membersAccess(() => this.#gossip.view()),
@@ -406,6 +412,7 @@ export class Agent {
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
     await this.#transfers.stop();
+    await this.#restores.stop();
     await this.#backups.stop();
     await this.#logs.stop();
     await this.#worker.stop();
@@ -426,6 +433,7 @@ export class Agent {
     this.proxy.start();
     this.traffic.start();
     this.#transfers.start();
+    this.#restores.start();
     this.#backups.start();
     this.#processes.start();
     this.#containers?.start();

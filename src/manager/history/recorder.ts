@@ -11,6 +11,8 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { RUNS, TARGETS } from "../backups/records.js";
+import { restoreEvents } from "../backups/restore-events.js";
+import { RESTORES } from "../backups/restore-records.js";
 import { SETTINGS } from "../ingress/settings.js";
 import { addExtension } from "../resource-records.js";
 import { MOVES, PINS } from "../volumes/records.js";
@@ -103,6 +105,9 @@ function eventsOf(
       if (object.kind === MOVES.kind && action !== "remove") {
         return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
       }
+      if (object.kind === RESTORES.kind && action !== "remove") {
+        return restoreEvents(previous && RESTORES.of(previous), RESTORES.of(object));
+      }
       if (object.kind === SETTINGS.kind) {
         return listed(ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)));
       }
@@ -155,7 +160,7 @@ function completed(event: NewEvent, author: Author | undefined, sequence: number
 }
 
 function isOperation(change: StoreEvent): boolean {
-  return change.kind === "resource" && [MOVES.kind, RUNS.kind].includes(change.object.kind);
+  return change.kind === "resource" && [MOVES.kind, RUNS.kind, RESTORES.kind].includes(change.object.kind);
 }
 
 function listed(event: NewEvent | undefined): readonly NewEvent[] {

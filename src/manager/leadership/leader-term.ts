@@ -16,6 +16,7 @@ import type { Store } from "../../store/store.js";
 import { NodeCalls } from "../access/node-calls.js";
 import { Allocator } from "../allocator/allocator.js";
 import { LeaderBackups } from "../backups/leader-backups.js";
+import { LeaderRestores } from "../backups/restore-service.js";
 import { addNodeLocalNetworks, bootstrapCluster, type ClusterDefaults, subnetSources } from "../bootstrap.js";
 import type { ExternalSigner } from "../ca/cluster-signer.js";
 import { LeaderAuthority } from "../ca/leader-authority.js";
@@ -88,6 +89,8 @@ export interface LeaderServices {
   readonly planner: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.VolumePins. */
   readonly volumePins: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.Restores. */
+  readonly restores: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.VolumeNeeds. */
   readonly volumeNeeds: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.ImageNeeds. */
@@ -124,6 +127,7 @@ export class LeaderTerm implements Term {
   readonly images: ImageResolver;
   readonly #volumes: LeaderVolumes;
   readonly #backups: LeaderBackups;
+  readonly #restores: LeaderRestores;
   readonly #ingress: LeaderIngress;
   readonly #relay: RelayService;
   readonly #links: LinkService;
@@ -161,6 +165,7 @@ export class LeaderTerm implements Term {
     const nodeCalls = new NodeCalls({ store, clock, random, identity, links: this.#links, log });
     this.#volumes = new LeaderVolumes({ store, random, identity, nodeId, caller: nodeCalls, causeOf, log });
     this.#backups = new LeaderBackups({ store, random, nodeId, caller: nodeCalls, causeOf, log });
+    this.#restores = new LeaderRestores({ store, random, nodeId, caller: nodeCalls, causeOf, log });
     this.volumeChecks = this.#volumes.checks;
     this.images = new ImageResolver(store, nodeCalls, nodeId);
     this.services = {
@@ -169,6 +174,7 @@ export class LeaderTerm implements Term {
       inspector: new Inspector(store, this.#links, log).service(),
       nodeCalls,
       volumePins: this.#volumes.pins.service(),
+      restores: this.#restores.service(),
       volumeNeeds: this.#volumes.pins.needs(),
       imageNeeds: imageNeedsService(store, log),
       planner: {
@@ -239,6 +245,7 @@ export class LeaderTerm implements Term {
     for (const one of this.#loops) one.start();
     this.#volumes.mover.start();
     this.#backups.start();
+    this.#restores.start();
   }
 
   /** Accepts nothing from now on; resolves when all parts have stopped. */
@@ -255,6 +262,7 @@ export class LeaderTerm implements Term {
       ...this.#loops.map((loop) => loop.stop()),
       this.#volumes.mover.stop(),
       this.#backups.stop(),
+      this.#restores.stop(),
       this.#ingress.stop(),
     ]);
   }

@@ -1,7 +1,9 @@
 /** Finds nodes for tasks that name volumes: the node that holds them, or else that of the task's predecessor. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
+import { TARGETS } from "../backups/records.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { releasedReason, remoteReason, strandedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
@@ -112,7 +114,8 @@ export class VolumePlacement {
     const nodeId = nodeIds[0]!;
     const entry = this.#state.entry(nodeId);
     const nodeName = pin.nodeName || (pin.copies.find((copy) => copy.nodeId === nodeId)?.nodeName ?? nodeId);
-    return strandedReason(pin.name, nodeName, entry?.node, (entry?.node && this.refusalOn(task, entry)) ?? "");
+    const refusal = (entry?.node && this.refusalOn(task, entry)) ?? "";
+    return strandedReason(pin.name, nodeName, entry?.node, refusal, TARGETS.all(this.#read).length > 0);
   }
 
   #waits(task: Task, reason: string, nodeIds: readonly string[]): VolumeDecision {

@@ -25,6 +25,7 @@ import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
+import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
 import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
 import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -115,6 +116,7 @@ export class Services {
     add(server, waiting(this.#service(InspectorService, (member) => member.leading?.inspector, this.#own)));
     add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
     add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
+    add(server, waiting(this.#service(RestoresService, ({ leading }) => leading?.restores, this.#own)));
     add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
     add(server, waiting(this.#service(BackupsService, ({ leading }) => leading?.backups, this.#own)));
     add(server, waiting(this.#service(IngressService, ({ leading }) => leading?.ingress, this.#own)));
@@ -165,6 +167,7 @@ export class Services {
     waiting(IngressService, ({ leading }) =>
       isReader ? readerCalls(IngressService, leading?.ingress) : leading?.ingress,
     );
+    waiting(RestoresService, ({ leading }) => (isReader ? refusedToReaders(RestoresService) : leading?.restores));
     waiting(NetworkKeysService, ({ leading }) =>
       isReader ? refusedToReaders(NetworkKeysService) : leading?.networkKeys,
     );
@@ -220,6 +223,10 @@ export class Services {
     add(
       server,
       atLeader(IngressService, ({ leading }) => leading?.ingress),
+    );
+    add(
+      server,
+      atLeader(RestoresService, ({ leading }) => leading?.restores),
     );
     add(
       server,

@@ -133,7 +133,11 @@ function isReachable(read: StoreReader, nodeId: string): boolean {
 }
 
 /** Declares the tasks on unreachable nodes ended, on the operator's word, so that their replacements can start. @returns warnings */
-function giveUpUnreachable(tx: Transaction, users: readonly Task[], { name, random, nowMs }: PinChange): string[] {
+export function giveUpUnreachable(
+  tx: Transaction,
+  users: readonly Task[],
+  { name, random, nowMs }: Omit<PinChange, "survey">,
+): string[] {
   const lost = users.filter(({ nodeId }) => !isReachable(tx, nodeId));
   const message = `its copy of volume ${name} was abandoned`;
   for (const { id } of lost) {
@@ -144,6 +148,6 @@ function giveUpUnreachable(tx: Transaction, users: readonly Task[], { name, rand
   return [...new Set(lost.map(({ nodeId }) => mayBeWriting(nodeNameOf(tx, nodeId), name)))];
 }
 
-function mayBeWriting(nodeName: string, name: string): string {
+export function mayBeWriting(nodeName: string, name: string): string {
   return `node ${nodeName} is unreachable, and a task there may still be writing to its copy of volume ${name}: make sure that the host is off`;
 }

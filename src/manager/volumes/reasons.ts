@@ -23,16 +23,24 @@ const choosing = (name: string) => `"tsctl volume pin ${name} --node NODE"`;
  * Explains why a task cannot run on the node that has its volume.
  * @param node undefined when it was removed
  * @param refusal why a node that takes tasks does not take this one
+ * @param hasTarget whether there is a backup target. Its repository may have backups that the cluster does not know of
  */
-export function strandedReason(name: string, nodeName: string, node: Node | undefined, refusal: string): string {
+export function strandedReason(
+  name: string,
+  nodeName: string,
+  node: Node | undefined,
+  refusal: string,
+  hasTarget = false,
+): string {
+  const restoring = hasTarget ? `"tsctl volume restore ${name}" restores a backup; ` : "";
   const where = `volume ${name} is on node ${hostnameOf(node) || nodeName}`;
   if (!node) {
-    return `${where}, which was removed: if its host has joined again, run ${choosing(name)}; ${releasing(name)}`;
+    return `${where}, which was removed: if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;
   }
   const otherwise = `${moving(name)} moves it; ${releasing(name)}`;
   if (node.status?.state !== NodeState.READY) {
     const state = node.status?.state === NodeState.DOWN ? "is down" : "is not responding";
-    return `${where}, which ${state}: once the node is back, the task starts there, or ${otherwise}`;
+    return `${where}, which ${state}: once the node is back, the task starts there, or ${moving(name)} moves it; ${restoring}${releasing(name)}`;
   }
   if (node.spec?.availability === Availability.DRAIN) return `${where}, which is drained: ${otherwise}`;
   if (node.spec?.availability === Availability.PAUSE) return `${where}, which is paused: ${otherwise}`;

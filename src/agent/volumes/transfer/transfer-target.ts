@@ -102,7 +102,8 @@ export class TransferTarget {
   }
 }
 
-async function checkSpace(name: string, { mountpoint }: Volume, sizeBytes: number): Promise<void> {
+/** @throws VolumeError */
+export async function checkSpace(name: string, { mountpoint }: Volume, sizeBytes: number): Promise<void> {
   const { blocks, bavail, bsize } = await statfs(mountpoint);
   const neededBytes = Math.ceil(sizeBytes * (1 + MARGIN.share)) + MARGIN.bytes;
   // A file system without a fixed size reports no blocks at all.

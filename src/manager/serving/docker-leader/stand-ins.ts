@@ -19,6 +19,7 @@ import {
   type CompareSecretRequest,
   PlannerService,
 } from "../../../api/generated/tswarm/v1/planner.js";
+import { RestoresService } from "../../../api/generated/tswarm/v1/restores.js";
 import { VolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { dockerLeaderText } from "../../../model/docker-leader.js";
@@ -90,6 +91,7 @@ export class StandIns {
     const getBackups = unary(() => store.view((read) => backupOverview(read, store.clock.now())), log);
     this.#add(BackupsService, { getBackups }, "managing backups");
     this.#add(IngressService, {}, "managing the ingress");
+    this.#add(RestoresService, {}, "restoring a volume");
     this.#add(NetworkKeysService, {}, "rotating the network keys");
     this.#add(ClientCertificatesService, {}, "issuing a client certificate");
     this.#add(ContainerNetworksService, {}, "starting a container on several overlay networks");

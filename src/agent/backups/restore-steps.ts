@@ -1,0 +1,107 @@
+/** Implements tswarm.v1.RestoreSteps: starts the steps of restores, and keeps their results for the leader to ask again. */
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type RestoreStepRequest,
+  RestoreStepResponse,
+  RestoreStepsService,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { Timeout } from "../../async/timeout.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
+import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type TransferId, transferKey } from "../volumes/transfer/move-marks.js";
+import { TransferContext, type TransferNode } from "../volumes/transfer/transfer-context.js";
+import { isEnding, NodeRestore } from "./restore-work.js";
+
+/** How long a call waits for its step. */
+const WAIT_MS = 1000;
+/** The limit on restores that are remembered. The leader runs far fewer, so the oldest is one that was never recorded. */
+const MAX_RESTORES = 256;
+/** The pause before an interrupted switch is undone again, as while the engine has yet to start. */
+const UNDO_RETRY_MS = 2000;
+
+export class RestoreSteps {
+  readonly #node: TransferNode;
+  readonly #restores = new Map<string, NodeRestore>();
+  readonly #stopping = new AbortController();
+
+  constructor(node: TransferNode) {
+    this.#node = node;
+  }
+
+  get handlers(): readonly CallHandler[] {
+    return [unaryHandler(RestoreStepsService.step, (request) => this.step(request))];
+  }
+
+  /** Undoes the switches that an earlier agent process has left unfinished. No leader is needed for that, since none may know of them. */
+  start(): void {
+    for (const [volume, moveId] of this.#node.volumes.swaps.entries()) void this.#undo({ volume, moveId });
+  }
+
+  /** Stops all steps but renames, which are awaited. Staged volumes stay until the leader has them discarded. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all([...this.#restores.values()].map((restore) => restore.halt()));
+  }
+
+  /** Starts a step unless it was started before, and waits a moment for its end. @throws StatusError */
+  async step({ restoreId, volume, step }: RestoreStepRequest): Promise<RestoreStepResponse> {
+    if (this.#stopping.signal.aborted) throw unavailable("the node's agent is stopping");
+    if (!step) throw invalidArgument("the node's tswarm does not support this step of a restore: upgrade it");
+    const problem =
+      volumeNameProblem(volume) ?? (step.$case === "switch" ? volumeNameProblem(step.value.oldCopyName) : undefined);
+    if (problem !== undefined || restoreId === "") throw invalidArgument(problem ?? "the restore has no ID");
+    const restore = this.#restoreFor({ moveId: restoreId, volume });
+    const timeout = new Timeout(WAIT_MS);
+    const work = restore.start(step);
+    const forget = () => this.#forget(restore);
+    try {
+      const result = await Promise.race([work, timeout.expired]);
+      if (result && (isEnding(step) || step.$case === "claim")) forget();
+      const progress = step.$case === "fill" ? await restore.progress() : undefined;
+      return RestoreStepResponse.fromPartial({ ...result, progress, isDone: result !== undefined });
+    } catch (error) {
+      if (isEnding(step) || step.$case === "begin" || step.$case === "claim") forget();
+      if (error instanceof StatusError) throw error;
+      throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
+    } finally {
+      timeout.cancel();
+    }
+  }
+
+  async #undo({ volume, moveId }: TransferId): Promise<void> {
+    const { nodeId, log } = this.#node;
+    const { signal } = this.#stopping;
+    log(`the restore of volume ${volume} was interrupted: giving the previous data its name back`, "warning");
+    const request = { nodeId, restoreId: moveId, volume, step: { $case: "discard", value: {} } } as const;
+    let reported = "";
+    while (!signal.aborted) {
+      try {
+        if ((await this.step(request)).isDone) return;
+      } catch (error) {
+        const { message } = error as Error;
+        if (message !== reported) log(`no task can use volume ${volume} yet: ${message}`, "warning");
+        reported = message;
+        await sleep(UNDO_RETRY_MS, undefined, { signal }).catch(() => undefined);
+      }
+    }
+  }
+
+  #restoreFor(id: TransferId): NodeRestore {
+    const known = this.#restores.get(transferKey(id));
+    if (known) return known;
+    const [oldest] = this.#restores.values();
+    if (oldest && this.#restores.size >= MAX_RESTORES) {
+      this.#forget(oldest);
+      void oldest.halt();
+    }
+    const restore = new NodeRestore(new TransferContext(this.#node, id));
+    this.#restores.set(restore.context.key, restore);
+    return restore;
+  }
+
+  #forget(restore: NodeRestore): void {
+    const { key } = restore.context;
+    if (this.#restores.get(key) === restore) this.#restores.delete(key);
+  }
+}

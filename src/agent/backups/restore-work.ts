@@ -1,0 +1,151 @@
+/** The steps of one restore on its node. They run one after the other. The staging volume, the labels and the claim are those of a move. */
+import { statfs } from "node:fs/promises";
+import { join } from "node:path";
+import type { ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
+import type {
+  RestoreStepRequest_Fill as Fill,
+  RestoreStepRequest,
+  RestoreStepResponse,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { unavailable } from "../../rpc/status-error.js";
+import { VolumeError } from "../volumes/contract.js";
+import { notPlainReason } from "../volumes/plain-volume.js";
+import { MOVED_IN_LABEL, ownLabels, stagingName } from "../volumes/transfer/move-marks.js";
+import type { TransferContext } from "../volumes/transfer/transfer-context.js";
+import { checkSpace } from "../volumes/transfer/transfer-target.js";
+import { Restic } from "./restic.js";
+import { RestoreSwap } from "./restore-swap.js";
+
+type Step = NonNullable<RestoreStepRequest["step"]>;
+type StepResult = Partial<RestoreStepResponse>;
+
+/** Whether a step ends a restore. Such a step needs nothing from earlier ones, and can be repeated. */
+export function isEnding({ $case: kind }: Step): boolean {
+  return kind === "discard" || kind === "finish";
+}
+
+export class NodeRestore {
+  readonly #name: string;
+  readonly #swap: RestoreSwap;
+  readonly #steps = new Map<Step["$case"], Promise<StepResult>>();
+  /** Aborts the filling. */
+  readonly #over = new AbortController();
+  #idle: Promise<unknown> = Promise.resolve();
+  #state: "unknown" | "begun" | "filled" = "unknown";
+  #filling: { readonly path: string; readonly freeBytes: number; readonly totalBytes: number } | undefined;
+
+  constructor(readonly context: TransferContext) {
+    this.#name = context.id.volume;
+    this.#swap = new RestoreSwap(context);
+  }
+
+  /** Starts a step, unless it was started before. @returns its result */
+  start(step: Step): Promise<StepResult> {
+    let result = this.#steps.get(step.$case);
+    if (!result) {
+      if (isEnding(step)) void this.halt();
+      result = this.#idle.then(() => this.#perform(step));
+      this.#steps.set(step.$case, result);
+      // The caller gets the error.
+      this.#idle = result.catch(() => undefined);
+    }
+    return result;
+  }
+
+  /** Aborts the filling, and resolves when nothing runs any more. */
+  async halt(): Promise<void> {
+    this.#over.abort(new Error(`the restore of volume ${this.#name} was stopped on this node`));
+    await this.#idle;
+  }
+
+  /** restic reports nothing before 0.16, so this is what the disk has lost since the filling began. */
+  async progress(): Promise<ResticProgress | undefined> {
+    if (!this.#filling) return undefined;
+    const { path, freeBytes, totalBytes } = this.#filling;
+    const bytes = Math.max(0, freeBytes - (await freeBytesAt(path).catch(() => freeBytes)));
+    return { bytes: Math.min(bytes, totalBytes || bytes), totalBytes };
+  }
+
+  async #perform(step: Step): Promise<StepResult> {
+    const { context } = this;
+    switch (step.$case) {
+      case "begin":
+        await this.#begin();
+        return {};
+      case "fill":
+        await this.#fill(step.value).finally(() => context.removeFolder());
+        return {};
+      case "switch":
+        return this.#switch(step.value.oldCopyName);
+      case "claim":
+        if (!(await context.find(this.#name))) return {};
+        await this.#swap.checkUsers("nothing may run");
+        await context.claim();
+        return { hasOldCopy: true };
+      case "discard":
+      case "finish":
+        await context.scripts.stopUnits();
+        if (step.$case === "discard") await this.#swap.undo();
+        await context.endClaim();
+        await this.#swap.remove(stagingName(context.id));
+        return {};
+    }
+  }
+
+  async #begin(): Promise<void> {
+    const { context } = this;
+    context.node.volumes.checkSettled(this.#name);
+    const own = await context.find(this.#name);
+    const why = own && notPlainReason(own);
+    if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be replaced: ${why}`, "refused");
+    await this.#swap.checkUsers("tasks may run");
+    this.#state = "begun";
+  }
+
+  async #fill({ repository, snapshot, labels: given, takesLabels }: Fill): Promise<void> {
+    this.#expect("begun");
+    if (!repository || !snapshot) throw new VolumeError("the restore names no backup", "refused");
+    const { context } = this;
+    const { nodeId, volumes, isUnit, runDir, noHostAccess } = context.node;
+    const { signal } = this.#over;
+    const unitFolder = isUnit ? join(runDir, "backups") : undefined;
+    const host = { nodeId, folder: join(context.folder, "restic"), unitFolder, noHostAccess };
+    const restic = new Restic(host, repository, this.#name);
+    const backups = takesLabels ? await restic.backups(signal) : [];
+    const labels = backups.find(({ id }) => id === snapshot.id)?.labels ?? given;
+    const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: context.id.moveId };
+    const staging = await volumes.create({ name: stagingName(context.id), driver: "", options: {}, labels: marked });
+    const { mountpoint: path } = staging;
+    await checkSpace(this.#name, staging, snapshot.bytes);
+    this.#filling = { path, freeBytes: await freeBytesAt(path), totalBytes: snapshot.bytes };
+    await restic.restore(snapshot.id, path, signal);
+    // The data is on the disk before the name is, so that no power failure leaves a part of it under the real name.
+    await context.sync(path, signal);
+    this.#state = "filled";
+  }
+
+  async #switch(oldCopyName: string): Promise<StepResult> {
+    // Without its engine, the node cannot tell which copy has the name. That is no answer, so it is asked again.
+    const unknown = (error: unknown) => {
+      if (!(error instanceof VolumeError) || error.problem !== "away") throw error;
+      this.#steps.delete("switch");
+      throw unavailable(error.message);
+    };
+    // The answer may have been lost with an earlier agent process.
+    if (!(await this.#swap.isDone().catch(unknown))) {
+      this.#expect("filled");
+      await this.#swap.perform(oldCopyName);
+    }
+    return { hasOldCopy: (await this.#swap.oldCopy().catch(unknown)) !== undefined };
+  }
+
+  #expect(state: "begun" | "filled"): void {
+    this.#over.signal.throwIfAborted();
+    if (this.#state !== state) throw new VolumeError("its agent or the cluster was restarted meanwhile", "refused");
+  }
+}
+
+async function freeBytesAt(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  return bavail * bsize;
+}

@@ -1,0 +1,149 @@
+/** Implements `tsctl volume restore`. */
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  RestoresService,
+  type StartRestoreRequest,
+  type VolumeRestore,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { requireBackups } from "../../client/backups/calls.js";
+import { untilRestoreEnded } from "../../client/backups/restores.js";
+import type { Connection } from "../../client/connection.js";
+import { findNode } from "../../client/objects.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action, Invocation } from "../invocation.js";
+import { parseSince } from "../logs/since.js";
+import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
+import { oldCopyLines, restoreCommands, restoreText, tell, waitForRestore } from "./restore-wait.js";
+import { volumeArgument } from "./volume-argument.js";
+
+/** The leader reads the repository before it answers, which may be far away. */
+const START_TIMEOUT_MS = 180_000;
+
+const restoreVolume: Action = async (invocation) => {
+  const flags = new FlagReader(invocation.flags);
+  const volume = volumeArgument(invocation);
+  if (flags.isSet("--cancel")) {
+    flags.refuse(["--at", "--backup", "--target", "--to", "--as", "--force"], "cannot be combined with --cancel");
+    return cancelRestore(invocation, volume);
+  }
+  if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
+  const wishes = {
+    volume,
+    target: flags.value("--target", nonEmpty) ?? "",
+    at: flags.value("--at", (text, flag) => parseSince(text, flag, invocation.terminal.now())),
+    snapshotId: flags.value("--backup", nonEmpty) ?? "",
+    newName: flags.value("--as", volumeName) ?? "",
+    isConfirmed: flags.isSet("--force"),
+  };
+  const node = flags.value("--to", nonEmpty);
+  const connection = await invocation.connect();
+  const nodeId = node === undefined ? "" : (await findNode(connection, node)).id;
+  let restore = await startRestore(invocation, connection, { ...wishes, nodeId });
+  if (flags.isSet("--detach")) tell(invocation, restoreCommands(restore));
+  else {
+    restore = await waitForRestore(invocation, connection, restore);
+    for (const line of [...dumpLines(restore), ...oldCopyLines(restore)]) tell(invocation, line);
+  }
+  printRestore(invocation, restore);
+  return undefined;
+};
+
+function volumeName(text: string, flag: string): string {
+  const problem = volumeNameProblem(text);
+  if (problem !== undefined) throw new UsageError(`${flag}: ${problem}`);
+  return text;
+}
+
+/** Says which backup goes where, and asks for consent if that has risks. @throws CommandError without consent */
+async function startRestore(
+  invocation: Invocation,
+  connection: Connection,
+  request: StartRestoreRequest,
+): Promise<VolumeRestore> {
+  const { terminal, settings } = invocation;
+  const timeoutMs = Math.max(settings.longTimeoutMs, START_TIMEOUT_MS);
+  const start = (asked: StartRestoreRequest) =>
+    requireBackups("restoring a volume", connection.call(RestoresService.startRestore, asked, timeoutMs));
+  const { restore: plan, risks, warnings } = await start(request);
+  const { id, snapshot, nodeId } = plan!;
+  tell(invocation, restoreText(plan!), id === "");
+  printWarnings(terminal, [...risks, ...warnings]);
+  if (id !== "") return plan!;
+  if (!terminal.input.isTerminal) throw new UsageError("nothing was changed: add --force to go on without a terminal");
+  terminal.writeError("Go on? [y/N] ");
+  const input = terminal.input.bytes()[Symbol.asyncIterator]();
+  const { value: answer } = await input.next();
+  await input.return?.();
+  if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError("nothing was changed");
+  // The consent is for this backup and this node, whatever has happened while the question was open.
+  const agreed = await start({ ...request, at: undefined, snapshotId: snapshot!.id, nodeId, isConfirmed: true });
+  const news = agreed.risks.filter((risk) => !risks.includes(risk));
+  printWarnings(terminal, news);
+  return agreed.restore!;
+}
+
+async function cancelRestore(invocation: Invocation, volume: string): Promise<undefined> {
+  const { terminal, settings, flags } = invocation;
+  const connection = await invocation.connect();
+  const call = connection.call(RestoresService.cancelRestore, { volume });
+  const restore = await requireBackups("cancelling a restore", call);
+  if (flags.detach !== true) {
+    const signal = new AbortController().signal;
+    await untilRestoreEnded(connection, restore, { now: terminal.now, signal, waitTimeoutMs: settings.waitTimeoutMs });
+  }
+  tell(invocation, `the restore of volume ${volume} was cancelled`);
+  printRestore(invocation, restore);
+  return undefined;
+}
+
+function dumpLines({ snapshot, volume }: VolumeRestore): readonly string[] {
+  if (snapshot?.consistency !== Consistency.CONSISTENCY_DUMP) return [];
+  return [
+    `it holds the file "dump": to load it, mount it in a job that runs the database's client:`,
+    `  --mount source=${volume},target=/backup  and, for example,  psql -f /backup/dump`,
+  ];
+}
+
+function printRestore(invocation: Invocation, restore: VolumeRestore): void {
+  const { volume: name, nodeName: node, target, snapshot, oldCopyName } = restore;
+  if (invocation.settings.format === "json") {
+    const oldCopies = restore.oldCopies.map((one) => ({
+      node: one.nodeName,
+      name: one.isRenamed ? oldCopyName : name,
+    }));
+    const time = utcText(timestampMs(snapshot?.time));
+    printJson(invocation, [{ id: name, name, node, target, backup: snapshot?.id, time, oldCopies }]);
+  } else invocation.terminal.write(`${name}\n`);
+}
+
+/** Defines `tsctl volume restore` and its flags. */
+export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option("--at <time>", "Use the newest backup up to a timestamp (2026-01-31T12:00:00Z) or a relative time (2h)")
+      .option("--backup <id>", "Use the backup with this ID")
+      .option("--target <backup-target>", "Backup target (default: the volume's, or the only one)")
+      .option("--to <node>", "Destination node (default: the volume's node if it is up, or a suitable one)")
+      .option("--as <name>", "Restore into a new volume, and leave the volume and its tasks as they are")
+      .option("-f, --force", "Do not prompt for confirmation")
+      .option("--cancel", "Cancel the restore in progress")
+      .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")
+      .option("-q, --quiet", "Suppress progress output")
+      .addHelpText(
+        "after",
+        `
+The newest backup is restored into a new volume while the services run. Then they stop, and start on the restored data. The previous data is kept under another name. The backup of a dump command can only be restored with --as.
+
+Examples:
+  tsctl volume restore shop_data --to host2
+  tsctl volume restore shop_data --at 2026-01-31T12:00:00Z
+  tsctl volume restore shop_data --at 24h --as shop_data_yesterday`,
+      );
+  },
+  run: restoreVolume,
+};

@@ -1,0 +1,172 @@
+/** Checks that a volume can be restored, chooses the node, and lists what the operator has to agree to. It reads the store and changes nothing. */
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { timestampOf } from "../../api/time.js";
+import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { type VolumeDefinition, volumeKind } from "../../model/volume-use.js";
+import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
+import { placementView } from "../scheduler/plan-placement.js";
+import { VolumePlacement } from "../scheduler/volume-placement.js";
+import { plannedTasks, stayingUser } from "../volumes/move-start.js";
+import { mayBeWriting } from "../volumes/pin-changes.js";
+import { hostnameOf, nodeNameOf, PINS } from "../volumes/records.js";
+import type { VolumeSurvey } from "../volumes/survey.js";
+import { serviceName } from "../volumes/task-demand.js";
+import { allSlots, isTiedTo, type SlotUses } from "../volumes/users.js";
+import { checkUnlocked } from "../volumes/volume-lock.js";
+import { isRestoring, RESTORES } from "./restore-records.js";
+
+/** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
+const MAX_RESTORES = 16;
+/** NAME_MAX, which limits the name of a volume. */
+const MAX_NAME = 255;
+
+export interface RestoreWish {
+  /** The volume whose backup it is. */
+  readonly source: string;
+  /** The volume that gets the data. */
+  readonly volume: string;
+  readonly target: string;
+  readonly snapshot: Snapshot;
+  /** Empty to have one chosen. */
+  readonly nodeId: string;
+  /** What the nodes have said about the volume that gets the data. */
+  readonly survey: VolumeSurvey;
+  readonly nowMs: number;
+}
+
+export interface RestorePlan {
+  /** It has no id yet. */
+  readonly restore: VolumeRestore;
+  readonly risks: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** @throws StatusError */
+export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
+  const { source, volume, target, snapshot, survey, nowMs } = wish;
+  checkUnlocked(read, volume);
+  if (RESTORES.all(read).filter(isRestoring).length >= MAX_RESTORES) {
+    throw resourceExhausted(`${MAX_RESTORES} restores are already in progress: try again when one has finished`);
+  }
+  const pin = PINS.get(read, volume);
+  const current = currentNodeIds(pin, survey);
+  const slots = allSlots(read).filter(({ uses }) => uses.some(({ name }) => name === volume));
+  const mounts = slots.flatMap(({ uses }) => uses.filter(({ name }) => name === volume));
+  if (source !== volume) checkNew(wish, pin, read);
+  checkPlain(volume, [...mounts, ...survey.found.values()]);
+  const tied = slots.filter(({ service, uses }) =>
+    uses.some((use) => use.name === volume && isTiedTo(use, service, read)),
+  );
+  const fromNodeId = current.length === 1 ? current[0]! : "";
+  const neighbours = neighboursOf(volume, tied, read);
+  const node = chooseNode(wish, { fromNodeId, slots: tied, neighbours }, read);
+  for (const nodeId of new Set([...current, node.id])) {
+    const problem = stayingUser(read, nodeId, [volume]);
+    if (problem !== undefined) throw failedPrecondition(problem);
+  }
+  const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
+  const suffix = `.before-restore-${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
+  const restore = VolumeRestore.fromPartial({
+    ...{ volume, source, target, snapshot, fromNodeId, lostNodeIds, nodeId: node.id, nodeName: hostnameOf(node) },
+    labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
+    oldCopyName: volume.slice(0, MAX_NAME - suffix.length) + suffix,
+    since: timestampOf(nowMs),
+    serviceIds: [...new Set(slots.map(({ service }) => service.id))],
+  });
+  const warnings = neighbours
+    .filter(({ nodeId }) => nodeId !== node.id)
+    .map((other) => splitWarning(other, node, read));
+  return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, wish, read) ?? []), warnings };
+}
+
+/** Lists the nodes whose copy is the volume, or may be. */
+function currentNodeIds(pin: VolumePin | undefined, { found }: VolumeSurvey): readonly string[] {
+  if (pin?.nodeId) return [pin.nodeId];
+  if (pin?.isReleased) return [];
+  return [...new Set([...(pin?.copies ?? []).map(({ nodeId }) => nodeId), ...found.keys()])];
+}
+
+export function isReady(node: Node | undefined): boolean {
+  return node?.status?.state === NodeState.READY;
+}
+
+function checkNew({ volume, survey }: RestoreWish, pin: VolumePin | undefined, read: StoreReader): void {
+  const [nodeId] = [...survey.found.keys(), ...currentNodeIds(pin, survey)];
+  if (nodeId === undefined) return;
+  throw failedPrecondition(
+    `volume ${volume} already exists on node ${nodeNameOf(read, nodeId, pin?.nodeName)}: choose another name for --as`,
+  );
+}
+
+function checkPlain(volume: string, definitions: readonly VolumeDefinition[]): void {
+  const isPlain = (one: VolumeDefinition) => volumeKind(one) === "local" && Object.keys(one.options).length === 0;
+  if (definitions.every(isPlain)) return;
+  throw failedPrecondition(
+    `volume ${volume} is remote or per-node, or has driver options: restore into a new volume with --as NAME, and copy the files from there`,
+  );
+}
+
+/** Lists the other pinned volumes that the volume's tasks need on the same node. */
+function neighboursOf(volume: string, slots: readonly SlotUses[], read: StoreReader): readonly VolumePin[] {
+  const names = slots.flatMap(({ service, uses }) =>
+    uses.filter((use) => use.name !== volume && isTiedTo(use, service, read)).map(({ name }) => name),
+  );
+  return [...new Set(names)].flatMap((name) => PINS.get(read, name) ?? []).filter(({ nodeId }) => nodeId !== "");
+}
+
+interface Ties {
+  readonly fromNodeId: string;
+  readonly slots: readonly SlotUses[];
+  readonly neighbours: readonly VolumePin[];
+}
+
+function chooseNode(wish: RestoreWish, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
+  const { source, volume, nodeId, survey, nowMs } = wish;
+  const { state, strategy } = placementView(read, nowMs);
+  const placement = new VolumePlacement(state, strategy, read);
+  const tasks = plannedTasks(slots, read);
+  const refusal = (entry: NodeEntry): string | undefined => {
+    const node = entry.node!;
+    if (!isReady(node)) return "is not ready";
+    if (isDockerNode(node.description)) return "runs Docker";
+    if (!hasFeature(node.description, "backups")) return "runs an older tswarm";
+    // The tasks that run there would be in their own way.
+    if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
+    if (!acceptsTasks(node)) return "is drained or paused";
+    const refused = node.id === fromNodeId ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
+    if (refused < 0) return undefined;
+    return `cannot run service ${serviceName(slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+  };
+  const all = [...state.entries()].filter(({ id, node }) => node && (nodeId === "" || id === nodeId));
+  if (all.length === 0) throw notFound(`node ${nodeId} not found`);
+  // The first of a service's volumes that is restored draws the others to its node.
+  const preferred = [fromNodeId, ...neighbours.map((pin) => pin.nodeId), PINS.get(read, source)?.nodeId];
+  const rank = ({ id }: NodeEntry) => (preferred.includes(id) ? preferred.indexOf(id) : preferred.length);
+  const problems: string[] = [];
+  for (const entry of all.sort((a, b) => rank(a) - rank(b) || a.tasks - b.tasks || a.rank - b.rank)) {
+    const problem = refusal(entry);
+    if (problem === undefined) return entry.node!;
+    if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
+  }
+  throw failedPrecondition(`volume ${volume} cannot be restored: ${problems.join("; ")}`);
+}
+
+/** A node that was removed has been declared lost already, and one without a copy has nothing to lose. */
+function riskOn(nodeId: string, { volume, survey }: RestoreWish, read: StoreReader): string | undefined {
+  const node = read.get("node", nodeId);
+  if (!node) return undefined;
+  if (!isReady(node)) return mayBeWriting(hostnameOf(node), volume);
+  if (!survey.found.has(nodeId) && !survey.silent.has(nodeId)) return undefined;
+  return `the backup replaces volume ${volume} on node ${hostnameOf(node)}, and its tasks restart; the present data is kept`;
+}
+
+function splitWarning({ name, nodeId, nodeName }: VolumePin, node: Node, read: StoreReader): string {
+  const command = `tsctl volume ${isReady(read.get("node", nodeId)) ? "move" : "restore"} ${name} --to ${hostnameOf(node)}`;
+  return `the tasks also need volume ${name}, which is on node ${nodeNameOf(read, nodeId, nodeName)}: they wait until you run "${command}"`;
+}

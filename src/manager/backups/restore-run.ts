@@ -1,0 +1,208 @@
+/** Takes one restore from the phase in which it is recorded to its end. The node's steps can be repeated, so a new leader begins that phase again. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  VolumeRestore_Phase as Phase,
+  type RestoreStepRequest,
+  type RestoreStepResponse,
+  RestoreStepsService,
+  type VolumeRestore,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { VolumeTransferService } from "../../api/generated/tswarm/v1/volume_transfer.js";
+import { timestampMs } from "../../api/time.js";
+import { taskName } from "../../model/labels/task-label.js";
+import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
+import { stopGraceMs } from "../../model/task-limits.js";
+import { StatusError } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { NodeCaller } from "../access/own-call.js";
+import { isWanted } from "../task-life.js";
+import type { MoveDependencies } from "../volumes/move-run.js";
+import { nodeNameOf, PINS } from "../volumes/records.js";
+import { CALL_TIMEOUT_MS, isPassing, nodeError } from "./node-steps.js";
+import { repositoryOf, targetFor } from "./repositories.js";
+import { isRestoring, RESTORES } from "./restore-records.js";
+import { isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
+
+type Step = NonNullable<RestoreStepRequest["step"]>;
+
+/** How long the node may be out of reach before the restore fails. It covers a change of leader, and bounds the outage of a stopped service. */
+const SILENCE_LIMIT_MS = 20_000;
+const CALL_RETRY_MS = 250;
+/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
+const STOP_POLL_MS = 25;
+/** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
+const STOP_REPORT_MS = 30_000;
+/** The pause before a clean-up is tried again, as while its node is down. */
+const CLEAN_UP_RETRY_MS = 5000;
+/** How long the record of an ended restore stays, for clients that follow it. The history keeps its outcome. */
+const RECORD_KEPT_MS = 60 * 60_000;
+
+/** Asks a node for a step of a restore. @throws StatusError */
+export function askRestoreStep(
+  caller: NodeCaller,
+  { id, volume, nodeId }: Pick<VolumeRestore, "id" | "volume" | "nodeId">,
+  step: Step,
+): Promise<RestoreStepResponse> {
+  return caller.ask(RestoreStepsService.step, { nodeId, restoreId: id, volume, step }, CALL_TIMEOUT_MS);
+}
+
+export class RestoreRun {
+  progress: ResticProgress | undefined;
+  readonly #id: string;
+  readonly #deps: MoveDependencies;
+  /** The phase that the following field belongs to. */
+  #phase: Phase | undefined;
+  #heardMs = 0;
+
+  constructor(id: string, dependencies: MoveDependencies) {
+    this.#id = id;
+    this.#deps = dependencies;
+  }
+
+  /**
+   * Does the next thing that the restore needs.
+   * @returns how long to pause before the next call; undefined when its record is gone
+   */
+  async advance(): Promise<number | undefined> {
+    const { store } = this.#deps;
+    const restore = store.view((read) => RESTORES.get(read, this.#id));
+    if (!restore) return undefined;
+    if (this.#phase !== restore.phase) {
+      this.#phase = restore.phase;
+      this.#heardMs = store.clock.now();
+    }
+    if (restore.phase === Phase.DONE || restore.phase === Phase.ABANDONED) return this.#expire(restore);
+    try {
+      if (!isRestoring(restore)) return await this.#cleanUp(restore);
+      const node = store.view((read) => read.get("node", restore.nodeId));
+      if (!node) return await this.#fail(restore, `node ${restore.nodeName} was removed`);
+      if (node.status?.state === NodeState.DOWN && !awaitsNode(restore)) {
+        return await this.#fail(restore, `node ${restore.nodeName} is down`);
+      }
+      if (restore.phase === Phase.STOPPING) return await this.#awaitUsers(restore);
+      return await (restore.phase === Phase.FILLING ? this.#fill(restore) : this.#switch(restore));
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      if (!isRestoring(restore)) return CLEAN_UP_RETRY_MS;
+      const isPatient = awaitsNode(restore) || store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS;
+      return isPassing(error) && isPatient ? CALL_RETRY_MS : this.#fail(restore, nodeError(restore.nodeName, error));
+    }
+  }
+
+  async #fill(restore: VolumeRestore): Promise<number> {
+    const { volume, source, target, snapshot, labels } = restore;
+    const repository = this.#deps.store.view((read) => repositoryOf(read, targetFor(read, source, target), source));
+    const value = { repository, snapshot, labels, takesLabels: source === volume && Object.keys(labels).length === 0 };
+    const { isDone, progress } = await this.#ask(restore, { $case: "fill", value });
+    this.progress = progress;
+    return isDone ? this.#write(restore, { phase: Phase.STOPPING }) : 0;
+  }
+
+  async #awaitUsers(restore: VolumeRestore): Promise<number> {
+    const { store, random } = this.#deps;
+    const nowMs = store.clock.now();
+    const users = store.view((read) => usersOf(read, restore).filter((task) => !isGivenUp(read, restore, task)));
+    if (users.length === 0) return this.#write(restore, { phase: Phase.SWITCHING });
+    const problem = store.view((read) => users.flatMap((task) => stopProblem(read, restore, task, nowMs) ?? [])[0]);
+    if (problem !== undefined) return this.#fail(restore, problem);
+    // A lost node has returned with its task.
+    if (users.some(isWanted)) {
+      await store.update((tx) => {
+        if (RESTORES.get(tx, restore.id)?.phase === Phase.STOPPING) stopUsers(tx, restore, { random, nowMs });
+      });
+    }
+    return STOP_POLL_MS;
+  }
+
+  async #switch(restore: VolumeRestore): Promise<number> {
+    const { nodeId, nodeName, oldCopyName } = restore;
+    const { isDone, hasOldCopy } = await this.#ask(restore, { $case: "switch", value: { oldCopyName } });
+    if (!isDone) return 0;
+    const own = hasOldCopy ? [{ nodeId, nodeName, isRenamed: true }] : [];
+    return this.#write(restore, { phase: Phase.SWITCHED, oldCopies: [...own, ...(await this.#formerCopy(restore))] });
+  }
+
+  /** Has the former holder claim its copy, to rename it. Its disk may be the reason for the restore, so nothing depends on its answer. */
+  async #formerCopy(restore: VolumeRestore): Promise<VolumeRestore["oldCopies"]> {
+    const { store, caller } = this.#deps;
+    const nodeId = restore.fromNodeId;
+    if (nodeId === "" || nodeId === restore.nodeId || restore.lostNodeIds.includes(nodeId)) return [];
+    const copy = { nodeId, nodeName: store.view((read) => nodeNameOf(read, nodeId)) };
+    try {
+      const { isDone, hasOldCopy } = await askRestoreStep(
+        caller,
+        { ...restore, nodeId },
+        { $case: "claim", value: {} },
+      );
+      return isDone && !hasOldCopy ? [] : [{ ...copy, isRenamed: isDone }];
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      return [{ ...copy, isRenamed: false }];
+    }
+  }
+
+  /** A copy that the operator has chosen meanwhile stays as it is. @throws StatusError */
+  async #cleanUp(restore: VolumeRestore): Promise<number> {
+    const { store, caller } = this.#deps;
+    const { id, volume, nodeId, fromNodeId, oldCopyName } = restore;
+    const exists = (one: string) => store.view((read) => read.get("node", one) !== undefined);
+    const isHolder = (one: string) => store.view((read) => PINS.get(read, volume)?.nodeId === one);
+    const hasFailed = restore.phase === Phase.FAILED;
+    const keeps = !hasFailed || (isHolder(nodeId) && nodeId !== fromNodeId);
+    const step: Step = keeps ? { $case: "finish", value: {} } : { $case: "discard", value: {} };
+    if (exists(nodeId) && !(await this.#ask(restore, step)).isDone) return 0;
+    for (const copy of restore.oldCopies) {
+      if (!copy.isRenamed || copy.nodeId === nodeId || !exists(copy.nodeId) || isHolder(copy.nodeId)) continue;
+      const retire = { $case: "retire", value: { oldCopyName } } as const;
+      const request = { nodeId: copy.nodeId, moveId: id, volume, step: retire };
+      if (!(await caller.ask(VolumeTransferService.step, request, CALL_TIMEOUT_MS)).isDone) return 0;
+    }
+    return this.#write(restore, { phase: hasFailed ? Phase.ABANDONED : Phase.DONE });
+  }
+
+  async #expire({ id, since }: VolumeRestore): Promise<number> {
+    const { store } = this.#deps;
+    const leftMs = timestampMs(since) + RECORD_KEPT_MS - store.clock.now();
+    if (leftMs > 0) return leftMs;
+    await store.update((tx) => RESTORES.remove(tx, id));
+    return 0;
+  }
+
+  async #ask(restore: VolumeRestore, step: Step): Promise<RestoreStepResponse> {
+    const answer = await askRestoreStep(this.#deps.caller, restore, step);
+    this.#heardMs = this.#deps.store.clock.now();
+    return answer;
+  }
+
+  #fail(restore: VolumeRestore, error: string): Promise<number> {
+    return this.#write(restore, { phase: Phase.FAILED, error });
+  }
+
+  async #write(restore: VolumeRestore, change: Parameters<typeof writeRestore>[2]): Promise<number> {
+    const { store, random, log } = this.#deps;
+    const { id, volume, nodeName, snapshot } = restore;
+    await store.update((tx) => writeRestore(tx, restore, change, { random, nowMs: store.clock.now() }));
+    const now = store.view((read) => RESTORES.get(read, id));
+    if (now?.phase === Phase.SWITCHED) log(`volume ${volume} was restored on node ${nodeName} from ${snapshot?.id}`);
+    if (now?.phase === Phase.FAILED) log(`the restore of volume ${volume} has failed: ${now.error}`, "warning");
+    return 0;
+  }
+}
+
+/** Only the holder knows which of its copies has the name, and no task can run without that node anyway. */
+function awaitsNode({ phase, nodeId, fromNodeId }: VolumeRestore): boolean {
+  return phase === Phase.SWITCHING && nodeId === fromNodeId;
+}
+
+function stopProblem(read: StoreReader, { since }: VolumeRestore, task: Task, nowMs: number): string | undefined {
+  if (read.get("node", task.nodeId)?.status?.state === NodeState.DOWN) {
+    return `node ${nodeNameOf(read, task.nodeId)} went down, and task ${taskName(task)} may still run there: make sure that the host is off, then restore again`;
+  }
+  const service = read.get("service", task.serviceId);
+  const stopMs = drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec);
+  return nowMs > timestampMs(since) + stopMs + STOP_REPORT_MS
+    ? `task ${taskName(task)} did not stop in time`
+    : undefined;
+}

@@ -1,0 +1,153 @@
+/** Serves tswarm.v1.Restores, and runs the recorded restores, while this manager leads. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import {
+  type CancelRestoreRequest,
+  type GetRestoreRequest,
+  type GetRestoreResponse,
+  VolumeRestore_Phase as Phase,
+  RestoresService,
+  type StartRestoreRequest,
+  type StartRestoreResponse,
+  type VolumeRestore,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { timestampMs } from "../../api/time.js";
+import { volumeNameProblem } from "../../model/volume-name.js";
+import { partialService } from "../../rpc/partial-service.js";
+import { type CallContext, unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, notFound, StatusError } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { CauseOf } from "../history/authors.js";
+import { checkManagers } from "../manager-support.js";
+import type { MoveDependencies } from "../volumes/move-run.js";
+import { OperationDriver } from "../volumes/operation-driver.js";
+import { PINS } from "../volumes/records.js";
+import { Surveyor } from "../volumes/survey.js";
+import { writing } from "../write-error.js";
+import { listSnapshots, nodeError } from "./node-steps.js";
+import { targetFor } from "./repositories.js";
+import { chooseBackup } from "./restore-choice.js";
+import { isReady, planRestore, type RestoreWish } from "./restore-plan.js";
+import { RESTORES } from "./restore-records.js";
+import { askRestoreStep, RestoreRun } from "./restore-run.js";
+import { beginRestore, writeRestore } from "./restore-writes.js";
+
+/** How often a node is asked whether a restore can begin. Each call waits a second for its engine. */
+const BEGIN_ATTEMPTS = 15;
+/** A node that has not switched the copies by then is stuck, and the operator may give it up. */
+const SWITCH_MS = 60_000;
+
+export interface LeaderRestoresOptions extends MoveDependencies {
+  /** The id of this manager's node. */
+  readonly nodeId: string;
+  readonly causeOf?: CauseOf | undefined;
+}
+
+export class LeaderRestores {
+  readonly #options: LeaderRestoresOptions;
+  readonly #driver: OperationDriver<VolumeRestore, RestoreRun>;
+
+  constructor(options: LeaderRestoresOptions) {
+    this.#options = options;
+    this.#driver = new OperationDriver(options, RESTORES, "volume restore", (id) => new RestoreRun(id, options));
+  }
+
+  start(): void {
+    this.#driver.start();
+  }
+
+  /** Resolves when no restore does anything any more. The calls to nodes must have been ended before. */
+  stop(): Promise<void> {
+    return this.#driver.stop();
+  }
+
+  service(): UntypedServiceImplementation {
+    const { causeOf, log } = this.#options;
+    const handler = <Request>(answer: (request: Request, cause?: Cause) => unknown) =>
+      unary((request: Request, call: CallContext) => writing(() => answer(request, causeOf?.(call))), log);
+    const handlers = {
+      startRestore: handler((request: StartRestoreRequest, cause) => this.startRestore(request, cause)),
+      getRestore: handler((request: GetRestoreRequest) => this.getRestore(request)),
+      cancelRestore: handler((request: CancelRestoreRequest, cause) => this.cancelRestore(request, cause)),
+    };
+    return partialService(RestoresService, handlers, log);
+  }
+
+  async startRestore(request: StartRestoreRequest, cause?: Cause): Promise<StartRestoreResponse> {
+    const { store, random } = this.#options;
+    const wish = await this.#wishOf(request);
+    const running = store.view((read) => restoreOf(read, wish.volume));
+    const isSame = running?.snapshot?.id === wish.snapshot.id && ["", running.nodeId].includes(wish.nodeId);
+    if (isSame) return { restore: running, risks: [], warnings: [] };
+    const plan = store.view((read) => planRestore(wish, read));
+    if (plan.risks.length > 0 && !request.isConfirmed) return plan;
+    const restore = { ...plan.restore, id: newObjectId(random) };
+    await this.#beginOnNode(restore);
+    await store.update((tx) => {
+      const now = planRestore({ ...wish, nodeId: restore.nodeId }, tx);
+      if (now.restore.fromNodeId !== restore.fromNodeId || now.risks.join() !== plan.risks.join()) {
+        throw failedPrecondition(`volume ${wish.volume} or its node has just changed: try again`);
+      }
+      beginRestore(tx, restore);
+    }, cause);
+    return { ...plan, restore };
+  }
+
+  getRestore({ id }: GetRestoreRequest): GetRestoreResponse {
+    const restore = this.#options.store.view((read) => RESTORES.get(read, id));
+    if (!restore) throw notFound(`restore ${id} not found`);
+    return { restore, progress: this.#driver.get(id)?.progress };
+  }
+
+  cancelRestore({ volume }: CancelRestoreRequest, cause?: Cause): Promise<VolumeRestore> {
+    const { store, random } = this.#options;
+    return store.update((tx) => {
+      const restore = restoreOf(tx, volume);
+      if (!restore) throw failedPrecondition(`volume ${volume} is not being restored`);
+      const isRenaming =
+        restore.phase === Phase.SWITCHING && store.clock.now() < timestampMs(restore.since) + SWITCH_MS;
+      if (isRenaming && isReady(tx.get("node", restore.nodeId))) {
+        throw failedPrecondition(`it is too late: node ${restore.nodeName} is switching to the restored ${volume}`);
+      }
+      const moment = { random, nowMs: store.clock.now() };
+      writeRestore(tx, restore, { phase: Phase.FAILED, error: "the restore was canceled" }, moment);
+      return RESTORES.get(tx, restore.id)!;
+    }, cause);
+  }
+
+  /** The backups are read from the repository: after a disaster, the store knows nothing of the newest ones. */
+  async #wishOf(request: StartRestoreRequest): Promise<RestoreWish> {
+    const { store, caller } = this.#options;
+    const { volume: source, newName, nodeId } = request;
+    const volume = newName || source;
+    const problem = volumeNameProblem(source) ?? volumeNameProblem(volume);
+    if (problem !== undefined) throw invalidArgument(problem);
+    if (newName === source) throw invalidArgument(`--as needs another name than ${source}`);
+    const target = store.view((read) => {
+      checkManagers(read, this.#options.nodeId, "backups", "restoring a volume");
+      return targetFor(read, source, request.target);
+    });
+    // A repository in a folder is not on every node.
+    const readerId = store.view((read) => (isReady(read.get("node", nodeId)) ? nodeId : undefined));
+    const snapshot = chooseBackup(request, target.name, await listSnapshots(this.#options, target, source, readerId));
+    const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
+    return { source, volume, target: target.name, snapshot, nodeId, survey, nowMs: store.clock.now() };
+  }
+
+  async #beginOnNode(restore: VolumeRestore): Promise<void> {
+    try {
+      for (let attempt = 0; attempt < BEGIN_ATTEMPTS; attempt++) {
+        if ((await askRestoreStep(this.#options.caller, restore, { $case: "begin", value: {} })).isDone) return;
+      }
+    } catch (error) {
+      throw error instanceof StatusError ? failedPrecondition(nodeError(restore.nodeName, error)) : error;
+    }
+    throw failedPrecondition(`node ${restore.nodeName} does not report its volumes: check its Docker Engine`);
+  }
+}
+
+/** Returns the restore that has locked a volume. */
+function restoreOf(read: StoreReader, volume: string): VolumeRestore | undefined {
+  return RESTORES.get(read, PINS.get(read, volume)?.moveId ?? "");
+}

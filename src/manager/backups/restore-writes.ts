@@ -1,0 +1,111 @@
+/** Records the progress of a restore, in one transaction with what that means for its pin and tasks. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
+import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { timestampOf } from "../../api/time.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import { addExtension } from "../resource-records.js";
+import { acceptsTasks } from "../scheduler/node-entry.js";
+import { stayingUser } from "../volumes/move-start.js";
+import { giveUpUnreachable } from "../volumes/pin-changes.js";
+import { heldBy, newPin, nodeNameOf, PINS } from "../volumes/records.js";
+import { liveUsers, restartElsewhere } from "../volumes/users.js";
+import { locked, unlocked } from "../volumes/volume-lock.js";
+import { noteRestored } from "./lineage.js";
+import { isReady } from "./restore-plan.js";
+import { isRestoring, RESTORES } from "./restore-records.js";
+
+export interface Moment {
+  readonly random: RandomBytes;
+  readonly nowMs: number;
+}
+
+/** Records a new restore, and locks its volume. */
+export function beginRestore(tx: Transaction, restore: VolumeRestore): void {
+  addExtension(tx, RESTORES.kind);
+  RESTORES.put(tx, restore);
+  const pin = PINS.get(tx, restore.volume) ?? newPin(restore.volume);
+  // A task that started meanwhile would create an empty volume, and what it wrote there would be put aside.
+  const isFrozen = pin.nodeId === "" && pin.copies.length === 0 && restore.fromNodeId === "";
+  PINS.put(tx, { ...locked(pin, "restore", restore.id), isFrozen: isFrozen || pin.isReleased });
+}
+
+/** Lists the tasks that use the volume and have not ended. */
+export function usersOf(read: StoreReader, restore: VolumeRestore): readonly Task[] {
+  return copyNodeIds(read, restore).flatMap((nodeId) => liveUsers(read, nodeId, [restore.volume]));
+}
+
+/** Whether a task counts as ended on the operator's word. That ends when its node is back, where it can be stopped. */
+export function isGivenUp(read: StoreReader, { lostNodeIds }: VolumeRestore, { nodeId }: Task): boolean {
+  return lostNodeIds.includes(nodeId) && !isReady(read.get("node", nodeId));
+}
+
+/** Takes a restore to another phase. Nothing is written when it has changed meanwhile, as when it was cancelled. */
+export function writeRestore(
+  tx: Transaction,
+  seen: VolumeRestore,
+  change: Pick<VolumeRestore, "phase"> & Partial<VolumeRestore>,
+  moment: Moment,
+): void {
+  if (RESTORES.get(tx, seen.id)?.phase !== seen.phase) return;
+  const error = isRestoring(seen) && change.phase !== Phase.FAILED ? obstacle(tx, seen, change.phase) : undefined;
+  const outcome = error === undefined ? change : { phase: Phase.FAILED, error };
+  const restore = { ...seen, ...outcome, since: timestampOf(moment.nowMs) };
+  const pin = PINS.get(tx, restore.volume);
+  RESTORES.put(tx, restore);
+  if (pin?.moveId !== restore.id) return;
+  if (restore.phase === Phase.STOPPING) {
+    PINS.put(tx, { ...pin, isFrozen: true });
+    stopUsers(tx, restore, moment);
+  } else if (restore.phase === Phase.SWITCHED) switchPin(tx, restore, pin, moment);
+  else if (restore.phase === Phase.FAILED) giveBack(tx, pin);
+}
+
+/** Tasks on a lost node are left alone until the switch, so that they run on if the restore fails and the node returns. */
+export function stopUsers(tx: Transaction, restore: VolumeRestore, { random, nowMs }: Moment): void {
+  for (const task of usersOf(tx, restore)) {
+    if (isGivenUp(tx, restore, task)) continue;
+    restartElsewhere(tx, task.id, `its volume ${restore.volume} is being restored`, random, nowMs);
+  }
+}
+
+function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, moment: Moment): void {
+  const { volume, source, target, snapshot, nodeId, lostNodeIds, oldCopies } = restore;
+  stopUsers(tx, restore, moment);
+  const lost = usersOf(tx, restore).filter((task) => isGivenUp(tx, restore, task));
+  giveUpUnreachable(tx, lost, { name: volume, ...moment });
+  const left = [...new Set([...lostNodeIds, ...pin.copies.map((copy) => copy.nodeId)])]
+    .filter((id) => id !== nodeId && tx.get("node", id) && !oldCopies.some((copy) => copy.nodeId === id))
+    .map((id) => ({ nodeId: id, nodeName: nodeNameOf(tx, id), isRenamed: false }));
+  RESTORES.put(tx, { ...restore, oldCopies: [...oldCopies, ...left] });
+  PINS.put(tx, { ...unlocked(heldBy(pin, tx, nodeId)), hasData: true });
+  if (source === volume) noteRestored(tx, volume, target, snapshot!);
+}
+
+function giveBack(tx: Transaction, pin: VolumePin): void {
+  const { nodeId, isReleased, copies, serviceIds, spreadServices } = pin;
+  const isBlank = nodeId === "" && !isReleased && copies.length + serviceIds.length + spreadServices.length === 0;
+  if (isBlank) PINS.remove(tx, pin.name);
+  else PINS.put(tx, unlocked(pin));
+}
+
+function copyNodeIds(read: StoreReader, { volume, nodeId, fromNodeId }: VolumeRestore): readonly string[] {
+  const pin = PINS.get(read, volume);
+  const nodeIds = [nodeId, fromNodeId, pin?.nodeId ?? "", ...(pin?.copies ?? []).map((copy) => copy.nodeId)];
+  return [...new Set(nodeIds)].filter((id) => id !== "");
+}
+
+/** Checks again what may have changed since the restore began. @returns why it must not enter a phase */
+function obstacle(read: StoreReader, restore: VolumeRestore, phase: Phase): string | undefined {
+  const { id, volume, nodeId, nodeName, fromNodeId } = restore;
+  if (PINS.get(read, volume)?.moveId !== id) return `the pin of volume ${volume} was changed`;
+  const node = read.get("node", nodeId);
+  if (!node) return `node ${nodeName} was removed`;
+  if (phase === Phase.SWITCHED) return undefined;
+  if (nodeId !== fromNodeId && !acceptsTasks(node)) return `node ${nodeName} no longer accepts tasks`;
+  return copyNodeIds(read, restore)
+    .map((one) => stayingUser(read, one, [volume]))
+    .find((problem) => problem !== undefined);
+}

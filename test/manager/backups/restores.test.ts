@@ -1,0 +1,299 @@
+/** Tests the leader's side of restores: the choice of a node, consent, the order of steps, failures and changes of leader. */
+import { status } from "@grpc/grpc-js";
+import test, { type ExecutionContext } from "ava";
+import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { ResticService, ResticStepResponse } from "../../../src/api/generated/tswarm/v1/restic.js";
+import {
+  VolumeRestore_Phase as Phase,
+  type RestoreStepRequest,
+  RestoreStepResponse,
+  StartRestoreRequest,
+} from "../../../src/api/generated/tswarm/v1/restores.js";
+import type { TransferStepRequest } from "../../../src/api/generated/tswarm/v1/volume_transfer.js";
+import { NodeVolume, VolumeAccessService } from "../../../src/api/generated/tswarm/v1/volumes.js";
+import type { NodeCaller } from "../../../src/manager/access/own-call.js";
+import { TARGETS } from "../../../src/manager/backups/records.js";
+import { LeaderRestores } from "../../../src/manager/backups/restore-service.js";
+import { addExtension } from "../../../src/manager/resource-records.js";
+import { StatusError } from "../../../src/rpc/status-error.js";
+import { seededBytes } from "../manual-clock.js";
+import { on, VolumeWorld, type Wish } from "../volumes/volume-world.js";
+
+type Step = NonNullable<(RestoreStepRequest | TransferStepRequest)["step"]>;
+type Request = Partial<StartRestoreRequest>;
+
+/** Adds restores to a world. Its one backup has the row "saved". */
+class Restores {
+  /** Each step with its node, and the number of tasks of db that ran then. */
+  readonly steps: string[] = [];
+  /** The steps that get an error. */
+  readonly failing = new Map<string, status>();
+  leader!: LeaderRestores;
+  #terms = 0;
+
+  private constructor(readonly world: VolumeWorld) {}
+
+  /** @param wish the service db, on a volume of node a; undefined for a cluster without either */
+  static async of(t: ExecutionContext, wish: Wish | undefined): Promise<Restores> {
+    const world = await VolumeWorld.of(t);
+    await world.store.update((tx) => {
+      const spec = { annotations: { name: "key" }, data: Buffer.from("k".repeat(32)) };
+      tx.create("secret", Secret.fromPartial({ id: "key", spec }));
+      addExtension(tx, TARGETS.kind);
+      TARGETS.put(tx, BackupTarget.fromPartial({ name: "nas", repository: "/nas", passwordSecret: "key" }));
+    });
+    if (wish) {
+      world.put("a");
+      await world.deploy("db", wish);
+    }
+    const restores = new Restores(world);
+    await restores.beginTerm();
+    t.teardown(() => restores.leader.stop());
+    return restores;
+  }
+
+  async beginTerm(): Promise<void> {
+    await this.leader?.stop();
+    const { store, logged } = this.world;
+    const caller = { ask: (method, request) => this.#answer(method.path, request as never) } as NodeCaller;
+    const random = seededBytes(100 + this.#terms++);
+    this.leader = new LeaderRestores({ store, caller, random, nodeId: "c", log: (line) => void logged.push(line) });
+    this.leader.start();
+  }
+
+  ask(request: Request) {
+    return this.leader.startRestore(StartRestoreRequest.fromPartial({ volume: "data", ...request }));
+  }
+
+  /** Starts a restore, and lets a second pass. @returns a function that reads its record */
+  async start(request: Request = {}) {
+    const { id } = (await this.ask({ isConfirmed: true, ...request })).restore!;
+    await this.world.pass(1000);
+    return () => this.leader.getRestore({ id }).restore!;
+  }
+
+  /** Lists the volumes of all nodes, each with its first row. */
+  copies(): readonly string[] {
+    return [...this.world.disks].flatMap(([node, disk]) =>
+      [...disk].map(([name, { rows }]) => `${node} ${name.replace(/-\d+$/, "")} ${rows[0]}`).sort(),
+    );
+  }
+
+  async #answer(path: string, request: { nodeId: string; name: string; volume: string; step: Step }): Promise<unknown> {
+    const { world } = this;
+    const { nodeId, name, volume, step } = request;
+    if (world.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
+    const disk = world.disks.get(nodeId)!;
+    if (path === VolumeAccessService.list.path) {
+      return { volumes: disk.has(name) ? [NodeVolume.fromPartial({ ...disk.get(name), name })] : [], problem: "" };
+    }
+    if (path === ResticService.step.path) {
+      return ResticStepResponse.fromPartial({ isDone: true, snapshots: [{ id: "0a1b2c3d", time: { seconds: 1 } }] });
+    }
+    const code = this.failing.get(step.$case);
+    if (code !== undefined) throw new StatusError(code, "no luck");
+    this.steps.push(`${step.$case} on ${nodeId}, ${world.running("db").length}`);
+    const hasOldCopy = disk.has(volume);
+    const rename = (from: string, to: string) => disk.has(from) && disk.set(to, disk.get(from)!).delete(from);
+    if (step.$case === "fill") world.put(nodeId, "staged", { rows: ["saved"] });
+    if (step.$case === "switch" || step.$case === "retire") rename(volume, step.value.oldCopyName);
+    if (step.$case === "switch") rename("staged", volume);
+    if (step.$case === "discard") disk.delete("staged");
+    return RestoreStepResponse.fromPartial({ isDone: true, hasOldCopy });
+  }
+}
+
+const TWO: Wish = { volumes: ["data", "logs"] };
+const REPLACES = /^the backup replaces volume data on node a,/;
+const MAY_WRITE = /^node a is unreachable.*make sure that the host is off$/;
+
+interface PlanCase {
+  readonly wish?: Wish;
+  readonly before?: (world: VolumeWorld) => unknown;
+  readonly request?: Request;
+  readonly node?: string;
+  readonly risk?: RegExp;
+  readonly warning?: RegExp;
+  readonly refusal?: RegExp;
+}
+
+const PLANS: Readonly<Record<string, PlanCase>> = {
+  "goes to the holder, with consent": { node: "a", risk: REPLACES },
+  "goes to a drained holder": { before: (world) => world.setNode("a", "drained"), node: "a", risk: REPLACES },
+  "leaves a holder that is down, with consent": {
+    before: (world) => world.setNode("a", "down"),
+    ...{ node: "b", risk: MAY_WRITE },
+  },
+  "needs no consent after the holder's removal": { before: (world) => world.removeNode("a"), node: "b" },
+  "needs none on a holder that has lost the volume": { before: (world) => world.disks.get("a")!.clear(), node: "a" },
+  "chooses a node that suits the service": {
+    wish: { task: { placement: { constraints: ["node.hostname!=b"] } } },
+    ...{ before: (world) => world.removeNode("a"), node: "c" },
+  },
+  "warns of the service's other volumes": {
+    ...{ wish: TWO, before: (world) => world.removeNode("a"), node: "b" },
+    warning: /also need volume logs, which is on node a: .*"tsctl volume restore logs --to b"$/,
+  },
+  "into a new volume needs no consent": { request: { newName: "copy" }, node: "a" },
+  "into a volume that exists is refused": { wish: TWO, request: { newName: "logs" }, refusal: /logs already exists/ },
+  "is refused on a node that cannot run the service": {
+    ...{ wish: { task: on("a") }, request: { nodeId: "b" } },
+    refusal: /cannot be restored: node b cannot run service db/,
+  },
+  "is refused on a node that is down": {
+    ...{ before: (world) => world.setNode("b", "down"), request: { nodeId: "b" } },
+    refusal: /node b is not ready$/,
+  },
+  "is refused for a volume with options": {
+    wish: { volumes: [{ source: "data", volumeOptions: { driverConfig: { options: { o: "bind" } } } }] },
+    refusal: /has driver options: restore into a new volume with --as/,
+  },
+  "is refused under a task that would not stop": {
+    before: (world) => world.deploy("agent", { mode: { $case: "global", value: {} } }),
+    refusal: /service agent uses volume data and would not follow it/,
+  },
+};
+
+for (const [title, { wish = {}, before, request = {}, node, risk, warning, refusal }] of Object.entries(PLANS)) {
+  test(`a restore ${title}`, async (t) => {
+    const restores = await Restores.of(t, wish);
+    await before?.(restores.world);
+    if (refusal) return void (await t.throwsAsync(restores.ask(request), { message: refusal }));
+    const { restore, risks, warnings } = await restores.ask(request);
+    t.deepEqual([restore!.nodeId, restore!.id === ""], [node, risk !== undefined]);
+    t.regex(risks.join(), risk ?? /^$/);
+    t.regex(warnings.join(), warning ?? /^$/);
+  });
+}
+
+test("the volume is filled while the service runs, and switched when all users have ended", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { world } = restores;
+  world.slow.add(world.running("db")[0]!.id);
+  const record = await restores.start();
+  t.is(record().phase, Phase.STOPPING);
+  t.regex(world.reason("db")!, /^volume data is being restored/);
+  await t.throwsAsync(world.volumes.pins.startMove({ name: "data", toNodeId: "b" }), { message: /being restored/ });
+  t.is((await restores.ask({})).restore!.id, record().id, "the same command follows the same restore");
+  world.slow.clear();
+  await world.pass(1000);
+  t.deepEqual(restores.steps.slice(0, 3), ["begin on a, 1", "fill on a, 1", "switch on a, 0"]);
+  t.deepEqual(restores.copies(), ["a data saved", "a data.before-restore old"]);
+  t.deepEqual([record().phase, world.nodesOf("db")], [Phase.DONE, ["a"]]);
+});
+
+test("the former holder keeps its copy under another name", async (t) => {
+  const restores = await Restores.of(t, {});
+  await restores.start({ nodeId: "b" });
+  t.deepEqual(
+    [restores.copies(), restores.world.nodesOf("db")],
+    [["a data.before-restore old", "b data saved"], ["b"]],
+  );
+});
+
+test("a lost node's task is given up only by the switch, and its copy stays unused", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { world } = restores;
+  const [task] = world.running("db");
+  await world.setNode("a", "down");
+  restores.failing.set("switch", status.FAILED_PRECONDITION);
+  await restores.start();
+  t.deepEqual(world.running("db"), [task]);
+  restores.failing.clear();
+  t.deepEqual((await restores.start())().oldCopies, [{ nodeId: "a", nodeName: "a", isRenamed: false }]);
+  await world.setNode("a", "up");
+  await world.deploy("db", { image: "two" });
+  await world.pass(20_000);
+  t.deepEqual([restores.copies(), world.nodesOf("db")], [["a data old", "b data saved"], ["b"]]);
+});
+
+test("a holder that goes down meanwhile fails the restore, since nobody has said that it is off", async (t) => {
+  const restores = await Restores.of(t, {});
+  restores.failing.set("fill", status.UNAVAILABLE);
+  const record = await restores.start({ nodeId: "b" });
+  await restores.world.setNode("a", "down");
+  restores.failing.clear();
+  await restores.world.pass(1000);
+  t.regex(record().error, /^node a went down, and task .* may still run there/);
+  t.deepEqual(restores.copies(), ["a data old"]);
+});
+
+test("the second volume of a service follows the first", async (t) => {
+  const restores = await Restores.of(t, TWO);
+  await restores.world.removeNode("a");
+  await restores.start({ nodeId: "c" });
+  await restores.start({ volume: "logs" });
+  t.deepEqual(restores.world.nodesOf("db"), ["c"]);
+});
+
+test("in a new cluster, a service that is deployed meanwhile waits for the data", async (t) => {
+  const restores = await Restores.of(t, undefined);
+  restores.failing.set("fill", status.UNAVAILABLE);
+  await restores.start({ nodeId: "b" });
+  await restores.world.deploy("db");
+  t.regex(restores.world.reason("db")!, /^volume data is being restored/);
+  restores.failing.clear();
+  await restores.world.pass(1000);
+  t.deepEqual([restores.copies(), restores.world.nodesOf("db")], [["b data saved"], ["b"]]);
+});
+
+test("a restore into a new volume stops no task, and leaves no pin when it fails", async (t) => {
+  const restores = await Restores.of(t, {});
+  const tasks = restores.world.running("db");
+  await restores.start({ newName: "copy" });
+  restores.failing.set("fill", status.FAILED_PRECONDITION);
+  await restores.start({ newName: "other" });
+  t.deepEqual(restores.copies(), ["a copy saved", "a data old"]);
+  t.deepEqual([restores.world.running("db"), restores.world.pin("other")], [tasks, undefined]);
+});
+
+for (const step of ["fill", "switch"]) {
+  for (const code of [status.FAILED_PRECONDITION, status.UNAVAILABLE]) {
+    test(`the service runs on its old copy after ${status[code]} in ${step}`, async (t) => {
+      const restores = await Restores.of(t, {});
+      restores.failing.set(step, code);
+      const record = await restores.start({ nodeId: "b" });
+      await restores.world.pass(21_000);
+      t.like(record(), { phase: Phase.ABANDONED, error: "node b: no luck" });
+      t.deepEqual([restores.copies(), restores.world.nodesOf("db")], [["a data old"], ["a"]]);
+    });
+  }
+
+  test(`a new leader continues in ${step}`, async (t) => {
+    const restores = await Restores.of(t, {});
+    restores.failing.set(step, status.UNAVAILABLE);
+    const record = await restores.start();
+    await restores.world.beginTerm();
+    await restores.beginTerm();
+    restores.failing.clear();
+    await restores.world.pass(1000);
+    t.deepEqual([record().phase, restores.world.nodesOf("db")], [Phase.DONE, ["a"]]);
+  });
+}
+
+test("a cancelled restore lets the service run on its old copy", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { world } = restores;
+  world.slow.add(world.running("db")[0]!.id);
+  await restores.start();
+  await restores.leader.cancelRestore({ volume: "data" });
+  world.slow.clear();
+  await world.pass(1000);
+  t.deepEqual([restores.copies(), world.nodesOf("db")], [["a data old"], ["a"]]);
+  await t.throwsAsync(restores.leader.cancelRestore({ volume: "data" }), { message: /is not being restored/ });
+});
+
+test("a holder that fails during its switch is waited for, until the operator gives it up", async (t) => {
+  const restores = await Restores.of(t, {});
+  restores.failing.set("switch", status.UNAVAILABLE);
+  const record = await restores.start();
+  await t.throwsAsync(restores.leader.cancelRestore({ volume: "data" }), { message: /too late/ });
+  await restores.world.setNode("a", "down");
+  await restores.world.pass(30_000);
+  t.is(record().phase, Phase.SWITCHING);
+  await restores.leader.cancelRestore({ volume: "data" });
+  restores.failing.clear();
+  await restores.start();
+  t.deepEqual(restores.world.nodesOf("db"), ["b"]);
+});
