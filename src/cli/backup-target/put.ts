@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
 import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { DEFAULT_KEEP } from "../../model/backups/labels.js";
+import { FILE_PURPOSES } from "../../model/backups/repository-settings.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -89,11 +91,18 @@ function addTargetFlags(command: Command): Command {
     .option("--repository <location>", "Location of the repositories, in restic's syntax")
     .option("--password-secret <secret>", "Secret with the recovery key")
     .option("--env-secret <secret>", "Secret with NAME=value lines for restic's environment")
-    .option("--file-secret <purpose=secret>", "Give restic a secret as a file (repeatable)", repeated)
+    .option(
+      "--file-secret <purpose=secret>",
+      `Give restic a secret as one of these files: ${Object.keys(FILE_PURPOSES).join(", ")} (repeatable)`,
+      repeated,
+    )
     .option("-o, --option <key=value>", "Set an extended option of restic (repeatable)", repeated)
     .option("--cluster-schedule <cron>", "When to back up the cluster's state (default: never)")
     .option("--time-zone <zone>", "Time zone of that schedule (default: UTC)")
-    .option("--cluster-keep <rules>", "Which backups of the cluster's state to keep");
+    .option(
+      "--cluster-keep <rules>",
+      `Which backups of the cluster's state to keep, or all (default: ${DEFAULT_KEEP})`,
+    );
 }
 
 /** Defines `tsctl backup-target create` and its flags. */

@@ -8,11 +8,14 @@ import { formatRoughSize } from "../values/amount.js";
 
 /** How often a file or a pipe gets a line while a phase goes on. */
 const LOG_EVERY_MS = 10_000;
+/** Every run waits for a moment before its final pass, which is not worth a line. */
+const BRIEF_WAIT_MS = 2000;
 
 /** Gives each phase a line, which a screen redraws while the phase lasts. */
 export class RunDisplay {
   readonly #terminal: Terminal;
   #phase: Phase | undefined;
+  #waitsSinceMs: number | undefined;
   #screen: Redraw | undefined;
   #loggedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -23,6 +26,10 @@ export class RunDisplay {
   /** @param services names those that are stopped for the final pass */
   show(run: BackupRun, progress: ResticProgress | undefined, services: string): void {
     const terminal = this.#terminal;
+    if (run.phase === Phase.COPYING && run.prepared) {
+      this.#waitsSinceMs ??= terminal.now();
+      if (terminal.now() - this.#waitsSinceMs < BRIEF_WAIT_MS) return;
+    }
     if (this.#phase !== run.phase) {
       this.#phase = run.phase;
       this.#screen = terminal.isScreen ? new Redraw(terminal) : undefined;

@@ -3,11 +3,11 @@ import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import { requireBackups } from "../../client/backups/calls.js";
-import { type BackupSubject, consistencyText, shortSnapshotId } from "../../client/backups/wording.js";
+import { type BackupSubject, consistencyText, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { addListFlags, printList } from "../render/list.js";
+import { addListFlags, printList, printRemarks } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { formatRoughSize } from "../values/amount.js";
 
@@ -30,6 +30,8 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
     ],
     json: (snapshot) => snapshotJson({ ...subject, target }, snapshot),
   });
+  // A name with a typing error has no repository, which is not an error: the volume need not exist.
+  if (snapshots.length === 0) printRemarks(invocation, [`${subjectText(subject)} has no backups on ${target}`], "");
   return undefined;
 }
 

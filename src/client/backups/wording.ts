@@ -5,7 +5,7 @@ import {
   BackupRun_Phase as Phase,
 } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
-import { timestampMs, utcText } from "../../api/time.js";
+import { compareTimes, timestampMs, utcText } from "../../api/time.js";
 import { backupState, hasRunEnded } from "../../model/backups/health.js";
 import { tsctl } from "../diagnosis/wording.js";
 import type { KnownVolume } from "../volumes/volume-states.js";
@@ -34,9 +34,18 @@ export function backupCommand({ volume, target }: BackupSubject): string {
   return volume === "" ? tsctl("backup --target", target) : tsctl("volume backup", volume);
 }
 
-/** Returns the statuses of volumes, by their names. */
+/** Returns the flag without which a command might mean another target than that of a volume's status. */
+function targetFlag({ volume, target, schedule }: BackupStatus): string {
+  return volume !== "" && schedule === "" ? ` --target ${target}` : "";
+}
+
+/** Returns one status for each volume, by its name. Of several targets, that with a problem counts, or else that with the newest backup. */
 export function volumeStatuses(overview: BackupOverview | undefined): ReadonlyMap<string, BackupStatus> {
-  return new Map(overview?.statuses.flatMap((status) => (status.volume === "" ? [] : [[status.volume, status]])));
+  const hasTrouble = (status: BackupStatus) => Number(backupTrouble(status) !== undefined);
+  const ranked = (overview?.statuses ?? [])
+    .filter(({ volume }) => volume !== "")
+    .sort((a, b) => hasTrouble(a) - hasTrouble(b) || compareTimes(a.last?.time, b.last?.time));
+  return new Map(ranked.map((status) => [status.volume, status]));
 }
 
 /** Returns the status of a copy of a volume. Where the volume is pinned, its other copies are not backed up. */
@@ -62,7 +71,7 @@ export function backupTrouble(status: BackupStatus): BackupTrouble | undefined {
   const state = backupState(status);
   const kept = last ? `the last backup is from ${utcText(timestampMs(last.time))}` : "there is no backup yet";
   const inspect = volume === "" ? tsctl("backup-target inspect", target) : tsctl("volume inspect", volume);
-  const [command, sinceMs] = [backupCommand(status), timestampMs(run?.since) || undefined];
+  const [command, sinceMs] = [backupCommand(status) + targetFlag(status), timestampMs(run?.since) || undefined];
   if (state === "invalid") {
     return { kind: state, summary: "it is not backed up", cause: status.problem, command: inspect, sinceMs: undefined };
   }
@@ -83,5 +92,5 @@ export function restoreCommand(status: BackupStatus | undefined): string | undef
   if (!status?.last) return undefined;
   // A dump is a file for the program to load, so it cannot take the volume's place.
   const as = status.last.consistency === Consistency.CONSISTENCY_DUMP ? ` --as ${status.volume}-dump` : "";
-  return `${tsctl("volume restore", status.volume)}${as} --to NODE`;
+  return `${tsctl("volume restore", status.volume)}${targetFlag(status)}${as} --to NODE`;
 }

@@ -1,7 +1,7 @@
 /** Finds backups that fail, are overdue or keep services stopped, and says what a backup can bring back. This module is pure. */
 import { type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
-import { humanDuration, timestampMs, utcText } from "../../api/time.js";
+import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/time.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand } from "../backups/wording.js";
@@ -24,7 +24,7 @@ const OF_CLUSTER: Readonly<Record<BackupTrouble["kind"], string>> = {
 
 /** Tells whether a problem is one of backups from which no task suffers. */
 export function isBackupWarning({ key, severity }: Problem): boolean {
-  return severity === "warning" && /^backup\/|^volume\/.*\/backup$/.test(key);
+  return severity === "warning" && /^(volume\/[^/]+\/)?backup\//.test(key);
 }
 
 /** Returns the cluster's problems with backups. The same trouble of many volumes on one target is one problem. */
@@ -63,7 +63,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
   const { volume, target, run } = status;
   const affected = status.serviceIds.flatMap((id) => snapshot.services.get(id) ?? []).map(serviceSubject);
   const about = {
-    key: volume === "" ? `backup/${target}` : `volume/${volume}/backup`,
+    key: volume === "" ? `backup/${target}` : `volume/${volume}/backup/${target}`,
     subject: volume === "" ? CLUSTER : ({ kind: "volume", id: volume, name: volume } as const),
     affected,
   };
@@ -111,7 +111,9 @@ export function restoreAdvice(
   snapshot: ClusterSnapshot,
   volume: string | undefined,
 ): { readonly command: string; readonly backup: string } | undefined {
-  const status = snapshot.backups?.statuses.find((one) => one.volume === volume);
+  const status = snapshot.backups?.statuses
+    .filter((one) => one.volume === volume)
+    .sort((a, b) => compareTimes(b.last?.time, a.last?.time))[0];
   const command = restoreCommand(status);
   if (!status?.last || !command) return undefined;
   const kind = status.last.consistency === Consistency.CONSISTENCY_DUMP ? "dump" : "backup";

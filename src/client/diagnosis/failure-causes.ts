@@ -22,6 +22,7 @@ import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import { containerOf } from "../../model/workload.js";
 import { createdMs, serviceName } from "../objects.js";
+import { restoreAdvice } from "./backup-problems.js";
 import { type Cause, changedMs, engineProblem, errorText, type ServiceCase } from "./facts.js";
 import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
 
@@ -97,6 +98,8 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
     const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
+  const restore = restoreAdvice(snapshot, /\bvolume (\S+) is missing\b/.exec(err)?.[1]);
+  if (restore) return { text: `${text}; ${restore.backup} can be restored`, command: restore.command };
   const rollBack = rollBackCommand(the);
   if (err.includes("registry access denied") && !err.includes("check the image name")) {
     return { text, command: tsctl("service update --with-registry-auth", name) };

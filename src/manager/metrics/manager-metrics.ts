@@ -7,8 +7,10 @@ import { Exposition } from "../../model/metrics/exposition.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { Store } from "../../store/store.js";
+import { backupOverview } from "../backups/overview.js";
 import { subnetSources } from "../bootstrap.js";
 import { addAddresses } from "./address-series.js";
+import { addBackups } from "./backup-series.js";
 import { addNodes, addServices } from "./cluster-series.js";
 import { addIngress } from "./ingress-series.js";
 import { addProcess, addRaft } from "./own-series.js";
@@ -49,6 +51,7 @@ export class ManagerMetrics {
       addServices(page, read, counters.tasks);
       addNodes(page, read);
       addAddresses(page, read, subnetSources(store));
+      addBackups(page, backupOverview(read, store.clock.now()));
       if (ingress) addIngress(page, ingress, read, Date.now());
     });
   }

@@ -1,6 +1,7 @@
 /** Tests what each state of backups looks like in `why`, `doctor`, lists, the dashboard and the metrics. */
 import test from "ava";
 import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { type BackupStatus, BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
@@ -18,7 +19,7 @@ import { addBackups } from "../../../src/manager/metrics/backup-series.js";
 import { strandedReason } from "../../../src/manager/volumes/reasons.js";
 import { Exposition } from "../../../src/model/metrics/exposition.js";
 import { FAILED, overview, run, SNAPSHOT, status } from "./sample-backups.js";
-import { ago, DOWN, NOW_MS, node, pending, service, task } from "./sample-cluster.js";
+import { ago, DOWN, NOW_MS, node, pending, restarting, service, task } from "./sample-cluster.js";
 
 const H1 = node("h1");
 const DB = service("db");
@@ -105,6 +106,12 @@ test("the cluster's state has a problem of its own, and many volumes on one targ
   t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
 });
 
+test("of a volume's targets, that with a problem is shown, and commands name one that is not its schedule's", (t) => {
+  const snapshot = cluster([status({ ...FAILED, target: "nas", schedule: "", last: undefined }), status()]);
+  t.regex(lines(snapshot).join("\n"), /^warning data .* \| tsctl volume backup data --target nas$/);
+  t.is(volumesData(snapshot, undefined, { view: "volumes" }).page.rows[0]?.backup?.target, "nas");
+});
+
 test("a service that is stopped for the final pass has no problem, until that takes minutes", (t) => {
   const waiting = pending(DB, "volume data is being backed up: the task starts when the last changes are copied");
   const stopped = (seconds: number) =>
@@ -133,6 +140,12 @@ test("a volume on a lost node is restored, if it has a backup", (t) => {
   const dump = { last: { ...SNAPSHOT, consistency: Consistency.CONSISTENCY_DUMP } };
   t.regex(lost(undefined, dump), /its dump of .* \| tsctl volume restore data --as data-dump --to NODE$/);
   t.regex(lost(undefined, { last: undefined }), /\| tsctl volume inspect data$/);
+});
+
+test("a volume that its node no longer has is restored", (t) => {
+  const tasks = restarting(DB, "volume data is missing on this node: restore it", TaskState.REJECTED);
+  const snapshot = snapshotOf({ nodes: [H1], services: [DB], tasks, backups: overview(status()) });
+  t.regex(lines(snapshot).join("\n"), /can be restored \| tsctl volume restore data --to NODE$/);
 });
 
 test("doctor misses restic only where backups may need it, and notes a state without a schedule", (t) => {

@@ -47,10 +47,10 @@ function backupColumns<Row>(backupOf: (row: Row) => BackupRow | undefined): read
   ];
 }
 
-/** The backups take the room of the driver. */
+/** The backups take the room of the driver, and on a narrow screen that of the size. */
 const WITH_BACKUPS = [
   ...COLUMNS.filter(({ title }) => title !== "Driver").map((column) =>
-    column.width ? { ...column, width: "12%" } : column,
+    column.width ? { ...column, width: "12%", optional: column.optional || column.numeric === true } : column,
   ),
   ...backupColumns<VolumeRow>(({ backup }) => backup),
 ];

@@ -1,0 +1,60 @@
+/** Uses the commands and views of backups as a new user does, on a real node with restic. */
+import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import test from "ava";
+import { BUILD } from "../../scripts/fabric/programs.js";
+import { withCluster } from "../cluster/with-cluster.js";
+import { launchBrowser, openLink, openSection } from "../dashboard/browser/browser.js";
+
+const METRICS = "127.0.0.1:9323";
+
+test("a backup that succeeds, and one that fails, show in the commands, the metrics and the dashboard", async (t) => {
+  await withCluster(t, "bc", { hosts: ["host1"], daemonArguments: ["--metrics-addr", METRICS] }, async (cluster) => {
+    const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more]);
+    const outcome = (line: string) => cluster.outcome(line.split(" "));
+    const [key, folder] = [join(cluster.directory, "recovery.key"), join(cluster.directory, "nas")];
+    writeFileSync(key, randomBytes(32).toString("hex"));
+    mkdirSync(folder);
+    tsctl("secret create key", key);
+    tsctl("backup-target create nas --password-secret key --cluster-schedule @yearly --repository", folder);
+    const mount = "--mount source=data,target=/mnt --label tswarm.backup.schedule=@yearly";
+    tsctl(`service create --name db ${mount} -- sh -c`, "date >/mnt/started; exec sleep 1000000");
+
+    const { status, stdout, stderr } = outcome("volume backup data");
+    t.is(status, 0, stderr);
+    t.regex(stderr, /^backing up volume data on host1 to nas\n(.*\n)* {2}db runs again/);
+    t.is(tsctl("volume backups data -q"), stdout);
+    const ofState = tsctl("backup --target nas");
+    t.true(tsctl("backup-target backups -q").startsWith(ofState));
+    t.regex(tsctl("volume ls"), /^local +data .* pinned +.* ago$/m);
+
+    renameSync(folder, `${folder}.unmounted`);
+    t.is(outcome("volume backup data").status, 1);
+    t.regex(tsctl("volume ls"), /^local +data .* pinned +failed$/m);
+    t.regex(tsctl("why"), /^Warning.*: volume data: its backup has failed$/m);
+    t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), /volume backup data .*state.new=failed/);
+    const metrics = cluster.run("host1", ["curl", "--silent", "--noproxy", "*", `http://${METRICS}/metrics`]);
+    t.regex(metrics, /^tswarm_backup_failed\{volume="data",target="nas"\} 1$/m);
+    t.regex(metrics, /^tswarm_backup_failed\{volume="",target="nas"\} 0$/m);
+
+    const command = [join(BUILD, "src/cli/main.js"), "-s", cluster.socket, "dashboard", "--read-only"];
+    const server = spawn(process.execPath, command, { stdio: ["ignore", "pipe", "ignore"] });
+    t.teardown(() => void server.kill());
+    const [link] = (await once(createInterface(server.stdout), "line")) as [string];
+    const browser = await launchBrowser();
+    t.teardown(() => browser.close());
+    const { page, complaints } = await openLink(browser, link);
+    await page.getByRole("heading", { name: "data: its backup has failed" }).waitFor();
+    await openSection(page, "Volumes");
+    const failure = page.getByRole("main").getByText("Its backup has failed");
+    await failure.waitFor();
+    renameSync(`${folder}.unmounted`, folder);
+    tsctl("volume backup data");
+    await failure.waitFor({ state: "detached" });
+    t.deepEqual(complaints, []);
+  });
+});
