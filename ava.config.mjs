@@ -21,7 +21,10 @@ const SERIES = {
     "volume-upgrade",
   ]
     .map((name) => `build/test/cluster/${name}.test.js`)
-    .concat("build/test/{backups,deployments,https,interop,monitoring}/*.test.js", "build/test/packaging/lifecycle.test.js"),
+    .concat(
+      "build/test/{backups,deployments,https,interop,monitoring}/*.test.js",
+      "build/test/packaging/lifecycle.test.js",
+    ),
   systems: ["build/test/systems/**/*.test.js"],
   engines: ["build/test/{docker-tools,interop-kernel}/*.test.js"],
 };
@@ -32,6 +35,7 @@ const DEEPER = [
   "agent/gossip/{swim/simulation,networkdb/simulation,wire/codec}",
   "cluster/database",
   "daemon/flows",
+  "manager/schedules/simulation",
   "native-bindings/*/{codec,message,mutation}",
   "overlay/{crash,plan-convergence}",
   "raft/core/exploration",

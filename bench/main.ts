@@ -23,6 +23,7 @@ const GROUPS = [
   "allocator",
   "scheduler",
   "pinned-scheduling",
+  "schedules",
   "dispatcher",
   "process-tasks",
   "failover",

@@ -3,7 +3,13 @@
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
-import { type DockerLimit, networkLimits, newServiceLimits, serviceLimits } from "../model/docker-limits.js";
+import {
+  cronjobLimits,
+  type DockerLimit,
+  networkLimits,
+  newServiceLimits,
+  serviceLimits,
+} from "../model/docker-limits.js";
 import { isDockerNode } from "../model/labels/node-labels.js";
 import { hostnamesText } from "../model/load-balancing.js";
 import { failedPrecondition } from "../rpc/status-error.js";
@@ -53,7 +59,12 @@ export function checkDockerManager(read: StoreReader, node: Node): void {
 
 function* harmfulUses(read: StoreReader): Iterable<string> {
   const objects = [
-    ...read.all("service").map(({ spec }) => [`service ${spec?.annotations?.name}`, serviceLimits(spec)] as const),
+    ...read
+      .all("service")
+      .map(
+        (one) =>
+          [`service ${one.spec?.annotations?.name}`, [...serviceLimits(one.spec), ...cronjobLimits(one)]] as const,
+      ),
     ...read.all("network").map((one) => [`network ${one.spec?.annotations?.name}`, networkLimits(one)] as const),
   ];
   for (const [object, limits] of objects) {

@@ -13,6 +13,7 @@ import { type Feature, hasFeature, isDockerNode } from "../model/labels/node-lab
 import { ALGORITHM_LABEL, algorithmOf, driverChoiceOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, stepsOf } from "../model/pre-start.js";
 import { PUBLISH_LABEL, restrictsPorts } from "../model/publish-label.js";
+import { runsOnSchedule } from "../model/schedules/labels.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
 import { failedPrecondition } from "../rpc/status-error.js";
@@ -69,6 +70,7 @@ export function checkPromotion(read: StoreReader, node: Node): void {
     (ignoresIngress ? "the ingress" : undefined) ??
     (knowsPins(node) ? undefined : useOfPins(read)) ??
     (hasFeature(node.description, "backups") ? undefined : useOfBackups(read)) ??
+    (hasFeature(node.description, "schedules") ? undefined : useOfSchedules(read)) ??
     (hasFeature(node.description, "pre-start") ? undefined : useOfSteps(read)) ??
     (hasFeature(node.description, "publish-address") ? undefined : useOfPublishLabel(read)) ??
     (hasFeature(node.description, "http-routes") ? undefined : useOfRoutes(read)) ??
@@ -92,6 +94,11 @@ function useOfBackups(read: StoreReader): string | undefined {
   if (target) return `the backups to target ${target.name}`;
   const service = read.all("service").find(({ spec }) => usesBackupLabels(spec));
   return service && `the backups of service ${serviceName(service)}`;
+}
+
+function useOfSchedules(read: StoreReader): string | undefined {
+  const service = read.all("service").find(runsOnSchedule);
+  return service && `the schedule of service ${serviceName(service)}`;
 }
 
 function useOfSteps(read: StoreReader): string | undefined {

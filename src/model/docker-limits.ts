@@ -3,7 +3,7 @@
  * read this one list. The module is pure.
  */
 
-import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Network, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
 import { usesBackupLabels } from "./backups/labels.js";
@@ -23,6 +23,7 @@ import { algorithmOf, driverChoiceOf } from "./load-balancing.js";
 import { encryptionOf } from "./network-encryption.js";
 import { PRE_START_LABEL, stepsOf } from "./pre-start.js";
 import { PUBLISH_LABEL, restrictsPorts } from "./publish-label.js";
+import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL } from "./schedules/labels.js";
 import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "./service-traffic.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting, slotUser, volumeBinding, volumeUses } from "./volume-use.js";
 import { containerOf, runtimeName } from "./workload.js";
@@ -57,6 +58,12 @@ const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker o
 /** Lists the limits of a service itself; its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
   return [...ofTask(spec?.task), ...ofLabels(spec), ...ofPlacement(spec)];
+}
+
+/** Lists the limit of a service that is scheduled by the labels of swarm-cronjob, which its specification does not tell. */
+export function cronjobLimits(service: Service): readonly DockerLimit[] {
+  if (!runsOnSchedule(service) || hasSchedule(service.spec)) return [];
+  return [harmful("manager", "the switch for swarm-cronjob's labels", "Docker's managers start no runs")];
 }
 
 /** Lists the limits that a change adds to a service. @param before undefined for a new service */
@@ -127,6 +134,9 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (serviceRouting(spec)) yield HTTP_ROUTES;
   if (stepsOf(spec).length > 0) {
     yield harmful("manager", `the label ${PRE_START_LABEL}`, "Docker's managers skip the steps");
+  }
+  if (hasSchedule(spec)) {
+    yield harmful("manager", `the label ${SCHEDULE_LABEL}`, "Docker's managers run the job at each update instead");
   }
   if (atMostOneSetting(spec) === true) {
     yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");

@@ -18,6 +18,7 @@ import { resolvedSource } from "../ingress/route-secrets.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { checkSteps } from "../pre-start/step-checks.js";
 import type { RecordWriter } from "../resource-records.js";
+import { checkScheduleSupport } from "../schedules/schedule-checks.js";
 import type { ControlContext } from "./context.js";
 import { checkReferences } from "./services.js";
 import { checkAlgorithm } from "./validation/load-balancing.js";
@@ -99,6 +100,7 @@ function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: C
   checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
   checkServiceUnderDocker(read, service.id, service.spec!);
   checkSteps(read, service.id, service.spec!, nodeId);
+  checkScheduleSupport(read, service.id, service.spec!, nodeId);
   checkReadOnlySocket(read, service.id, service.spec!, nodeId);
   checkAlgorithm(read, service.id, service.spec!, nodeId);
   checkBackupLabels(read, service.id, service.spec!, nodeId);

@@ -20,6 +20,8 @@ import { nextJobStatus } from "../orchestrator/new-task.js";
 import { pendingRun, saveRun } from "../pre-start/pending-runs.js";
 import { checkSteps } from "../pre-start/step-checks.js";
 import { withCredentialsOf } from "../registry-credentials.js";
+import { checkScheduleSupport } from "../schedules/schedule-checks.js";
+import { holdForSchedule, takeoverFacts, versionAcrossRuns } from "../schedules/takeover.js";
 import { atVersion, type ControlContext } from "./context.js";
 import { returnedTo } from "./service-revision.js";
 import { checkReferences } from "./services.js";
@@ -48,18 +50,22 @@ export async function rollBackToSpec(
     checkObjectsExist(tx, revision);
     const spec = checkReferences(serviceId, restoredSpec(tx, service, revision.spec), tx);
     checkServiceUnderDocker(tx, serviceId, spec);
-    for (const check of [checkSteps, checkReadOnlySocket, checkAlgorithm]) check(tx, serviceId, spec, nodeId);
+    for (const check of [checkSteps, checkScheduleSupport, checkReadOnlySocket, checkAlgorithm])
+      check(tx, serviceId, spec, nodeId);
     checkPublishAddresses(tx, serviceId, spec, nodeId);
     const nowMs = store.clock.now();
     checkRoutes(tx, { spec, stored: service }, nowMs, nodeId);
     queueClaims(tx, { id: serviceId, spec }, service);
     const jobStatus = nextJobStatus({ spec }, service, nowMs);
-    const revised = atVersion({ ...returnedTo(service, spec, revision.number, nowMs), jobStatus }, serviceVersion);
+    const revised = atVersion(
+      { ...returnedTo(service, spec, revision.number, nowMs), jobStatus },
+      versionAcrossRuns(tx, service, serviceVersion),
+    );
     // As every rollback, this one skips the steps, unless the revision never passed them.
     const { specVersion } = revision;
     const run = specVersion && pendingRun(tx, { ...service, spec, specVersion });
     if (run) saveRun(tx, revised, { version: revised.specVersion!.index, passed: run.passed });
-    tx.update("service", revised);
+    tx.update("service", holdForSchedule(tx, revised, service, takeoverFacts(context)));
   }, context.cause);
 }
 

@@ -45,6 +45,8 @@ import {
   withCredentialsOf,
   withStoredCredentials,
 } from "../registry-credentials.js";
+import { checkScheduleSupport } from "../schedules/schedule-checks.js";
+import { holdForSchedule, takeoverFacts, versionAcrossRuns } from "../schedules/takeover.js";
 import { withReferences } from "../task-references.js";
 import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
@@ -103,6 +105,7 @@ export async function createService(
   checkServiceSpec(asked, context.clusterPorts);
   store.view((read) => checkServiceUnderDocker(read, "", asked));
   store.view((read) => checkSteps(read, "", asked, context.nodeId));
+  store.view((read) => checkScheduleSupport(read, "", asked, context.nodeId));
   store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
   store.view((read) => checkAlgorithm(read, "", asked, context.nodeId));
   store.view((read) => checkPublishAddresses(read, "", asked, context.nodeId));
@@ -114,7 +117,8 @@ export async function createService(
     const nowMs = store.clock.now();
     checkRoutes(tx, { spec, stored: undefined, takesOverRoutes: options.takesOverRoutes }, nowMs, context.nodeId);
     queueClaims(tx, { id, spec }, undefined);
-    tx.create("service", holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs));
+    const service = holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs);
+    tx.create("service", holdForSchedule(tx, service, undefined, takeoverFacts(context)));
   }, cause);
   return { service: shownService(store, id), report };
 }
@@ -156,7 +160,8 @@ export async function updateService(
     store.view((read) => checkPublishAddresses(read, serviceId, written, context.nodeId));
     await context.checkVolumes?.(serviceId, written);
     // A write with another version fails below.
-    if (stored && stored.meta?.version?.index === serviceVersion?.index) {
+    const seen = stored && store.view((read) => versionAcrossRuns(read, stored, serviceVersion));
+    if (stored && stored.meta?.version?.index === seen?.index) {
       images = await resolveImages(context, { written: withStoredCredentials(written, stored), stored, options });
     }
   }
@@ -174,6 +179,7 @@ export async function updateService(
     const checked = checkReferences(serviceId, withCredentials(asked, request, service), tx);
     if (isRollback) checkServiceUnderDocker(tx, serviceId, checked);
     if (isRollback) checkPublishAddresses(tx, serviceId, checked, context.nodeId);
+    checkScheduleSupport(tx, serviceId, checked, context.nodeId);
     const spec = !isRollback && dockerManagers(tx).length > 0 ? withStoredForm(checked, service.spec) : checked;
     const nowMs = store.clock.now();
     const { takesOverRoutes } = options;
@@ -187,9 +193,10 @@ export async function updateService(
     const isCurrent = images.report?.isLookedUp && service.spec === stored?.spec;
     const revised = atVersion(
       { ...revise(service, spec, nowMs), jobStatus },
-      isCurrent ? service.meta?.version : serviceVersion,
+      isCurrent ? service.meta?.version : versionAcrossRuns(tx, service, serviceVersion),
     );
-    tx.update("service", isRollback ? revised : holdForSteps(tx, revised, service, nowMs));
+    const held = isRollback ? revised : holdForSteps(tx, revised, service, nowMs);
+    tx.update("service", holdForSchedule(tx, held, service, takeoverFacts(context)));
   }, cause);
   return { service: shownService(store, serviceId), report: images.report };
 }

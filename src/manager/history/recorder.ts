@@ -15,6 +15,7 @@ import { restoreEvents } from "../backups/restore-events.js";
 import { RESTORES } from "../backups/restore-records.js";
 import { SETTINGS } from "../ingress/settings.js";
 import { addExtension } from "../resource-records.js";
+import { scheduleEvents } from "../schedules/schedule-events.js";
 import { MOVES, PINS } from "../volumes/records.js";
 import { isTermOver } from "../write-error.js";
 import { runEvent, targetEvent } from "./backup-events.js";
@@ -102,6 +103,8 @@ function eventsOf(
       return listed(objectEvent(change));
     case "resource": {
       const { action, object, previous } = change;
+      const ofSchedules = scheduleEvents(change, tx);
+      if (ofSchedules) return ofSchedules;
       if (object.kind === MOVES.kind && action !== "remove") {
         return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
       }

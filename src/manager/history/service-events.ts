@@ -3,6 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { changedFacts, serviceFacts } from "../../model/event-attributes.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { asWritten } from "../../model/service-images.js";
 import { specChanges } from "../../model/spec-changes.js";
 import { containerOf } from "../../model/workload.js";
@@ -57,7 +58,10 @@ export function serviceUpdate(
   read: StoreReader,
 ): NewEvent | undefined {
   const isNewState = service.updateStatus?.state !== before.updateStatus?.state;
-  const isNewRun = service.jobStatus?.jobIteration?.index !== before.jobStatus?.jobIteration?.index;
+  // The runs of a schedule are in their own list.
+  const isNewRun =
+    service.jobStatus?.jobIteration?.index !== before.jobStatus?.jobIteration?.index &&
+    (isRequested || !isScheduled(service));
   if (changes.length === 0 && !isNewState && !isNewRun) return undefined;
   const note = rollbackNote(before, service);
   const isProgress = !isRequested && isNewState && service.updateStatus !== undefined;

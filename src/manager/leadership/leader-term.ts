@@ -52,6 +52,8 @@ import { ConstraintEnforcer } from "../scheduler/constraint-enforcer.js";
 import { Planner, type Planning } from "../scheduler/planner-service.js";
 import { Rebalancer } from "../scheduler/rebalancer.js";
 import { Scheduler } from "../scheduler/scheduler.js";
+import { scheduleLoop } from "../schedules/schedule-runner.js";
+import { schedulesService } from "../schedules/schedules-service.js";
 import { adoptCluster } from "../volumes/adoption.js";
 import { LeaderVolumes } from "../volumes/leader-volumes.js";
 import type { ServiceChecks } from "../volumes/service-checks.js";
@@ -60,7 +62,7 @@ import type { Term } from "./terms.js";
 export interface LeaderTermOptions {
   readonly store: Store;
   readonly raft: Raft<unknown>;
-  /** The clock of this host, which decides the validity of certificates; everything else uses the store's clock. */
+  /** The clock of this host, which decides the validity of certificates and the times of schedules; everything else uses the store's clock. */
   readonly clock: Clock;
   readonly random: RandomBytes;
   readonly identity: CallerIdentity;
@@ -101,6 +103,8 @@ export interface LeaderServices {
   readonly backups: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.Ingress. */
   readonly ingress: UntypedServiceImplementation;
+  /** The handlers of tswarm.v1.Schedules. */
+  readonly schedules: UntypedServiceImplementation;
   readonly membership: UntypedServiceImplementation;
   /** The handlers of tswarm.v1.NodeIdentity. */
   readonly nodeIdentity: UntypedServiceImplementation;
@@ -192,6 +196,7 @@ export class LeaderTerm implements Term {
       networkKeys: networkKeysService({ store, clock, random, causeOf, log }),
       backups: this.#backups.service(),
       ingress: this.#ingress.service(),
+      schedules: schedulesService(options),
       membership: new MembershipService({ store, raft, identity, log }).service(),
       nodeIdentity: this.#authority.nodeIdentity,
       nodeCa: this.#authority.nodeCa,
@@ -241,7 +246,8 @@ export class LeaderTerm implements Term {
     const certificates = this.#authority.reconcilers.map((one) => loop(one));
     const keys = loop(new KeyManager(store, clock, random));
     const history = loop(new Compactor(store));
-    this.#loops = [work, roles, statuses, keys, history, this.#volumes.loop, ...certificates];
+    const schedules = scheduleLoop(this.#options);
+    this.#loops = [schedules, work, roles, statuses, keys, history, this.#volumes.loop, ...certificates];
     for (const one of this.#loops) one.start();
     this.#volumes.mover.start();
     this.#backups.start();

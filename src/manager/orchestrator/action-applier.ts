@@ -8,6 +8,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { queueClaims } from "../ingress/route-claims.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { withCredentialsOf } from "../registry-credentials.js";
+import { hasRuns } from "../schedules/records.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, inVersionOf, newTask } from "./new-task.js";
@@ -30,7 +31,8 @@ export class ActionApplier {
       case "create": {
         const stored = tx.get("service", serviceId);
         const service = stored && taskSource(tx, stored, action);
-        if (!service) return;
+        // The service may have got a schedule since the step was decided.
+        if (!service || hasRuns(tx, serviceId)) return;
         tx.create(
           "task",
           newTask(
@@ -45,7 +47,7 @@ export class ActionApplier {
         desire(tx, action);
         return;
       case "remove":
-        remove(tx, action.taskId);
+        removeTask(tx, action.taskId);
         return;
       case "delete":
         if (tx.get("task", action.taskId)) tx.remove("task", action.taskId);
@@ -82,7 +84,7 @@ function desire(
 }
 
 /** Removes a task. One that does not run, and that no node will ever report on, is deleted at once and need not wait for the reaper. */
-function remove(tx: Transaction, taskId: string): void {
+export function removeTask(tx: Transaction, taskId: string): void {
   const task = tx.get("task", taskId);
   if (!task) return;
   if (hasEnded(task) || stateOf(task) < TaskState.ASSIGNED) tx.remove("task", taskId);

@@ -9,6 +9,7 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import { hasRuns } from "../schedules/records.js";
 import type { Step } from "./action.js";
 import { ActionApplier } from "./action-applier.js";
 import { isOrphaned } from "./reaper.js";
@@ -90,7 +91,9 @@ export class ServiceOrchestrator implements Reconciler {
     for (let done = 0; this.#dirty.size > 0 && done < MAX_STEPS_PER_TURN; ) {
       const [reconciler] = this.#dirty;
       this.#dirty.delete(reconciler!);
-      done += await this.#serve(reconciler!);
+      // A service that loses its schedule gets a new reconciler with that change.
+      if (this.#store.view((read) => hasRuns(read, reconciler!.id))) this.#close(reconciler!);
+      else done += await this.#serve(reconciler!);
     }
     return this.#dirty.size > 0 ? this.#clock.now() : this.#timers.nextMs;
   }
@@ -201,7 +204,7 @@ export class ServiceOrchestrator implements Reconciler {
 }
 
 /** The properties of a node that decide which tasks may run on it. */
-function placementFacts({ spec, status, description, role }: Node): string {
+export function placementFacts({ spec, status, description, role }: Node): string {
   return JSON.stringify([
     spec?.availability,
     status?.state,

@@ -25,7 +25,7 @@ export interface ServiceStoreView extends ClusterContext {
 const DEFAULT_HISTORY_LIMIT = 5;
 
 /** Creates a view that reads the current state of the store at each call. */
-export function serviceStoreView(store: Store, nowMs: number): ServiceStoreView {
+export function serviceStoreView(store: Pick<Store, "view">, nowMs: number): ServiceStoreView {
   const view = <T>(read: (read: StoreReader) => T) => store.view(read);
   return {
     nowMs,

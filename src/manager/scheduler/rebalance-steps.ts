@@ -8,6 +8,7 @@ import {
 import { durationMs, timestampMs } from "../../api/time.js";
 import { REBALANCE_LABEL } from "../../model/labels/spec-labels.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -43,6 +44,7 @@ export interface RebalanceStatus {
 /** Returns why tasks of the service are not moved; undefined when they may be. */
 export function whyNotRebalanced(service: Service, clusterDefault: Strategy): string | undefined {
   if (service.spec?.mode?.$case !== "replicated") return "only replicated services can be rebalanced";
+  if (isScheduled(service)) return "the service runs on a schedule";
   if (service.pendingDelete) return "the service is being removed";
   if (strategyOf(service.spec.annotations, clusterDefault) === "binpack") {
     return "the service uses the binpack strategy (tswarm.placement.strategy)";

@@ -41,6 +41,8 @@ const READS: ReadonlySet<string> = new Set([
   "checkService",
   "view",
   "getIngress",
+  "listSchedules",
+  "listRuns",
   "getBackups",
   "getBackupRun",
   "listSnapshots",

@@ -26,6 +26,7 @@ import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
 import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
+import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
 import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
 import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
@@ -120,6 +121,7 @@ export class Services {
     add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
     add(server, waiting(this.#service(BackupsService, ({ leading }) => leading?.backups, this.#own)));
     add(server, waiting(this.#service(IngressService, ({ leading }) => leading?.ingress, this.#own)));
+    add(server, waiting(this.#service(SchedulesService, ({ leading }) => leading?.schedules, this.#own)));
     add(
       server,
       waiting(this.#service(ClientCertificatesService, ({ leading }) => leading?.clientCertificates, this.#own)),
@@ -168,6 +170,9 @@ export class Services {
       isReader ? readerCalls(IngressService, leading?.ingress) : leading?.ingress,
     );
     waiting(RestoresService, ({ leading }) => (isReader ? refusedToReaders(RestoresService) : leading?.restores));
+    waiting(SchedulesService, ({ leading }) =>
+      isReader ? readerCalls(SchedulesService, leading?.schedules) : leading?.schedules,
+    );
     waiting(NetworkKeysService, ({ leading }) =>
       isReader ? refusedToReaders(NetworkKeysService) : leading?.networkKeys,
     );
@@ -227,6 +232,10 @@ export class Services {
     add(
       server,
       atLeader(RestoresService, ({ leading }) => leading?.restores),
+    );
+    add(
+      server,
+      atLeader(SchedulesService, ({ leading }) => leading?.schedules),
     );
     add(
       server,

@@ -12,6 +12,8 @@ import { defaultLogDriver, inVersionOf, newTask } from "../orchestrator/new-task
 import { updateSettings } from "../orchestrator/update-settings.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { evict } from "../scheduler/eviction.js";
+import { hasRuns } from "../schedules/records.js";
+import { newRunTask } from "../schedules/run-task.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
@@ -97,6 +99,11 @@ export function restartElsewhere(
     return;
   }
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState: TaskState.READY };
+  if (task.jobIteration && hasRuns(tx, service.id)) {
+    const options = { ...place, nodeId: task.slot > 0 ? "" : task.nodeId, logDriver: defaultLogDriver(tx) };
+    tx.create("task", newRunTask(inVersionOf(service, task), task.jobIteration.index, options, nowMs));
+    return;
+  }
   const isServing = (other: Task) => other.slot === task.slot && stateOf(other) === TaskState.RUNNING;
   const serving = updateSettings(service).isPaused ? tx.find("task", "service", service.id).find(isServing) : undefined;
   const source = serving ? inVersionOf(service, serving) : taskSource(tx, service, task)!;

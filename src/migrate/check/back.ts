@@ -3,7 +3,13 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { networkName, serviceName } from "../../client/objects.js";
 import { isOnNode, isWanted } from "../../manager/task-life.js";
-import { clusterLimits, type DockerLimit, networkLimits, serviceLimits } from "../../model/docker-limits.js";
+import {
+  clusterLimits,
+  cronjobLimits,
+  type DockerLimit,
+  networkLimits,
+  serviceLimits,
+} from "../../model/docker-limits.js";
 import { hostsOf, isManager } from "../order.js";
 import type { Survey } from "../survey.js";
 import { type Finding, refusal, warning } from "./findings.js";
@@ -33,7 +39,7 @@ export function returnFindings(survey: Survey, moving: Node | undefined): readon
     ...judge("cluster", clusterLimits(survey.cluster.spec), true),
     ...survey.networks.flatMap((one) => judge(`network ${networkName(one)}`, networkLimits(one), usedHere.has(one.id))),
     ...survey.services.flatMap((one) =>
-      judge(`service ${serviceName(one)}`, serviceLimits(one.spec), usedHere.has(one.id)),
+      judge(`service ${serviceName(one)}`, [...serviceLimits(one.spec), ...cronjobLimits(one)], usedHere.has(one.id)),
     ),
     ...(mayLead ? survey.services.flatMap(ofPortOrder) : []),
     ...(mayLead ? (survey.backupTargets ?? []).map(ofBackupTarget) : []),

@@ -18,9 +18,8 @@ export interface Due {
 
 /** A span begins this much earlier, so that the next leader does not catch up on the time before it because its clock is a little behind. */
 const SKEW_MS = 60_000;
-const MAX_SPANS = 32;
-/** Two old spans that are closer than this are joined to make room. Otherwise the older one is forgotten. */
-const MAX_JOINED_GAP_MS = 86_400_000;
+/** Each outage, pause and jump of the clock may add one. The span that has not grown for longest is forgotten. */
+const MAX_SPANS = 100;
 
 /**
  * Of the times that have passed, only the newest runs.
@@ -68,15 +67,16 @@ export function nextTime(cron: Cron, spans: readonly TimeSpan[], afterMs: number
 
 function covering(spans: readonly TimeSpan[], fromMs: number, toMs: number): readonly TimeSpan[] {
   const touched = spans.filter((span) => span.fromMs <= toMs && span.toMs >= fromMs);
+  const turns = spans.map(({ turn = 0 }) => turn);
   const all = [
     ...spans.filter((span) => span.toMs < fromMs),
-    { fromMs: Math.min(fromMs, touched[0]?.fromMs ?? fromMs), toMs: Math.max(toMs, touched.at(-1)?.toMs ?? toMs) },
+    {
+      fromMs: Math.min(fromMs, touched[0]?.fromMs ?? fromMs),
+      toMs: Math.max(toMs, touched.at(-1)?.toMs ?? toMs),
+      turn: Math.max(0, ...turns) + 1,
+    },
     ...spans.filter((span) => span.fromMs > toMs),
   ];
-  if (all.length <= MAX_SPANS) return all;
-  const [oldest, second, ...rest] = all as [TimeSpan, TimeSpan, ...TimeSpan[]];
-  // The new span must stay even when it is the oldest.
-  if (oldest.toMs >= toMs) return [oldest, ...rest];
-  const isClose = second.fromMs - oldest.toMs <= MAX_JOINED_GAP_MS;
-  return [isClose ? { fromMs: oldest.fromMs, toMs: second.toMs } : second, ...rest];
+  const stalest = Math.min(...turns);
+  return all.length > MAX_SPANS ? all.filter(({ turn = 0 }) => turn !== stalest) : all;
 }

@@ -35,10 +35,21 @@ export function hasSchedule(spec: ServiceSpec | undefined): boolean {
   return isJob(spec) && spec?.annotations?.labels[SCHEDULE_LABEL] !== undefined;
 }
 
+/** The messages of the update status of a service that has tasks only for its runs. Clients recognize such services by them, so they must not change. */
+export const ON_SCHEDULE = "runs on its schedule";
+export const OFF_SCHEDULE = "has no schedule, and does not run until its next update";
+
+/** Whether a service has a schedule that the cluster has taken on, by its own labels or by swarm-cronjob's. */
+export function runsOnSchedule({ updateStatus }: Service): boolean {
+  return updateStatus?.message === ON_SCHEDULE;
+}
+
 /**
  * Whether a service has tasks only for its runs, so that its last change has started none. That includes a job whose last change removed its schedule,
- * and a service that is scheduled by the labels of swarm-cronjob, which has a job's status although it is no job.
+ * and a service that is scheduled by the labels of swarm-cronjob.
  */
-export function isScheduled({ spec, previousSpec, jobStatus }: Service): boolean {
+export function isScheduled({ spec, previousSpec, jobStatus, updateStatus }: Service): boolean {
+  if (updateStatus?.message === ON_SCHEDULE || updateStatus?.message === OFF_SCHEDULE) return true;
+  // A rollback has its own status for a moment.
   return isJob(spec) ? hasSchedule(spec) || hasSchedule(previousSpec) : jobStatus !== undefined;
 }

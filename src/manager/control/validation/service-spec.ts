@@ -7,6 +7,7 @@ import { asWritten } from "../../../model/service-images.js";
 import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { withoutPull } from "../../orchestrator/dirty.js";
+import { checkScheduleLabels } from "../../schedules/schedule-checks.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";
@@ -29,6 +30,7 @@ export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly Clust
   checkName(spec.annotations);
   checkServiceLabels(spec.annotations?.labels, stored?.annotations?.labels);
   checkHttpLabels(spec, stored);
+  checkScheduleLabels(spec, stored);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");
   // What Docker or an earlier release has stored may break a rule, and must not keep the service from being scaled or placed.

@@ -20,6 +20,7 @@ import {
   PlannerService,
 } from "../../../api/generated/tswarm/v1/planner.js";
 import { RestoresService } from "../../../api/generated/tswarm/v1/restores.js";
+import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js";
 import { VolumeNeedsService } from "../../../api/generated/tswarm/v1/volume_needs.js";
 import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { dockerLeaderText } from "../../../model/docker-leader.js";
@@ -92,6 +93,7 @@ export class StandIns {
     this.#add(BackupsService, { getBackups }, "managing backups");
     this.#add(IngressService, {}, "managing the ingress");
     this.#add(RestoresService, {}, "restoring a volume");
+    this.#add(SchedulesService, {}, "managing schedules");
     this.#add(NetworkKeysService, {}, "rotating the network keys");
     this.#add(ClientCertificatesService, {}, "issuing a client certificate");
     this.#add(ContainerNetworksService, {}, "starting a container on several overlay networks");

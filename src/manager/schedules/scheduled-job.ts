@@ -1,0 +1,206 @@
+/** One scheduled job within one transaction: it writes what due-time.ts, run-list.ts and run-plan.ts decide. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { JobRun, JobRun_State as RunState, type ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
+import { timestampOf } from "../../api/time.js";
+import { dueTime } from "../../model/schedules/due-time.js";
+import { DEFAULT_KEEP } from "../../model/schedules/labels.js";
+import type { Schedule } from "../../model/schedules/schedule.js";
+import { newObjectId, type RandomBytes } from "../../store/object-id.js";
+import type { Store } from "../../store/store.js";
+import type { Transaction } from "../../store/transaction.js";
+import { taskError, taskText } from "../history/task-events.js";
+import { clipped } from "../history/wording.js";
+import type { Action } from "../orchestrator/action.js";
+import { ActionApplier } from "../orchestrator/action-applier.js";
+import { defaultLogDriver, inVersionOf } from "../orchestrator/new-task.js";
+import { stop } from "../orchestrator/reconcile-slot.js";
+import { ServiceRules } from "../orchestrator/service-rules.js";
+import { type ServiceStoreView, serviceStoreView } from "../orchestrator/service-store-view.js";
+import { createdMs } from "../orchestrator/slot.js";
+import { hasEnded, isOver, isWanted } from "../task-life.js";
+import { isActive, isPassedOver, SCHEDULES, scheduleSettings } from "./records.js";
+import { endedRuns, keptRuns, whyNoRun, withPassedOver } from "./run-list.js";
+import { isLive, isOfRun, MAX_RUN_STEPS, planRun, type RunPlan } from "./run-plan.js";
+import { newRunTask } from "./run-task.js";
+import { currentRecord, type TakeoverFacts } from "./takeover.js";
+import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";
+
+export interface JobOptions extends TakeoverFacts {
+  readonly store: Pick<Store, "clock">;
+  readonly random: RandomBytes;
+}
+
+/** When a job has to be looked at again, even if nothing changes. */
+export interface JobTimers {
+  /** Its next time, by the host's clock. */
+  nextMs?: number;
+  /** When a restart is due or work is left, by the store's clock. */
+  wakeAtMs?: number;
+}
+
+const MAX_REASON_LENGTH = 300;
+const MISSED = "the cluster had no leader at the time, or its clock has jumped";
+
+export class ScheduledJob {
+  readonly timers: JobTimers = {};
+  readonly wanted: WantedSchedule | undefined;
+  readonly #tx: Transaction;
+  readonly #service: Service;
+  readonly #options: JobOptions;
+  readonly #view: ServiceStoreView;
+  readonly #actor: ActionApplier;
+  #record: ScheduleRecord;
+  #runs: readonly JobRun[];
+  #knownTasks: readonly Task[] | undefined;
+
+  private constructor(tx: Transaction, record: ScheduleRecord, options: JobOptions) {
+    const { clock } = options.store;
+    this.#tx = tx;
+    this.#service = tx.get("service", record.serviceId)!;
+    this.#options = options;
+    this.#record = record;
+    this.#runs = record.runs;
+    this.#actor = new ActionApplier(clock, options.random);
+    const view = serviceStoreView({ view: (query) => query(tx) }, clock.now());
+    const constraints = this.#service.spec?.task?.placement?.constraints ?? [];
+    this.#view = { ...view, constraints, volumes: view.volumesOf?.(this.#service) };
+    this.wanted = wantedSchedule(this.#service.spec, scheduleSettings(tx));
+  }
+
+  /** @returns undefined for a service that is gone, or is the orchestrator's */
+  static open(tx: Transaction, serviceId: string, options: JobOptions): ScheduledJob | undefined {
+    const service = tx.get("service", serviceId);
+    if (!service) SCHEDULES.remove(tx, serviceId);
+    const record = service && currentRecord(tx, service, options);
+    return record && new ScheduledJob(tx, record, options);
+  }
+
+  /** Carries the runs on, and deals with the time that is due. */
+  reconcile(): void {
+    for (const run of this.#runs.filter(isActive)) this.#advance(run);
+    const { schedule } = this.wanted ?? {};
+    if (schedule && !this.#record.isPaused) this.#followClock(schedule);
+    this.#save();
+  }
+
+  /** Starts a run outside of the schedule. @returns why it may not; undefined when it has */
+  startNow(schedule: Schedule): string | undefined {
+    const refusal = whyNoRun(schedule, this.#runs, this.#strays());
+    if (refusal !== undefined) return refusal;
+    this.#begin(schedule, undefined);
+    this.#save();
+    return undefined;
+  }
+
+  #followClock(schedule: Schedule): void {
+    const { runMs, missed, spans, nextMs } = dueTime(
+      schedule.cron,
+      this.#record.spans,
+      this.#options.nowMs,
+      schedule.deadlineMs,
+    );
+    this.timers.nextMs = nextMs;
+    this.#record = { ...this.#record, spans };
+    if (missed) this.#runs = withPassedOver(this.#runs, RunState.MISSED, missed, MISSED);
+    if (runMs === undefined) return;
+    const refusal = whyNoRun(schedule, this.#runs, this.#strays());
+    if (refusal === undefined) this.#begin(schedule, runMs);
+    else this.#runs = withPassedOver(this.#runs, RunState.SKIPPED, { fromMs: runMs, toMs: runMs }, refusal);
+  }
+
+  #begin({ overlap }: Schedule, scheduledMs: number | undefined): void {
+    const now = timestampOf(this.#options.nowMs);
+    const number =
+      Math.max(this.#service.jobStatus?.jobIteration?.index ?? 0, ...this.#runs.map((run) => run.number)) + 1;
+    if (overlap === "replace") {
+      const replaced = { state: RunState.REPLACED, ended: now, reason: `run ${number} has replaced it` };
+      this.#runs = this.#runs.map((run) => (isActive(run) ? { ...run, ...replaced } : run));
+    }
+    const scheduled = scheduledMs === undefined ? undefined : timestampOf(scheduledMs);
+    const run = JobRun.fromPartial({ number, scheduled, ...this.wanted?.size });
+    this.#runs = [...this.#runs, run];
+    this.#tx.update("service", {
+      ...this.#service,
+      jobStatus: { jobIteration: { index: number }, lastExecution: now },
+    });
+    this.#advance(run);
+  }
+
+  #advance(run: JobRun): void {
+    const view = this.#view;
+    const rules = new ServiceRules(this.#service, view.node, undefined, view.network);
+    const earlier = this.#runs.find((other) => isActive(other) && other.number < run.number);
+    const replaced = !run.started && this.wanted?.schedule?.overlap === "replace" ? this.#strays() : [];
+    this.#perform(replaced.slice(0, MAX_RUN_STEPS).map(stop));
+    if (replaced.length > MAX_RUN_STEPS) {
+      this.#wakeBy(view.nowMs);
+      return;
+    }
+    const plan = planRun({ run, tasks: this.#tasks(), earlier, rules, view });
+    for (const step of plan.steps) this.#perform(step, run);
+    this.#wakeBy(plan.isPartial ? view.nowMs : plan.wakeAtMs);
+    this.#runs = this.#runs.with(this.#runs.indexOf(run), this.#after(run, plan, rules.isGlobal));
+  }
+
+  #after(run: JobRun, { waits, isPartial, end }: RunPlan, isGlobal: boolean): JobRun {
+    if (waits !== undefined) return { ...run, reason: waits };
+    const now = timestampOf(this.#options.nowMs);
+    // A global run takes on nodes until it has started.
+    const started = run.started ?? (isPartial && isGlobal ? undefined : now);
+    if (!end) return { ...run, started, reason: "" };
+    const { failed, reason: cause = failed && (taskError(failed, this.#tx) || "it was stopped") } = end;
+    if (cause === undefined) return { ...run, started, ended: now, state: RunState.SUCCEEDED };
+    const reason = clipped(failed ? `task ${taskText(failed, this.#tx)}: ${cause}` : cause, MAX_REASON_LENGTH);
+    return { ...run, started, ended: now, state: RunState.FAILED, reason };
+  }
+
+  #save(): void {
+    const keep = this.wanted?.schedule?.keep;
+    if (keep !== undefined) this.#runs = keptRuns(this.#runs, keep);
+    // Tasks from before the schedule stay until runs have taken their place.
+    const isFull = endedRuns(this.#runs).length >= (keep ?? DEFAULT_KEEP);
+    const actions = this.#tasks().flatMap((task): readonly Action[] => {
+      const run = this.#runs.find((one) => !isPassedOver(one) && isOfRun(task, one));
+      if (run && isActive(run)) return [];
+      const isDropped = task.desiredState === TaskState.REMOVE || (!run && isFull);
+      if (isOver(task) && isDropped) return [{ kind: "delete", taskId: task.id }];
+      const isLeftOver = run ? !hasEnded(task) : task.desiredState === TaskState.READY;
+      return isWanted(task) && isLeftOver ? [stop(task)] : [];
+    });
+    this.#perform(actions.slice(0, MAX_RUN_STEPS));
+    if (actions.length > MAX_RUN_STEPS) this.#wakeBy(this.#view.nowMs);
+    SCHEDULES.put(this.#tx, { ...this.#record, runs: this.#runs });
+  }
+
+  #perform(actions: readonly Action[], run?: JobRun): void {
+    const tx = this.#tx;
+    for (const action of actions) {
+      this.#knownTasks = undefined;
+      if (action.kind !== "create" || !run) {
+        this.#actor.perform(tx, this.#service.id, [action]);
+        continue;
+      }
+      const source = action.like ? inVersionOf(this.#service, action.like) : this.#service;
+      const place = { ...action, id: newObjectId(this.#options.random), logDriver: defaultLogDriver(tx) };
+      tx.create("task", newRunTask(source, run.number, place, this.#view.nowMs));
+    }
+  }
+
+  #tasks(): readonly Task[] {
+    this.#knownTasks ??= this.#view.tasksOf(this.#service.id).toSorted((a, b) => createdMs(a) - createdMs(b));
+    return this.#knownTasks;
+  }
+
+  /** Lists the tasks that are meant to run, and belong to no run under way. */
+  #strays(): readonly Task[] {
+    const active = this.#runs.filter(isActive);
+    return this.#tasks().filter(
+      (task) => isWanted(task) && isLive(task, this.#view) && !active.some((run) => isOfRun(task, run)),
+    );
+  }
+
+  #wakeBy(atMs: number | undefined): void {
+    if (atMs !== undefined) this.timers.wakeAtMs = Math.min(atMs, this.timers.wakeAtMs ?? atMs);
+  }
+}

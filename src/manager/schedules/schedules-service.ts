@@ -1,0 +1,112 @@
+/** Serves tswarm.v1.Schedules on the leader. */
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type {
+  ConfigureSchedulesRequest,
+  ConfigureSchedulesResponse,
+  JobRun,
+  ListRunsRequest,
+  ListRunsResponse,
+  ListSchedulesRequest,
+  ListSchedulesResponse,
+  StartRunRequest,
+} from "../../api/generated/tswarm/v1/schedules.js";
+import { OVERLAP_LABEL } from "../../model/schedules/labels.js";
+import { unary } from "../../rpc/server-call.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { CauseOf } from "../history/authors.js";
+import { addExtension } from "../resource-records.js";
+import { serviceName } from "../volumes/task-demand.js";
+import { writing } from "../write-error.js";
+import { SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
+import { checkScheduleSettings } from "./schedule-checks.js";
+import type { RunnerOptions } from "./schedule-runner.js";
+import { runsOf, scheduleStatus, scheduleStatuses } from "./schedule-status.js";
+import { ScheduledJob } from "./scheduled-job.js";
+import { wantedSchedule } from "./wanted-schedule.js";
+
+export function schedulesService(
+  options: RunnerOptions & { readonly causeOf?: CauseOf | undefined },
+): UntypedServiceImplementation {
+  const { store, clock, causeOf, log } = options;
+  return {
+    listSchedules: unary(
+      (request: ListSchedulesRequest) => store.view((read) => listSchedules(read, request, clock.now())),
+      log,
+    ),
+    listRuns: unary((request: ListRunsRequest) => store.view((read) => listRuns(read, request, clock.now())), log),
+    startRun: unary(
+      (request: StartRunRequest, call) => writing(() => startRun(options, request, causeOf?.(call))),
+      log,
+    ),
+    configureSchedules: unary(
+      (request: ConfigureSchedulesRequest, call) => writing(() => configure(options, request, causeOf?.(call))),
+      log,
+    ),
+  };
+}
+
+function listSchedules(read: StoreReader, { serviceIds }: ListSchedulesRequest, nowMs: number): ListSchedulesResponse {
+  const named = [...new Set(serviceIds)].flatMap((id) => read.get("service", id) ?? []);
+  const schedules =
+    serviceIds.length > 0
+      ? named.flatMap((service) => scheduleStatus(read, service, nowMs) ?? [])
+      : scheduleStatuses(read, nowMs);
+  return { schedules, settings: scheduleSettings(read) };
+}
+
+function listRuns(read: StoreReader, { serviceId }: ListRunsRequest, nowMs: number): ListRunsResponse {
+  const service = serviceOf(read, serviceId);
+  if (!scheduleStatus(read, service, nowMs))
+    throw failedPrecondition(`service ${serviceName(service)} has no schedule`);
+  return { runs: runsOf(read, serviceId) };
+}
+
+function startRun(
+  { store, clock, random, nodeId }: RunnerOptions,
+  { serviceId }: StartRunRequest,
+  cause: Cause | undefined,
+): Promise<JobRun> {
+  return store.update((tx) => {
+    const service = serviceOf(tx, serviceId);
+    const name = serviceName(service);
+    const nowMs = clock.now();
+    const job = ScheduledJob.open(tx, serviceId, { store, random, selfId: nodeId, nowMs });
+    const { schedule, size } = job?.wanted ?? {};
+    if (!job || !schedule || size?.completions === 0) {
+      const problem = scheduleStatus(tx, service, nowMs)?.problem;
+      throw failedPrecondition(problem ? `job ${name} cannot run: ${problem}` : `service ${name} has no schedule`);
+    }
+    const refusal = job.startNow(schedule);
+    if (refusal === undefined) return runsOf(tx, serviceId)[0]!;
+    throw failedPrecondition(
+      `job ${name} cannot run now: ${refusal}; wait for that, or change the label ${OVERLAP_LABEL}`,
+    );
+  }, cause);
+}
+
+function configure(
+  { store, nodeId }: RunnerOptions,
+  { settings }: ConfigureSchedulesRequest,
+  cause: Cause | undefined,
+): Promise<ConfigureSchedulesResponse> {
+  if (!settings) throw invalidArgument("invalid argument: the settings are missing");
+  return store.update((tx) => {
+    checkScheduleSettings(tx, settings, nodeId);
+    addExtension(tx, SCHEDULE_SETTINGS.kind);
+    SCHEDULE_SETTINGS.put(tx, settings);
+    const warnings = tx.all("service").flatMap((service) => {
+      const wanted = wantedSchedule(service.spec, settings);
+      return wanted?.isCronjob && wanted.problem ? `service ${serviceName(service)}: ${wanted.problem}` : [];
+    });
+    return { warnings };
+  }, cause);
+}
+
+function serviceOf(read: StoreReader, id: string): Service {
+  const service = read.get("service", id);
+  if (!service) throw notFound(`service ${id} not found`);
+  return service;
+}
