@@ -22,11 +22,11 @@ test("a volume is restored in place, beside itself, on another node, and after i
     tsctl("secret create key", key);
     tsctl("backup-target create nas --password-secret key --repository", repository);
     tsctl("volume create --node host1 data");
+    write("host1", "first");
     cluster.run("host1", ["chown", "70:70", folder("host1")]);
     cluster.run("host1", ["chmod", "700", folder("host1")]);
     tsctl("service create --name db --mount source=data,target=/mnt -- sleep 1000000");
     t.like(restore("data"), { status: 1, stderr: "tsctl: target nas has no backup of volume data\n" });
-    write("host1", "first");
     const first = tsctl("volume backup data").trim();
     write("host1", "second");
     tsctl("volume backup data");
