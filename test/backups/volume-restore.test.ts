@@ -60,6 +60,12 @@ test("a volume is restored in place, beside itself, on another node, and after i
     await runsOn("host1");
     t.is(rows("host1"), "second");
     t.regex(tsctl("events --since 1h --until 0s"), /volume data was restored on host1 from backup/);
+
+    tsctl("service update db --label-add", "tswarm.backup.dump=echo dumped");
+    tsctl("volume backup data");
+    t.regex(restore("data --force").stderr, /is a dump, which cannot replace the files/);
+    t.is(restore("data --as dumped").status, 0);
+    t.deepEqual([readFileSync(join(folder("host1", "dumped"), "dump"), "utf8"), rows("host1")], ["dumped\n", "second"]);
     t.notRegex(tsctl("volume ls"), /incoming/);
   });
 });

@@ -28,6 +28,7 @@ import { InspectorService, type NodeObservation } from "../../src/api/generated/
 import { LocalManagerService, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
+import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
@@ -98,6 +99,7 @@ export class Peer {
       NodeMembersService,
       IngressService,
       BackupsService,
+      RestoresService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

@@ -104,8 +104,8 @@ async function cancelRestore(invocation: Invocation, volume: string): Promise<un
 function dumpLines({ snapshot, volume }: VolumeRestore): readonly string[] {
   if (snapshot?.consistency !== Consistency.CONSISTENCY_DUMP) return [];
   return [
-    `it holds the file "dump": to load it, mount it in a job that runs the database's client:`,
-    `  --mount source=${volume},target=/backup  and, for example,  psql -f /backup/dump`,
+    `it holds the file "dump": load it in a job that runs the database's client, with`,
+    `  --mount source=${volume},target=/backup … -- psql -f /backup/dump`,
   ];
 }
 

@@ -1,0 +1,119 @@
+/** Tests how tsctl asks for and follows restores, with a leader whose answers are scripted. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { fileURLToPath } from "node:url";
+import type { ExecutionContext } from "ava";
+import { Consistency } from "../../src/api/generated/tswarm/v1/restic.js";
+import {
+  VolumeRestore_Phase as Phase,
+  type StartRestoreRequest,
+  VolumeRestore,
+} from "../../src/api/generated/tswarm/v1/restores.js";
+import { start, tsctl } from "./run.js";
+import { type Context, test } from "./shop.js";
+
+const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
+const RESTORE = VolumeRestore.fromPartial({
+  ...{ id: "r", volume: "rows", source: "rows", target: "nas", nodeId: "n2", nodeName: "host2" },
+  ...{ snapshot: { id: "0a1b2c3d", time: { seconds: 60 } }, oldCopyName: "rows.old" },
+});
+
+/** Lets a confirmed restore take these steps, one at each request, and stay at the last. */
+function script(t: ExecutionContext<Context>, ...steps: readonly Partial<VolumeRestore>[]): void {
+  const { overrides } = t.context.peer;
+  let at = 0;
+  overrides.set("startRestore", ({ isConfirmed }: StartRestoreRequest) => ({
+    ...{ restore: { ...RESTORE, id: isConfirmed ? "r" : "" }, risks: ["it replaces the data"], warnings: [] },
+  }));
+  overrides.set("getRestore", () => ({
+    restore: { ...RESTORE, ...steps[Math.min(at++, steps.length - 1)] },
+    progress: { bytes: 1024, totalBytes: 4096 },
+  }));
+}
+
+const restore = (t: ExecutionContext<Context>, line: string) =>
+  tsctl(t.context.peer, "volume", "restore", ...line.split(" "));
+
+test("a restore says which backup it uses, and what has become of the previous data", async (t) => {
+  const oldCopies = [
+    { nodeId: "n2", nodeName: "host2", isRenamed: true },
+    { nodeId: "n1", nodeName: "host1", isRenamed: false },
+  ];
+  script(t, {}, { phase: Phase.STOPPING }, { phase: Phase.SWITCHED }, { phase: Phase.DONE, oldCopies });
+  t.deepEqual(await restore(t, "rows --force"), {
+    status: 0,
+    stdout: "rows\n",
+    stderr: `restoring backup 0a1b2c3d of 1970-01-01T00:01:00Z to rows on host2
+tsctl: warning: it replaces the data
+  filling a new volume: about 1KiB of 4KiB
+  stopping the tasks
+volume rows is restored on node host2
+host2 keeps the previous data as rows.old
+  to go back: mount it in the services in place of rows
+  to remove it: tsctl volume rm --node host2 rows.old
+the copy on host1 stays there, and no task uses it
+  to go back: tsctl volume pin rows --node host1
+  to remove it: tsctl volume rm --force --node host1 rows
+`,
+  });
+});
+
+test("a failure ends with status 1, and a dump with how it is loaded", async (t) => {
+  script(t, { phase: Phase.ABANDONED, error: "no space" });
+  const { status, stdout, stderr } = await restore(t, "rows -f -q");
+  t.deepEqual([status, stdout], [1, ""]);
+  t.regex(stderr, /\ntsctl: volume rows was not restored: no space\n$/);
+  script(t, { phase: Phase.DONE, snapshot: { ...RESTORE.snapshot!, consistency: Consistency.CONSISTENCY_DUMP } });
+  t.regex((await restore(t, "db --as rows -f")).stderr, /holds the file "dump".*\n.*--mount source=rows,/);
+});
+
+test("Ctrl-C ends the waiting, and says that the restore goes on", async (t) => {
+  script(t, {});
+  const running = start(["--timeout", "5m", "volume", "restore", "rows", "-f"], {
+    SWARM_SOCKET: t.context.peer.socket,
+  });
+  await running.untilError("filling");
+  running.signal("SIGINT");
+  const { status, stderr } = await running.outcome;
+  t.is(status, 130);
+  t.regex(stderr, /stopped waiting: the restore of volume rows continues; .*"tsctl volume restore rows --cancel"\n$/);
+});
+
+for (const [answer, status, confirmed] of [
+  ["y", 0, [{ snapshotId: "0a1b2c3d", nodeId: "n2" }]],
+  ["", 1, []],
+] as const) {
+  test(`at a terminal, the answer "${answer}" ends with status ${status}`, async (t) => {
+    script(t, { phase: Phase.DONE });
+    const { peer } = t.context;
+    const env = { PATH: process.env.PATH, SWARM_SOCKET: peer.socket, NODE: process.execPath, MAIN };
+    const terminal = spawn("script", ["-qec", '"$NODE" "$MAIN" volume restore rows', "/dev/null"], { env });
+    let shown = "";
+    terminal.stdout.on("data", (text) => {
+      shown += text;
+      if (shown.endsWith("Go on? [y/N] ")) terminal.stdin.write(`${answer}\n`);
+    });
+    t.is((await once(terminal, "close"))[0], status, shown);
+    const starts = peer.requests("startRestore").filter(({ isConfirmed }) => isConfirmed);
+    t.deepEqual<unknown, unknown>(
+      starts.map(({ snapshotId, nodeId }) => ({ snapshotId, nodeId })),
+      confirmed,
+    );
+  });
+}
+
+test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
+  const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
+    ["rows --at yesterday", 2, /--at: "yesterday" is not a valid time/],
+    ["rows --at 1h --backup 0a", 2, /--at: cannot be combined with --backup/],
+    ["rows --as /srv", 2, /--as: "\/srv" includes invalid characters/],
+    ["rows --cancel --to host2", 2, /--to: cannot be combined with --cancel/],
+    ["rows --to host9", 1, /no such node: host9/],
+    ["rows", 1, /restoring a volume is not possible .* upgrade all managers/],
+  ];
+  for (const [line, status, message] of cases) {
+    const outcome = await restore(t, line);
+    t.like(outcome, { status, stdout: "" }, line);
+    t.regex(outcome.stderr, message);
+  }
+});
