@@ -17,9 +17,11 @@ export class ResticError extends Error {
 }
 
 const MISSING =
-  /unable to open config file: .*(no such file or directory|(file|key|bucket|<config\/\w*>) does not exist|(object|bucket) doesn't exist|(Object|Container) Not Found|(Blob|Container)NotFound|(b2_\w+:|Error|StatusCode=) ?404\b)/;
+  /The specified bucket does not exist|unable to open config file: .*(no such file or directory|(file|key|<config\/\w*>) does not exist|(object|bucket) doesn't exist|(Object|Container) Not Found|(Blob|Container)NotFound|(b2_\w+:|Error|StatusCode=) ?404\b)/;
 const FULL =
   /no space left|quota exceeded|exceeded.* quota|insufficient storage|StorageFull|minimum free (disk|drive)|cap exceeded|\(507\)/i;
+/** SFTP version 3 has no status for a full disk. */
+const REFUSED_WRITE = /Write.*: sftp: "Failure"/;
 const OWN_FOLDER = / \/(tmp|cache)\/\S*: /;
 const DENIED =
   /permission denied|access denied|unauthorized|forbidden|access key|signature|host key verification|x509:|\(40[13]\)/i;
@@ -38,7 +40,7 @@ export function retriedRequest(line: string): string | undefined {
 /** Whether a line shows that restic's retries will not help: the repository is full, or its very first request has failed. */
 export function isHopeless(line: string): boolean {
   const request = retriedRequest(line);
-  return request !== undefined && (FULL.test(line) || request.startsWith("Stat(<config"));
+  return request !== undefined && (FULL.test(line) || REFUSED_WRITE.test(line) || request.startsWith("Stat(<config"));
 }
 
 /** Returns a location without its password. */
@@ -73,11 +75,15 @@ export function resticFailure(repository: Repository, lines: readonly string[], 
       ? new ResticError("this node has no space left for restic's temporary files: free space in its state directory")
       : new ResticError(`${name} is full: free space there or enlarge it; earlier backups are intact`, "full");
   }
+  if (find(REFUSED_WRITE)) {
+    return new ResticError(`${name} is full, or its disk fails: free space there; earlier backups are intact`, "full");
+  }
   const denied = find(DENIED);
   if (denied !== undefined) {
     return new ResticError(`cannot access ${name}: ${cause(denied)}: check the target's credentials and certificates`);
   }
-  const unreachable = find(UNREACHABLE);
+  // restic may end before it has passed on what ssh said.
+  const unreachable = find(UNREACHABLE) ?? find(/unable to start the sftp session/);
   if (unreachable !== undefined) {
     const remedy = "check that the server runs and that this node can connect to it";
     return new ResticError(`cannot reach ${name}: ${cause(unreachable)}: ${remedy}`, "unreachable");
@@ -96,7 +102,10 @@ function causeOf({ location, password, environment }: Repository, line: string):
   return hidden
     .replace(/(\/\/[^/:@\s]*):[^/\s]*@/g, "$1:***@")
     .replace(RETRY, "")
-    .replace(/^(Fatal: |subprocess |unable to open (config file|repository at \S+): |Stat: )+/, "")
+    .replace(
+      /^(Fatal: |subprocess (ssh: (?=ssh: ))?|unable to open (config file|repository at \S+): |Stat(\S* failed)?: )+/,
+      "",
+    )
     .replace(/(client\.)?(Head|Get|Post|Put|Delete):? ("[^"]*": )?/g, "")
     .replaceAll(` ${REPOSITORY_PATH}/`, () => ` ${localFolderOf(location) ?? REPOSITORY_PATH}/`)
     .replace(/\p{Cc}/gu, " ")

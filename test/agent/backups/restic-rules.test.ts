@@ -68,6 +68,8 @@ test("a repository counts as missing only when its store says so, and no error s
     [`${unopened} unexpected HTTP response (503): 503 Service Unavailable`, "other"],
     [`${unopened} Stat: Access Denied for key-of-the-bucket`, "other"],
     ["Save(<data/1>) returned error, retrying after 1s: unexpected HTTP response (507): 507", "full"],
+    ["Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist", "missing"],
+    ['Fatal: unable to save snapshot: Write: sftp: "Failure" (SSH_FX_FAILURE)', "full"],
     ["Fatal: unable to save snapshot: write /tmp/restic-temp-pack-1: no space left on device", "other"],
   ];
   for (const [line, problem] of cases) {
