@@ -54,7 +54,7 @@ export function resticFailure(repository: Repository, lines: readonly string[], 
   const find = (pattern: RegExp) => lines.find((line) => pattern.test(line));
   const cause = (line: string) => causeOf(repository, line);
   if (lines.includes(NO_TARGET)) {
-    const remedy = "mount the target's folder on this node, at the same path as on the managers";
+    const remedy = "mount or create it, at the same path on all nodes";
     return new ResticError(`cannot reach ${name}: the target's folder is missing or empty: ${remedy}`, "unreachable");
   }
   if (lines.includes(NO_REPOSITORY) || find(MISSING)) {
