@@ -1,4 +1,5 @@
 /** Checks the labels of backups in a service's specification. Only labels that change can be refused. */
+
 import { isDeepStrictEqual } from "node:util";
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
@@ -13,7 +14,8 @@ import {
   usesBackupLabels,
 } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
-import { slotUser, volumeUses } from "../../model/volume-use.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { slotUser, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -30,16 +32,27 @@ const MAX_WARNINGS = 5;
 /** @param serviceId empty for a new service @throws StatusError */
 export function checkBackupLabels(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
   if (!usesBackupLabels(spec)) return;
-  const stored = read.get("service", serviceId)?.spec;
-  const [labels, before] = [spec, stored].map((one) => ({
-    ofService: backupLabelsOf(one?.annotations?.labels),
-    ofMounts: mountBackupLabels(one?.task),
-  }));
-  if (isDeepStrictEqual(labels, before)) return;
-  checkValues(labels!.ofService, "");
-  for (const [target, own] of Object.entries(labels!.ofMounts)) checkValues(own, `the mount at ${target}: `);
-  checkCoverage(read, { ...Service.fromPartial({ id: serviceId }), spec });
+  const stored = read.get("service", serviceId);
+  const service = { ...Service.fromPartial({ id: serviceId }), spec };
+  const dumped = dumpedVolumes(read, service);
+  // A new mount can cause this as well as a new label. A change of the replicas must not be refused.
+  const isChanged =
+    !isSameTask(spec.task, stored?.spec?.task) || !isDeepStrictEqual(labelsOf(spec), labelsOf(stored?.spec));
+  if (isChanged && dumped.length > Math.max(1, stored ? dumpedVolumes(read, stored).length : 0)) {
+    throw invalidArgument(
+      `label ${BACKUP_LABELS.dump}: one dump cannot stand for the volumes ${dumped.join(" and ")}: put the label on the mount of the volume that it dumps`,
+    );
+  }
+  const labels = labelsOf(spec);
+  if (isDeepStrictEqual(labels, labelsOf(stored?.spec))) return;
+  checkValues(labels.ofService, "");
+  for (const [target, own] of Object.entries(labels.ofMounts)) checkValues(own, `the mount at ${target}: `);
+  checkCoverage(read, service);
   checkManagers(read, selfId, "backups", "a label of backups");
+}
+
+function labelsOf(spec: ServiceSpec | undefined) {
+  return { ofService: backupLabelsOf(spec?.annotations?.labels), ofMounts: mountBackupLabels(spec?.task) };
 }
 
 function checkValues(labels: Labels, where: string): void {
@@ -69,18 +82,18 @@ function checkCoverage(read: StoreReader, service: Service): void {
   if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
   if (isInVain)
     throw invalidArgument(`label ${Object.keys(ofService)[0]}: the service has no volume of its own, ${only}`);
-  const policies = volumePolicies(read, [service]);
-  for (const { policy, problem } of policies.values()) if (!policy) throw invalidArgument(problem);
-  const dumped = new Set(
-    covered.flatMap(({ name, labels }) => {
-      const isExempt = BACKUP_LABELS.dump in labels || labels[BACKUP_LABELS.schedule] === NO_SCHEDULE;
-      return policies.get(name)?.policy?.dump && !isExempt ? [name] : [];
-    }),
-  );
-  if (dumped.size <= 1) return;
-  throw invalidArgument(
-    `label ${BACKUP_LABELS.dump}: one dump cannot stand for the volumes ${[...dumped].join(" and ")}: put the label on the mount of the volume that it dumps`,
-  );
+  for (const { policy, problem } of volumePolicies(read, [service]).values())
+    if (!policy) throw invalidArgument(problem);
+}
+
+/** Lists the volumes of a task that the service's dump stands for. Their files are not backed up. */
+function dumpedVolumes(read: StoreReader, service: Service): readonly string[] {
+  const { id, spec } = service;
+  if (spec?.annotations?.labels[BACKUP_LABELS.dump] === undefined) return [];
+  const isExempt = ({ labels }: VolumeUse) =>
+    BACKUP_LABELS.dump in labels || BACKUP_LABELS.live in labels || labels[BACKUP_LABELS.schedule] === NO_SCHEDULE;
+  const uses = volumeUses(slotUser(id, spec, 1)).filter((use) => !isExempt(use) && !whyNotCovered(use, service, read));
+  return [...new Set(uses.map(({ name }) => name))];
 }
 
 /**

@@ -47,6 +47,9 @@ test("labels that would not take effect are refused", async (t) => {
     { labels: labelled({ dump: "x" }), volumes: ["data", mount("files", { live: "true" })] },
   ];
   for (const wish of fine) t.deepEqual(await check(world, wish), []);
+  await world.deploy("db", { labels: labelled({ dump: "x" }) });
+  const more = { labels: labelled({ dump: "x" }), volumes: ["data", "files"] };
+  await t.throwsAsync(check(world, more, "db"), { message: /one dump cannot stand for/ });
 });
 
 test("stored labels are not checked again, and what keeps a volume from its backups is warned of", async (t) => {
