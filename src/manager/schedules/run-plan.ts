@@ -1,6 +1,6 @@
 /** Decides what a run needs next, and when it has ended. Each run has slots of its own, which follow the orchestrator's rules. The module is pure. */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { JobRun } from "../../api/generated/tswarm/v1/schedules.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
@@ -40,10 +40,13 @@ interface SlotPlan extends Outcome {
   readonly reason?: string;
 }
 
-/** Each step may create a task, and the steps of a run share a transaction. */
-export const MAX_RUN_STEPS = 20;
+/** The steps of a run share a transaction, and each may write a task with the whole specification. */
+const MAX_STEPS = 20;
+const MAX_STEPS_BYTES = 128 * 1024;
 /** The tasks that a slot keeps when restarts that use no attempts follow each other. */
 const SLOT_HISTORY = 5;
+
+const sizes = new WeakMap<ServiceSpec, number>();
 
 export function planRun(facts: RunFacts): RunPlan {
   const { run, rules } = facts;
@@ -58,7 +61,8 @@ export function planRun(facts: RunFacts): RunPlan {
     ...added.map((place) => inOwnVersion([replacement(place, TaskState.COMPLETE)], model)),
     ...plans.flatMap((plan) => [...plan.steps, ...reaped(plan.slot)]),
   ];
-  if (steps.length > MAX_RUN_STEPS) return { steps: steps.slice(0, MAX_RUN_STEPS), isPartial: true };
+  const limit = stepLimit(rules.service);
+  if (steps.length > limit) return { steps: steps.slice(0, limit), isPartial: true };
   if (running > 0 || added.length > 0) {
     const wakeAtMs = plans.reduce((soonest, plan) => Math.min(soonest, plan.wakeAtMs ?? soonest), Infinity);
     return { steps, wakeAtMs: Number.isFinite(wakeAtMs) ? wakeAtMs : undefined };
@@ -68,6 +72,12 @@ export function planRun(facts: RunFacts): RunPlan {
   }
   const failure = plans.find(({ phase }) => phase === "failed");
   return { steps, end: failure ? { reason: failure.reason, failed: newestTask(failure.slot) } : {} };
+}
+
+/** Returns how many tasks of a service are written at once. */
+export function stepLimit({ spec }: Service): number {
+  const bytes = getOrAdd(sizes, spec!, () => ServiceSpec.encode(spec!).finish().length);
+  return Math.min(MAX_STEPS, Math.ceil(MAX_STEPS_BYTES / bytes));
 }
 
 export function isOfRun(task: Task, { number }: JobRun): boolean {
@@ -123,7 +133,7 @@ function numberedSlots(
   slots: ReadonlyMap<number | string, Slot>,
   running: number,
 ): readonly Pick<Slot, "number" | "nodeId">[] {
-  const count = Math.min(concurrent - running, MAX_RUN_STEPS + 1);
+  const count = Math.min(concurrent - running, MAX_STEPS + 1);
   const added = [];
   for (let number = 1; number <= completions && added.length < count; number++) {
     if (!slots.has(number)) added.push({ number, nodeId: "" });

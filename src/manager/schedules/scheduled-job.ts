@@ -21,7 +21,7 @@ import { createdMs } from "../orchestrator/slot.js";
 import { hasEnded, isOver, isWanted } from "../task-life.js";
 import { isActive, isPassedOver, SCHEDULES, scheduleSettings } from "./records.js";
 import { endedRuns, keptRuns, whyNoRun, withPassedOver } from "./run-list.js";
-import { isLive, isOfRun, MAX_RUN_STEPS, planRun, type RunPlan } from "./run-plan.js";
+import { isLive, isOfRun, planRun, type RunPlan, stepLimit } from "./run-plan.js";
 import { newRunTask } from "./run-task.js";
 import { currentRecord, type TakeoverFacts } from "./takeover.js";
 import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";
@@ -132,11 +132,7 @@ export class ScheduledJob {
     const rules = new ServiceRules(this.#service, view.node, undefined, view.network);
     const earlier = this.#runs.find((other) => isActive(other) && other.number < run.number);
     const replaced = !run.started && this.wanted?.schedule?.overlap === "replace" ? this.#strays() : [];
-    this.#perform(replaced.slice(0, MAX_RUN_STEPS).map(stop));
-    if (replaced.length > MAX_RUN_STEPS) {
-      this.#wakeBy(view.nowMs);
-      return;
-    }
+    if (!this.#performSome(replaced.map(stop))) return;
     const plan = planRun({ run, tasks: this.#tasks(), earlier, rules, view });
     for (const step of plan.steps) this.#perform(step, run);
     this.#wakeBy(plan.isPartial ? view.nowMs : plan.wakeAtMs);
@@ -168,9 +164,16 @@ export class ScheduledJob {
       const isLeftOver = run ? !hasEnded(task) : task.desiredState === TaskState.READY;
       return isWanted(task) && isLeftOver ? [stop(task)] : [];
     });
-    this.#perform(actions.slice(0, MAX_RUN_STEPS));
-    if (actions.length > MAX_RUN_STEPS) this.#wakeBy(this.#view.nowMs);
+    this.#performSome(actions);
     SCHEDULES.put(this.#tx, { ...this.#record, runs: this.#runs });
+  }
+
+  /** Performs as many actions as fit, and comes back for the others. @returns whether all were performed */
+  #performSome(actions: readonly Action[]): boolean {
+    const limit = stepLimit(this.#service);
+    this.#perform(actions.slice(0, limit));
+    if (actions.length > limit) this.#wakeBy(this.#view.nowMs);
+    return actions.length <= limit;
   }
 
   #perform(actions: readonly Action[], run?: JobRun): void {

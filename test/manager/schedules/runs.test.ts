@@ -167,6 +167,15 @@ test("a large run gets all of its tasks, and an update frees one that no node fi
   t.is(job.tasks.length, 25);
 });
 
+test("the tasks of a large specification take several transactions", async (t) => {
+  const runtime = { $case: "container", value: { image: "report", env: [`TEXT=${"x".repeat(100_000)}`] } } as const;
+  const job = await Job.create(t, jobSpec(YEARLY, { ...size(20, 20), task: { runtime } }), 0);
+  await job.runNow();
+  await job.cluster.until("all are there", () => job.tasks.length >= 20);
+  await job.settle();
+  t.is(job.tasks.length, 20);
+});
+
 test("a task that is stopped for its volume is followed by one of the same run", async (t) => {
   const job = await Job.create(t, jobSpec(YEARLY, { task: NO_RESTART }));
   const { store } = job.cluster.manager;

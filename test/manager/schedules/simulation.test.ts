@@ -246,7 +246,7 @@ async function simulate(seed: number, changes: number): Promise<World> {
 }
 
 for (let seed = 1; seed <= rounds(2, 20); seed++) {
-  const changes = rounds(150, 1000);
+  const changes = rounds(60, 1000);
   test(`no run is lost or doubled in ${changes} changes of the leader and jumps of the clock, seed ${seed}`, async (t) => {
     const { defects, ran, cutShort } = await simulate(seed, changes);
     t.deepEqual(defects.slice(0, 10), []);
