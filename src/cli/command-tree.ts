@@ -2,6 +2,7 @@
  * Lists the commands of tsctl, and builds commander's tree from that list. An entry has only what its parent's help shows. The flags and the action are
  * in the module that the entry loads, so that a command line pays only for the command that it names.
  */
+
 import type { Command } from "commander";
 import { BACKUP_TARGET_GROUP } from "./backup-target/commands.js";
 import { CLUSTER_GROUP } from "./cluster/commands.js";
@@ -20,6 +21,7 @@ import { DASHBOARD_ENTRY } from "./dashboard/commands.js";
 import { DEBUG_GROUP } from "./debug/commands.js";
 import { IMAGE_GROUP } from "./image/commands.js";
 import { INGRESS_GROUP } from "./ingress/commands.js";
+import { JOB_GROUP } from "./job/commands.js";
 import { MIGRATE_GROUP } from "./migrate/commands.js";
 import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
@@ -37,6 +39,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
   "Cluster:": [
     NODE_GROUP,
     SERVICE_GROUP,
+    JOB_GROUP,
     STACK_GROUP,
     TASK_GROUP,
     EXEC_ENTRY,

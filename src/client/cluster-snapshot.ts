@@ -1,12 +1,14 @@
 import type { Network, Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackupOverview } from "../api/generated/tswarm/v1/backups.js";
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
+import type { ScheduleStatus } from "../api/generated/tswarm/v1/schedules.js";
 import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
 import { getOrAdd } from "../collections/get-or-add.js";
 import { findBackups } from "./backups/calls.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { getIngress } from "./ingress/status.js";
+import { findSchedules } from "./jobs/calls.js";
 import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
 import { NO_PINS, unlessOutdated } from "./volumes/pins.js";
 
@@ -25,6 +27,8 @@ export interface ClusterSnapshot {
   readonly ingress: IngressStatus | undefined;
   /** Undefined where the leader has not answered, or does not know backups. */
   readonly backups: BackupOverview | undefined;
+  /** By the ids of their services; none where the leader has not answered. */
+  readonly schedules: ReadonlyMap<string, ScheduleStatus>;
 }
 
 /** The objects of a snapshot; a kind that is left out has none. */
@@ -36,6 +40,7 @@ export interface ClusterObjects {
   readonly pins?: ListPinsResponse | undefined;
   readonly ingress?: IngressStatus | undefined;
   readonly backups?: BackupOverview | undefined;
+  readonly schedules?: Iterable<ScheduleStatus> | undefined;
 }
 
 /** Only the leader lists pins and routes. A cluster without one is described without them, and not after the whole timeout of a call. */
@@ -49,6 +54,7 @@ export function snapshotOf({
   pins,
   ingress,
   backups,
+  schedules = [],
 }: ClusterObjects): ClusterSnapshot {
   const tasksById = byId(tasks);
   const tasksByService = new Map<string, Task[]>();
@@ -67,12 +73,13 @@ export function snapshotOf({
     pins,
     ingress,
     backups,
+    schedules: new Map([...schedules].map((status) => [status.serviceId, status])),
   };
 }
 
 /** Lists the cluster's objects once. @throws ClientError when the manager does not answer */
 export async function takeSnapshot(connection: Connection): Promise<ClusterSnapshot> {
-  const [nodes, services, tasks, networks, pins, ingress, backups] = await Promise.all([
+  const [nodes, services, tasks, networks, pins, ingress, backups, schedules] = await Promise.all([
     listNodes(connection),
     listServices(connection),
     listTasks(connection),
@@ -80,8 +87,9 @@ export async function takeSnapshot(connection: Connection): Promise<ClusterSnaps
     askForPins(connection),
     askForIngress(connection),
     findBackups(connection),
+    findSchedules(connection),
   ]);
-  return snapshotOf({ nodes, services, tasks, networks, pins, ingress, backups });
+  return snapshotOf({ nodes, services, tasks, networks, pins, ingress, backups, schedules });
 }
 
 /** Lists the pins; undefined when no leader answers. */

@@ -7,6 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
+import { ListSchedulesResponse } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
@@ -102,6 +103,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   const routes = [{ route: { host: "shop.test", path: "/", shares: [{ weight: 100 }] }, backends: [{}] }];
   peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes }));
   t.teardown(() => peer.overrides.delete("getIngress"));
+  peer.overrides.set("listSchedules", () => ListSchedulesResponse.fromPartial({ schedules: [{}] }));
   peer.overrides.set("getBackups", () => overview());
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
@@ -110,6 +112,16 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
     t.true(rows.length > 0, list);
     for (const row of rows) t.deepEqual(Object.keys(row), keys, list);
   }
+});
+
+test("an earlier release is explained, and is sent no schedule, which it would run at once", async (t) => {
+  const create = ["service", "create", "--mode", "replicated-job", "--schedule", "@daily", "--", "true"];
+  for (const args of [["job", "ls"], ["job", "run", "web"], create]) {
+    const { status, stderr } = await tsctl(t.context.peer, ...args);
+    t.is(status, 1);
+    t.regex(stderr, /earlier release of tswarm, which has no schedules/);
+  }
+  t.false(t.context.peer.calls.some(({ method }) => method === "createService"));
 });
 
 test("service ls counts tasks", async (t) => {

@@ -29,6 +29,7 @@ import { LocalManagerService, ManagerStatusResponse } from "../../src/api/genera
 import { NodeMembersService } from "../../src/api/generated/tswarm/v1/members.js";
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
+import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
@@ -100,6 +101,7 @@ export class Peer {
       IngressService,
       BackupsService,
       RestoresService,
+      SchedulesService,
     ];
     for (const service of services) {
       const names = Object.keys(service);

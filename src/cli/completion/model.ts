@@ -1,10 +1,13 @@
 /** Derives what can be typed where from the command tree, for all shells alike. */
+
 import type { Argument, Command, Option } from "commander";
 import { ALGORITHMS, DRIVER_CHOICES } from "../../model/load-balancing.js";
+import { OVERLAPS } from "../../model/schedules/labels.js";
 
 export const NAMED_KINDS = [
   "node",
   "service",
+  "job",
   "network",
   "volume",
   "task",
@@ -110,6 +113,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--pull": ["always", "missing", "never"],
   "--mode": ["replicated", "global", "replicated-job", "global-job"],
   "--placement-strategy": ["spread", "binpack"],
+  "--schedule-overlap": OVERLAPS,
   "--volume-scope": ["pinned", "per-node"],
   "--load-balancer": DRIVER_CHOICES,
   "--load-balancer-algorithm": ALGORITHMS,
@@ -122,7 +126,8 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--update-failure-action": ["pause", "continue", "rollback"],
   "--rollback-failure-action": ["pause", "continue"],
   role: ["worker", "manager"],
-  kind: ["node", "service", "network", "volume", "task", "secret", "config", "stack", "backup-target"],
+  switch: ["on", "off"],
+  kind: NAMED_KINDS,
 };
 
 /** Returns the words that a flag or an argument accepts. @param name the name of a flag, `--format`, or of an argument, `role` */

@@ -13,6 +13,7 @@ import {
   taskName,
 } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
@@ -25,6 +26,7 @@ import { NAMED_KINDS, type NamedKind } from "./model.js";
 const NAMES: Readonly<Record<NamedKind, (connection: Connection) => Promise<readonly string[]>>> = {
   node: async (connection) => (await listNodes(connection)).map((node) => nodeName(node) || node.id),
   service: async (connection) => (await listServices(connection)).map(serviceName),
+  job: async (connection) => (await listServices(connection)).filter(isScheduled).map(serviceName),
   network: async (connection) => (await listNetworks(connection)).map(networkName),
   volume: async (connection) =>
     (await findVolumes(connection, await listNodes(connection))).volumes.map(({ name }) => name),

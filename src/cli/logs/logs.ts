@@ -29,7 +29,7 @@ export const serviceLogs: Action = async (invocation) => {
   const tasks = found.flatMap(({ task }) => task ?? []);
   const selector = { serviceIds, nodeIds: [], taskIds: tasks.map(({ id }) => id) };
   const ofServices = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
-  return await read(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
+  return await showLogs(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
 };
 
 /** Defines `tsctl service logs` and its flags. */
@@ -49,7 +49,7 @@ export const taskLogs: Action = async (invocation) => {
   const connection = await invocation.connect();
   const tasks = await Promise.all(invocation.args.map((argument) => findTask(connection, argument)));
   const selector = { serviceIds: [], nodeIds: [], taskIds: tasks.map(({ id }) => id) };
-  return await read(invocation, flags, connection, { selector, tasks });
+  return await showLogs(invocation, flags, connection, { selector, tasks });
 };
 
 /** Defines `tsctl task logs` and its flags. */
@@ -70,7 +70,7 @@ async function serviceOrTask(
 }
 
 /** Reads and shows the logs. @returns the exit status: missing parts only cause a warning, but reading nothing at all is a failure */
-async function read(
+export async function showLogs(
   invocation: Invocation,
   flags: LogFlags,
   connection: Connection,

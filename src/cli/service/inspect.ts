@@ -19,6 +19,7 @@ import { formatPorts, publishModeName } from "../values/port.js";
 import { PAYLOADS, runtimeSections, taskSpecSections, updateText } from "./describe.js";
 import { servicePorts } from "./list.js";
 import { routeSections } from "./route-text.js";
+import { scheduleSections } from "./schedule-text.js";
 
 /** Implements `tsctl service inspect SERVICE…`. */
 export const inspectServices: Action = async (invocation) => {
@@ -41,7 +42,8 @@ export const inspectServices: Action = async (invocation) => {
       ];
       const networkOf = await namesOf(invocation, connection, "network", networkIds);
       const nodes = await nodesOf(invocation, connection, tasks);
-      return describe(service, networkOf) + renderTasks(invocation, tasks, { withNode: true, ...nodes });
+      const schedule = await scheduleSections(connection, service);
+      return describe(service, networkOf, schedule) + renderTasks(invocation, tasks, { withNode: true, ...nodes });
     },
   });
 };
@@ -49,7 +51,7 @@ export const inspectServices: Action = async (invocation) => {
 /** Defines `tsctl service inspect` and its flags. */
 export const SERVICE_INSPECT_COMMAND: CommandDefinition = { configure: addPretty, run: inspectServices };
 
-function describe(service: Service, networkOf: NameOf): string {
+function describe(service: Service, networkOf: NameOf, schedule: readonly Section[]): string {
   const { spec, endpoint } = service;
   const sections: Section[] = [
     ["ID", service.id],
@@ -61,6 +63,7 @@ function describe(service: Service, networkOf: NameOf): string {
     ["Update started", timestampText(service.updateStatus?.startedAt)],
     ["Update ended", timestampText(service.updateStatus?.completedAt)],
     ["Job run", jobRunText(service)],
+    ...schedule,
     ["Labels", labelLines(spec?.annotations?.labels)],
     ["Warning", whyStepsAreSkipped(spec) ?? ""],
     ["Endpoint mode", formatEnum(Mode, spec?.endpoint?.mode)],
@@ -96,7 +99,7 @@ function counted(count: number, what: string): string {
 
 /** Describes the run of a job. Runs are counted from 0, as in the tasks. */
 function jobRunText({ jobStatus }: Service): string {
-  if (!jobStatus) return "";
+  if (!jobStatus?.lastExecution) return "";
   return `${jobStatus.jobIteration?.index ?? 0}, started ${timestampText(jobStatus.lastExecution)}`;
 }
 

@@ -6,9 +6,11 @@ import {
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { SERVICE_FILTERS } from "../../client/filters.js";
+import { idleState } from "../../client/jobs/wording.js";
 import { byName, listNodes, listServices, serviceMode, serviceName } from "../../client/objects.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
@@ -163,9 +165,11 @@ export type Counts = Pick<ServiceStatus, "runningTasks" | "desiredTasks" | "comp
 export const NO_COUNTS: Counts = { runningTasks: 0, desiredTasks: 0, completedTasks: 0 };
 
 /** Describes how many tasks run, in the words of `docker service ls`: `3/3`, `1/3 (0/3 completed)`, `2/2 (max 1 per node)`. */
-export function replicasText({ spec }: Service, counts: Counts): string {
+export function replicasText(service: Service, counts: Counts): string {
+  const { spec } = service;
   const { runningTasks, desiredTasks, completedTasks } = counts;
   const running = `${runningTasks}/${desiredTasks}`;
+  if (isScheduled(service)) return `${running} (${idleState(spec)})`;
   switch (spec?.mode?.$case) {
     case "replicatedJob":
       return `${running} (${completedTasks}/${spec.mode.value.totalCompletions} completed)`;

@@ -1,6 +1,7 @@
 import { PlannerService, type PlanUpdateResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { hasTags, previewImages } from "../../client/image/service-writes.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action } from "../invocation.js";
@@ -42,6 +43,11 @@ export const planService: Action = async (invocation) => {
   );
   if (invocation.settings.format === "json") printJson(invocation, { ...planJson(plan, nodeOf), warnings });
   else invocation.terminal.write(planText(serviceName(service), plan, updateText(spec.update), nodeOf));
+  if (isScheduled({ ...service, spec, previousSpec: service.spec })) {
+    invocation.terminal.writeError(
+      "the update starts no run of this scheduled job: the plan is that of its next run\n",
+    );
+  }
   return undefined;
 };
 

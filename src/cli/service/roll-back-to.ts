@@ -1,8 +1,10 @@
 /** Implements `--to` of `tsctl service rollback`. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../client/connection.js";
 import { findRevision, listRevisions, rollBackTo } from "../../client/history/revisions.js";
+import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { serviceName } from "../../client/objects.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -31,6 +33,7 @@ export async function rollBackToRevision(
   const { spec } = revision;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
   await rollBackTo(connection, service, number);
+  if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
   // Those who go back to an earlier image rarely think of the scale that the service had then.
   const [before, after] = [replicasOf(service.spec), replicasOf(spec)];
   if (before !== after)

@@ -2,6 +2,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
+import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { findService, serviceName } from "../../client/objects.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -9,6 +10,7 @@ import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { findForUpdate } from "./find-references.js";
 import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
@@ -93,6 +95,7 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
   const spec = service.previousSpec;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
   await rollBackService(connection, service);
+  if (spec && resumes(service.spec, spec)) printWarnings(invocation.terminal, [resumedText(serviceName(service))]);
 }
 
 /** Defines `tsctl service rollback` and its flags. */

@@ -17,7 +17,7 @@ import { visible } from "../render/table.js";
 import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readStack } from "./load.js";
-import { driftLines, rightsLines } from "./plan-text.js";
+import { driftLines, pauseLines, rightsLines } from "./plan-text.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (invocation) => {
@@ -35,7 +35,7 @@ const deployStack: Action = async (invocation) => {
   const display = new StackDisplay(invocation, waiting.quiet);
   const rights = newRights(plan, live);
   if (!flags.isSet("--allow-privileges")) refusePrivileges(rights);
-  for (const line of [...driftLines(plan), ...rightsLines(rights)]) display.warn(line);
+  for (const line of [...driftLines(plan), ...rightsLines(rights), ...pauseLines(plan)]) display.warn(line);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {

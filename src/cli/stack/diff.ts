@@ -7,7 +7,7 @@ import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { addStackFileFlags, addStackImageFlags, planStack, readStack } from "./load.js";
-import { driftLines, planJson, planText, rightsLines } from "./plan-text.js";
+import { driftLines, pauseLines, planJson, planText, rightsLines } from "./plan-text.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 const diffStack: Action = async (invocation) => {
@@ -23,6 +23,7 @@ const diffStack: Action = async (invocation) => {
   } else {
     terminal.write(planText(plan, isPruned));
     for (const line of [...driftLines(plan), ...rightsLines(rights)]) terminal.write(`${visible(line)}\n`);
+    for (const line of pauseLines(plan)) terminal.writeError(`${visible(line)}\n`);
     if (rights.some(({ isPrivilege }) => isPrivilege)) {
       terminal.writeError("a deployment grants these privileges only with --allow-privileges\n");
     }

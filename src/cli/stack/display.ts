@@ -66,7 +66,8 @@ export class StackDisplay {
       if (!state.progress && state.waitsFor.length === 0) continue;
       const line = stateText(state);
       // A service that has run all along needs no line.
-      const shouldReport = this.#lines.has(state.name) || !state.progress?.converged;
+      const shouldReport =
+        this.#lines.has(state.name) || !state.progress?.converged || state.progress.schedule !== undefined;
       if (shouldReport && this.#lines.get(state.name) !== line)
         terminal.writeError(visible(`${state.name}: ${line}`).concat("\n"));
       this.#lines.set(state.name, line);

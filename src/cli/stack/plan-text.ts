@@ -1,5 +1,7 @@
 /** Describes the plan of a deployment for people and for programs. */
+import { keepsPause, resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { isPausedByStep } from "../../model/pre-start.js";
+import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
@@ -18,6 +20,19 @@ export function rightsLines(rights: readonly NewRight[]): readonly string[] {
   return rightsTexts(rights).map((text) => `newly in effect: ${text}`);
 }
 
+/** Returns a line for each paused job, which the deployment leaves paused or resumes. */
+export function pauseLines({ services }: Plan): readonly string[] {
+  return services.flatMap(({ name, live, wanted }) => {
+    if (keepsPause(live?.spec, wanted.spec)) return `job ${name} stays paused: "tsctl job resume ${name}" resumes it`;
+    return resumes(live?.spec, wanted.spec) ? resumedText(name) : [];
+  });
+}
+
+/** Whether a change starts no task, because the service is a job with a schedule before or after it. */
+function startsNoRun({ live, wanted }: ServicePlan): boolean {
+  return live ? isScheduled({ ...live, spec: wanted.spec, previousSpec: live.spec }) : hasSchedule(wanted.spec);
+}
+
 /** Describes the plan, a line for each object and below it one for each field. @param isPruned whether what is not in the file is removed */
 export function planText(plan: Plan, isPruned: boolean): string {
   const lines = [
@@ -33,13 +48,15 @@ export function planText(plan: Plan, isPruned: boolean): string {
   return lines.map((line) => `${visible(line)}\n`).join("");
 }
 
-function serviceLines({ name, live, action, changes }: ServicePlan): readonly string[] {
+function serviceLines(plan: ServicePlan): readonly string[] {
+  const { name, live, action, changes } = plan;
   if (action === "keep") return [];
-  if (action === "create") return [`create service ${name}`];
+  if (action === "create") return [`create service ${name}${startsNoRun(plan) ? ": it runs on its schedule" : ""}`];
   if (changes.length === 0 && live && isPausedByStep(live)) {
     return [`update service ${name}: its pre-start step is retried`];
   }
-  const effect = replacesTasks(changes) ? "its tasks are replaced" : "no task is replaced";
+  const onTasks = replacesTasks(changes) ? "its tasks are replaced" : "no task is replaced";
+  const effect = startsNoRun(plan) ? "no run is started" : onTasks;
   const fields = changes.map((change) => `  ${changeText(change)}`);
   return [`update service ${name}: ${effect}`, ...(fields.length > 0 ? fields : ["  registry credentials"])];
 }
@@ -55,12 +72,12 @@ export function planJson(plan: Plan, isPruned: boolean): Record<string, unknown>
   const objects = [
     ...plan.networks.map(({ annotations }) => ({ kind: "network", name: annotations?.name, action: "create" })),
     ...plan.payloads.map(({ kind, name, action }) => ({ kind, name, action: action === "label" ? "update" : action })),
-    ...plan.services.map(({ name, action, changes }) => ({
+    ...plan.services.map((one) => ({
       kind: "service",
-      name,
-      action,
-      replacesTasks: action === "update" && replacesTasks(changes),
-      fields: changes.map(({ field, before = null, after = null }) => ({ field, before, after })),
+      name: one.name,
+      action: one.action,
+      replacesTasks: one.action === "update" && replacesTasks(one.changes) && !startsNoRun(one),
+      fields: one.changes.map(({ field, before = null, after = null }) => ({ field, before, after })),
     })),
     ...(isPruned ? plan.orphans.map(({ kind, name }) => ({ kind, name, action: "remove" })) : []),
   ];

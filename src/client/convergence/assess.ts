@@ -1,7 +1,9 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { awaitedStep } from "../../model/pre-start.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { assessJob } from "./assess-job.js";
@@ -15,9 +17,20 @@ import {
   stoppingTasks,
 } from "./view.js";
 
+const NOTHING_TO_DO: Progress = {
+  slots: [],
+  running: 0,
+  serving: 0,
+  wanted: 0,
+  stopping: 0,
+  converged: true,
+  failure: undefined,
+};
+
 /** Determines how far a service has converged to its specification. */
 export function assess(view: ServiceView): Progress {
   const { service, tasks, upToDate, readyNodes, downNodes, rollbackWanted } = view;
+  if (isScheduled(service)) return { ...NOTHING_TO_DO, schedule: idleText(service) };
   if (service.spec !== undefined && isJob(service.spec)) return assessJob(view);
   // A global service cannot have a task on a node that is down or was removed.
   const isPossible = ({ slot, nodeId }: Task) => slot > 0 || nodeId === "" || readyNodes.has(nodeId);

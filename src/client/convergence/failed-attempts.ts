@@ -2,10 +2,12 @@
  * Counts the tasks that end in each slot while a command waits. The count is kept here because a cluster's task history may be shorter than the
  * number of failures that ends a wait.
  */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, timestampMs } from "../../api/time.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
@@ -34,6 +36,8 @@ export class FailedAttempts {
 
   /** Records the tasks that have ended since the last view. @returns whether there are any */
   note(view: ServiceView): boolean {
+    // No change starts the runs of a scheduled job, so they say nothing about one.
+    if (isScheduled(view.service)) return false;
     const ended = view.tasks.filter((task) => view.upToDate.has(task.id) && isFailure(task));
     const seen = this.#seen;
     const fresh = ended.filter((task) => (seen ? !seen.has(task.id) : !isHistory(task, view)));

@@ -50,6 +50,7 @@ export async function untilConverged(
     const failure = progress.failure ?? repeatedFailure(seen, attempts);
     if (failure !== undefined) throw new ClientError(failure);
     if (polling.signal.aborted) return undefined;
+    if (progress.schedule !== undefined) return progress;
     onProgress?.(progress);
     convergedAtMs = progress.converged ? (convergedAtMs ?? polling.now()) : undefined;
     return leftMs() <= 0 ? progress : undefined;

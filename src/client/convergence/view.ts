@@ -31,6 +31,8 @@ export interface Progress {
   readonly stopping: number;
   /** The pre-start step that the tasks wait for, in words. */
   readonly step?: string | undefined;
+  /** For a scheduled job, which has nothing to wait for: when it runs, in words. */
+  readonly schedule?: string;
   /** Whether everything that was requested runs, and nothing else. */
   readonly converged: boolean;
   /** The reason why the cluster gave up, so that the service will not converge. */

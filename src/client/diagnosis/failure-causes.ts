@@ -65,7 +65,7 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
-  return { text: `${isJob(service.spec) ? "" : "it crashes: "}${exit} ${when}`, command };
+  return { text: `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`, command };
 }
 
 /** Estimates for how long an ended task ran. Most have waited for their restart delay first. */

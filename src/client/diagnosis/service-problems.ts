@@ -1,12 +1,14 @@
 /** Finds the problems of one service: one for each cause, however many of its slots have it. This module is pure. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { isWanted, stateOf } from "../../model/task-states.js";
+import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
@@ -15,6 +17,7 @@ import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCaus
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
+import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
 import { allocationCause, heldCause } from "./waiting-causes.js";
 import { hostOf, readable, serviceSubject, tsctl } from "./wording.js";
@@ -40,6 +43,7 @@ const MAX_PROBLEMS = 5;
 /** @param only limits the problems to those of this task's slot */
 export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis {
   const { service } = the;
+  if (isScheduled(service)) return diagnoseScheduled(the, only);
   const slots = surveySlots(the);
   const count = (state: Slot["state"]) => slots.filter((slot) => slot.state === state).length;
   const [running, done] = [count("running"), count("done")];
@@ -54,7 +58,20 @@ export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis
   }
   const ofSlots =
     slots.length > 0 ? slotProblems(the, slots, counts.summary) : emptyGlobalProblems(the, counts.summary);
-  return { ...counts, slots, problems: withUpdate(the, ofSlots, counts) };
+  return { ...counts, slots, problems: [...withUpdate(the, ofSlots, counts), ...ofSchedule(the)] };
+}
+
+/** Of a scheduled job's slots only those count that are under way. How its last run has ended is the leader's to say. */
+function diagnoseScheduled(the: ServiceCase, only: Task | undefined): ServiceDiagnosis {
+  const counts = (task: Task) => (only ? task === only : isWanted(task) && !hasEnded(task));
+  const slots = surveySlots(the).filter(({ tasks }) => tasks.some(counts));
+  const summary = scheduleSummary(the);
+  const problems = [...slotProblems(the, slots, summary), ...(only ? [] : ofSchedule(the))];
+  return { slots, summary, isComplete: true, problems };
+}
+
+function ofSchedule(the: ServiceCase): readonly ServiceProblem[] {
+  return scheduleProblems(the).map((problem) => ({ problem }));
 }
 
 /** Returns the id of the service whose pre-start steps a job runs; undefined for any other service. */

@@ -1,11 +1,13 @@
 /** Sorts a service's tasks into slots, and finds what is wrong with each. What passes by itself in a moment is not wrong. This module is pure. */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -50,7 +52,7 @@ export function surveySlots(the: ServiceCase): readonly Slot[] {
   const { service, snapshot } = the;
   const mode = service.spec?.mode?.$case;
   const isGlobal = mode === "global" || mode === "globalJob";
-  const iteration = isJob(service.spec) ? (service.jobStatus?.jobIteration?.index ?? 0) : undefined;
+  const iteration = hasRuns(service) ? (service.jobStatus?.jobIteration?.index ?? 0) : undefined;
   const all = snapshot.tasksByService.get(service.id) ?? [];
   const bySlot = new Map<string | number, Task[]>();
   for (const task of all) {
@@ -67,6 +69,11 @@ export function surveySlots(the: ServiceCase): readonly Slot[] {
   return slots;
 }
 
+/** Whether a service's tasks are meant to complete. swarm-cronjob's labels give runs to services that are no jobs. */
+export function hasRuns(service: Service): boolean {
+  return isJob(service.spec) || isScheduled(service);
+}
+
 /** Whether a global service should have a task on the node of these. */
 function belongsOnNode(the: ServiceCase, tasks: readonly Task[]): boolean {
   const newest = tasks[0]!;
@@ -77,7 +84,7 @@ function belongsOnNode(the: ServiceCase, tasks: readonly Task[]): boolean {
 function surveySlot(the: ServiceCase, tasks: readonly Task[], makesRoom: boolean): Slot {
   const newest = tasks[0]!;
   const current = tasks.find(isWanted);
-  const isDone = isJob(the.service.spec)
+  const isDone = hasRuns(the.service)
     ? tasks.some((task) => stateOf(task) === TaskState.COMPLETE)
     : stateOf(newest) === TaskState.COMPLETE && !isFailure(newest);
   if (isDone) return { tasks, state: "done", symptom: undefined };

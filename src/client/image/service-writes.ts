@@ -17,6 +17,7 @@ import { serviceRouting } from "../../model/http-routes.js";
 import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
+import { checkScheduleSupport } from "../jobs/calls.js";
 import { Status } from "../rpc/status.js";
 
 export type ImageOptions = Partial<Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">>;
@@ -39,6 +40,7 @@ export async function writeNewService(
   spec: ServiceSpec,
   options: ImageOptions = {},
 ): Promise<Written> {
+  await checkScheduleSupport(connection, [spec]);
   const write = { serviceId: "", serviceVersion: undefined, spec, resolve: ResolveImages.WHEN_NEW, ...options };
   const written =
     needsOptions(spec, options) && (await connection.call(ServiceImagesService.create, write).catch(ifOutdated));
@@ -51,6 +53,7 @@ export async function writeService(
   change: { readonly serviceId: string; readonly serviceVersion: Version | undefined; readonly spec: ServiceSpec },
   options: ImageOptions = {},
 ): Promise<Written> {
+  await checkScheduleSupport(connection, [change.spec]);
   const write = { ...change, resolve: ResolveImages.WHEN_NEW, ...options };
   const written =
     needsOptions(change.spec, options) && (await connection.call(ServiceImagesService.update, write).catch(ifOutdated));

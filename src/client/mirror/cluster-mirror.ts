@@ -7,6 +7,7 @@ import { pause, Wakeup } from "../../async/wakeup.js";
 import { findBackups } from "../backups/calls.js";
 import { askForIngress, askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
+import { findSchedules } from "../jobs/calls.js";
 import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
 import { MirroredObjects } from "./mirrored-objects.js";
 
@@ -40,6 +41,8 @@ const LEADER_PAUSE_MS = 500;
 const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** Backups become overdue without a write, so they are polled likewise. */
 const BACKUPS_INTERVAL_MS = { on: 2000, off: 30_000 };
+/** A run begins with a change of its service, but ends without one. */
+const SCHEDULES_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** The delay before the objects are listed again after an error. */
 const RETRY_MS = 1000;
 /** A watch is silent both when nothing changes and when its manager is frozen, so the manager is asked a small question. */
@@ -58,6 +61,7 @@ export class ClusterMirror {
   readonly #pinsOutdated = new Wakeup();
   readonly #ingressOutdated = new Wakeup();
   readonly #backupsOutdated = new Wakeup();
+  readonly #schedulesOutdated = new Wakeup();
   readonly #snapshotTaken = new Wakeup();
   #snapshot: ClusterSnapshot | undefined;
   #isListed = false;
@@ -88,6 +92,7 @@ export class ClusterMirror {
       this.#followPins(signal),
       this.#followIngress(signal),
       this.#followBackups(signal),
+      this.#followSchedules(signal),
       this.#probe(signal),
       this.#publish(signal),
     ]);
@@ -123,6 +128,7 @@ export class ClusterMirror {
         if (kind !== "task") this.#pinsOutdated.wake();
         if (kind === "resource" || (kind === "service" && this.#isIngressOn)) this.#ingressOutdated.wake();
         if (kind === "resource") this.#backupsOutdated.wake();
+        if (kind === "service") this.#schedulesOutdated.wake();
       }
       this.#objectsChanged.wake();
     }
@@ -130,7 +136,7 @@ export class ClusterMirror {
 
   async #list(): Promise<void> {
     const connection = this.#connection;
-    const [nodes, services, tasks, networks, pins, ingress, backups] = await Promise.all([
+    const [nodes, services, tasks, networks, pins, ingress, backups, schedules] = await Promise.all([
       listNodes(connection),
       listServices(connection),
       listTasks(connection),
@@ -138,13 +144,16 @@ export class ClusterMirror {
       askForPins(connection),
       askForIngress(connection),
       findBackups(connection),
+      findSchedules(connection),
     ]);
     this.#objects.replace({ nodes, services, tasks, networks });
     this.#objects.setPins(pins);
     this.#objects.setIngress(ingress);
     this.#objects.setBackups(backups);
+    this.#objects.setSchedules(schedules);
     this.#isListed = true;
     this.#watchProblem = "";
+    if (schedules?.length !== 0) this.#schedulesOutdated.wake();
     if (!pins) this.#pinsOutdated.wake();
     if (!ingress || ingress.settings?.isEnabled) this.#ingressOutdated.wake();
     if (!backups || backups.targets.length > 0) this.#backupsOutdated.wake();
@@ -179,6 +188,17 @@ export class ClusterMirror {
       const backups = await findBackups(this.#connection).catch(() => undefined);
       if (backups) this.#hasBackups = backups.targets.length > 0;
       if (this.#objects.setBackups(backups)) this.#objectsChanged.wake();
+      await pause(LEADER_PAUSE_MS, signal);
+    }
+  }
+
+  async #followSchedules(signal: AbortSignal): Promise<void> {
+    for (let seen = 0; ; ) {
+      const intervalMs = SCHEDULES_INTERVAL_MS[this.#objects.hasSchedules ? "on" : "off"];
+      seen = await this.#schedulesOutdated.after(seen, signal, intervalMs);
+      if (signal.aborted) return;
+      const schedules = await findSchedules(this.#connection).catch(() => undefined);
+      if (this.#objects.setSchedules(schedules)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
     }
   }

@@ -6,6 +6,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchMessage_Event } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import type { ListPinsResponse } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterSnapshot, snapshotOf } from "../cluster-snapshot.js";
 
@@ -26,6 +27,7 @@ export class MirroredObjects {
   #pins: ListPinsResponse | undefined;
   #ingress: IngressStatus | undefined;
   #backups: BackupOverview | undefined;
+  #schedules: readonly ScheduleStatus[] = [];
 
   snapshot(): ClusterSnapshot {
     return snapshotOf({
@@ -36,6 +38,7 @@ export class MirroredObjects {
       pins: this.#pins,
       ingress: this.#ingress,
       backups: this.#backups,
+      schedules: this.#schedules,
     });
   }
 
@@ -72,6 +75,17 @@ export class MirroredObjects {
   setBackups(backups: BackupOverview | undefined): boolean {
     if (isDeepStrictEqual(backups, this.#backups)) return false;
     this.#backups = backups;
+    return true;
+  }
+
+  get hasSchedules(): boolean {
+    return this.#schedules.length > 0;
+  }
+
+  /** Without an answer the known ones stay. @returns whether they differ from those */
+  setSchedules(schedules: readonly ScheduleStatus[] | undefined): boolean {
+    if (!schedules || isDeepStrictEqual(schedules, this.#schedules)) return false;
+    this.#schedules = schedules;
     return true;
   }
 

@@ -1,4 +1,5 @@
 /** Says in sentences what an action does to tasks. This module is pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -17,6 +18,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 
 export interface Effects {
@@ -48,7 +50,7 @@ export function updateEffects({ spec, isRollback, plan, nodeName }: PlannedUpdat
   const places = nodes.map(({ nodeId, tasks }) => (tasks > 1 ? `${nodeName(nodeId)} (${tasks})` : nodeName(nodeId)));
   const placed = nodes.reduce((sum, { tasks }) => sum + tasks, 0);
   const effects = [
-    isJob(spec) && "The job runs again.",
+    isJob(spec) && (hasSchedule(spec) ? "The change applies from the next run." : "The job runs again."),
     isRolling && `${tasks(replaced, "is", "are")} replaced${replaced > 1 ? `, ${paceOf(policy)}` : ""}.`,
     isRolling &&
       (stopsFirst ? "An old task stops before its successor starts." : "An old task stops once its successor runs."),

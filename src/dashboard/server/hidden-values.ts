@@ -27,6 +27,7 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       networks: snapshot.networks.values(),
       pins: snapshot.pins,
       ingress: snapshot.ingress,
+      schedules: snapshot.schedules.values(),
       // No view shows the settings of targets.
       backups: snapshot.backups && { ...snapshot.backups, targets: [] },
     }),

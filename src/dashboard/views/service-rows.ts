@@ -13,15 +13,17 @@ import { slotKey } from "../../client/convergence/view.js";
 import { isBackupWarning, stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
 import { INGRESS_OFF_KEY } from "../../client/diagnosis/ingress-problems.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
+import { hasRuns } from "../../client/diagnosis/slots.js";
+import { idleState } from "../../client/jobs/wording.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { addressesPrefix } from "../../model/host-address.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
-import { isJob } from "../../model/service-spec.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
-import { isWanted } from "../../model/task-states.js";
-import { formatEnum } from "../../model/text/format.js";
+import { hasEnded, isWanted } from "../../model/task-states.js";
+import { capital, formatEnum } from "../../model/text/format.js";
 import { cut, type Reference, serviceReference } from "./objects.js";
 import type { Assessment } from "./problems.js";
 import { isOnLostNode, isRunning, runsText } from "./task-rows.js";
@@ -71,13 +73,13 @@ export function serviceRows(assessment: Assessment): ReadonlyMap<string, Service
 
 export function serviceRow({ snapshot, problemsById }: Assessment, service: Service): ServiceRow {
   const tasks = snapshot.tasksByService.get(service.id) ?? [];
-  const counts = isJob(service.spec) ? countJob(snapshot, service, tasks) : countReplicas(snapshot, service, tasks);
+  const counts = hasRuns(service) ? countJob(snapshot, service, tasks) : countReplicas(snapshot, service, tasks);
   const row = {
     ...serviceReference(service),
     ...counts,
     stack: service.spec?.annotations?.labels[STACK_LABEL] ?? "",
     mode: serviceMode(service),
-    isJob: isJob(service.spec),
+    isJob: hasRuns(service),
     runs: runsText(service.spec?.task),
     ports: portTexts(service),
     rollout: rolloutOf(snapshot, service, counts.wanted),
@@ -88,7 +90,15 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   if (problems.length === 0 && row.ready < row.wanted && stoppedForBackup({ snapshot, service }) !== undefined) {
     return { ...row, status: { tone: "busy", text: "Backing up" } };
   }
-  return { ...row, status: statusOf(row, problems) };
+  const status =
+    isScheduled(service) && problems.length === 0 ? scheduledStatus(service, tasks) : statusOf(row, problems);
+  return { ...row, status };
+}
+
+function scheduledStatus({ spec }: Service, tasks: readonly Task[]): Status {
+  if (tasks.some((task) => isWanted(task) && !hasEnded(task))) return { tone: "busy", text: "Running" };
+  const state = idleState(spec);
+  return { tone: state === "scheduled" ? "ok" : "idle", text: capital(state) };
 }
 
 function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[]): Status {
@@ -118,8 +128,10 @@ function countReplicas(snapshot: ClusterSnapshot, { spec }: Service, tasks: read
   return { ready, wanted: countSlots(tasks, (task) => isWanted(task) && !isOnLostNode(snapshot, task)) };
 }
 
-function countJob(snapshot: ClusterSnapshot, { spec, jobStatus }: Service, tasks: readonly Task[]): Counts {
+function countJob(snapshot: ClusterSnapshot, service: Service, tasks: readonly Task[]): Counts {
+  const { spec, jobStatus } = service;
   const run = tasks.filter(({ jobIteration }) => (jobIteration?.index ?? 0) === (jobStatus?.jobIteration?.index ?? 0));
+  if (isScheduled(service) && run.length === 0) return { ready: 0, wanted: 0 };
   const isComplete = ({ status }: Task) => status?.state === TaskState.COMPLETE;
   const ready = countSlots(run, isComplete);
   if (spec?.mode?.$case === "replicatedJob") return { ready, wanted: spec.mode.value.totalCompletions };

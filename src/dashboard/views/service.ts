@@ -38,6 +38,10 @@ export interface ServiceData extends ServiceRow {
   readonly image: string;
   readonly hasPrevious: boolean;
   readonly changedMs: number;
+  /** The expression with its time zone; empty for a service without a schedule. */
+  readonly schedule: string;
+  /** The time of the next run; 0 for none. */
+  readonly nextRunMs: number;
 }
 
 export interface SlotRow {
@@ -65,6 +69,7 @@ export function serviceData(assessment: Assessment, service: Service): ServiceDa
   const virtualIps = new Map(service.endpoint?.virtualIps.map(({ networkId, addr }) => [networkId, bareAddress(addr)]));
   const ids = new Set([...serviceNetworks(service.spec).map(({ target }) => target), ...virtualIps.keys()]);
   const routes = routesOf(assessment.snapshot).byService.get(service.id) ?? [];
+  const { expression, timeZone, next } = assessment.snapshot.schedules.get(service.id) ?? {};
   return {
     ...serviceRow(assessment, service),
     problems: problemRowsOf(assessment, service.id),
@@ -77,6 +82,8 @@ export function serviceData(assessment: Assessment, service: Service): ServiceDa
     image: containerOf(service.spec?.task)?.image ?? "",
     hasPrevious: service.previousSpec !== undefined,
     changedMs: timestampMs(service.meta?.updatedAt),
+    schedule: expression ? `${expression} (${timeZone})` : "",
+    nextRunMs: timestampMs(next),
   };
 }
 

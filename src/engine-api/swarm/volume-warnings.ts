@@ -1,6 +1,7 @@
 /** Finds the `Warnings` of a response that creates or updates a service. */
 
 import { declaredVolumes } from "../../client/image/declared-volumes.js";
+import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { routeWarnings } from "../../client/route-warnings.js";
 import { type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import { parseImage } from "../../model/image-reference.js";
@@ -36,5 +37,6 @@ export async function warningsOf(
       }),
   });
   const warnings = [...ofVolumes, ...(await routeWarnings(cluster.manager(), change))];
+  if (resumes(change.current?.spec, change.spec)) warnings.push(resumedText(change.spec.annotations?.name ?? ""));
   return warnings.length > 0 ? warnings : null;
 }

@@ -1,7 +1,9 @@
 /** The service status says how many tasks of a service run, and how many should, for lists of services. */
+
 import type { ListServiceStatusesResponse_ServiceStatus as ServiceStatus } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { isWanted, stateOf } from "../task-life.js";
@@ -10,6 +12,7 @@ import { isWanted, stateOf } from "../task-life.js";
 export function serviceStatus(serviceId: string, read: StoreReader): ServiceStatus {
   const service = read.get("service", serviceId);
   if (!service) return { serviceId, desiredTasks: 0, runningTasks: 0, completedTasks: 0 };
+  if (isScheduled(service)) return scheduledStatus(service, read);
   const iteration = iterationOf(service);
   const tasks = read.find("task", "service", serviceId).filter((task) => isCounted(task, iteration));
   return {
@@ -17,6 +20,19 @@ export function serviceStatus(serviceId: string, read: StoreReader): ServiceStat
     desiredTasks: desiredTasks(service, tasks, read),
     runningTasks: tasks.filter((task) => stateOf(task) === TaskState.RUNNING && isReachable(task, read)).length,
     completedTasks: iteration === undefined ? 0 : tasks.filter(isCompleted).length,
+  };
+}
+
+/** A scheduled job wants only the tasks of its runs that are under way, and so lacks none between them. */
+function scheduledStatus({ id: serviceId, jobStatus }: Service, read: StoreReader): ServiceStatus {
+  const tasks = read.find("task", "service", serviceId);
+  const live = tasks.filter((task) => isWanted(task) && stateOf(task) <= TaskState.RUNNING);
+  const newest = tasks.filter(({ jobIteration }) => jobIteration?.index === jobStatus?.jobIteration?.index);
+  return {
+    serviceId,
+    desiredTasks: live.length,
+    runningTasks: live.filter((task) => stateOf(task) === TaskState.RUNNING && isReachable(task, read)).length,
+    completedTasks: newest.filter(isCompleted).length,
   };
 }
 

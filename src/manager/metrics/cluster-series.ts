@@ -26,7 +26,7 @@ const MODES = {
 
 export function addServices(page: Exposition, read: StoreReader, counts: TaskCounts): void {
   const running = runningTasks(read);
-  for (const { id, spec, updateStatus } of read.all("service")) {
+  for (const { id, spec, updateStatus, jobStatus } of read.all("service")) {
     const service = spec?.annotations?.name ?? id;
     const stack = spec?.annotations?.labels[STACK_LABEL] ?? "";
     const mode = MODES[spec?.mode?.$case ?? "replicated"];
@@ -38,7 +38,7 @@ export function addServices(page: Exposition, read: StoreReader, counts: TaskCou
     page.add("tswarm_service_task_failures_total", failures, labels);
     page.add("tswarm_service_task_restarts_total", restarts, labels);
     // A job that has completed runs no task, and is not missing any.
-    if (isJob(spec)) continue;
+    if (isJob(spec) || jobStatus) continue;
     const desired =
       spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : serviceStatus(id, read).desiredTasks;
     page.add("tswarm_service_replicas_desired", desired, labels);

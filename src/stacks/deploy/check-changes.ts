@@ -5,6 +5,7 @@ import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js
 import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { checkScheduleSupport } from "../../client/jobs/calls.js";
 import { asksForRoutes, tryChanges } from "../../client/route-warnings.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import type { LiveObjects } from "./live-stack.js";
@@ -31,6 +32,8 @@ export async function checkChanges(
   isPruned = false,
 ): Promise<readonly string[]> {
   if (!changesAnything(plan)) return [];
+  const written = plan.services.flatMap(({ action, wanted }) => (action === "keep" ? [] : wanted.spec));
+  await checkScheduleSupport(connection, written);
   const serviceIds = isPruned ? plan.orphans.filter(({ kind }) => kind === "service").map(({ id }) => id) : [];
   const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
   const needsRoutes = plan.services.some((one) => asksForRoutes(one.wanted.spec, one.live?.spec));

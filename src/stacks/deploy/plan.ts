@@ -5,6 +5,7 @@ import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmk
 import { ClientError } from "../../client/failure.js";
 import type { ImageOptions } from "../../client/image/service-writes.js";
 import { isPausedByStep } from "../../model/pre-start.js";
+import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
 import type { Stack, StackService } from "../stack.js";
@@ -115,12 +116,13 @@ function findOrphans(stack: Stack, live: LiveObjects): readonly StackObject[] {
 }
 
 /**
- * Returns whether registry credentials need an update. They are passed on without replacing a task; a job would run again. Most managers do not show the
+ * Returns whether registry credentials need an update. They are passed on without replacing a task; a job without a schedule would run again. Most managers do not show the
  * present ones.
  */
 function hasNewCredentials(live: ServiceSpec, wanted: ServiceSpec): boolean {
   const auth = containerOf(wanted.task)?.pullOptions?.registryAuth;
-  return !isJob(wanted) && auth !== undefined && auth !== containerOf(live.task)?.pullOptions?.registryAuth;
+  const runsAgain = isJob(wanted) && !hasSchedule(wanted);
+  return !runsAgain && auth !== undefined && auth !== containerOf(live.task)?.pullOptions?.registryAuth;
 }
 
 function planPayloads(stack: Stack, live: LiveObjects): readonly PayloadPlan[] {

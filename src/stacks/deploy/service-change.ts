@@ -1,6 +1,7 @@
 /** Computes the minimal update of an existing service. The module is pure. */
 
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { keepsPause, withPause } from "../../client/jobs/pause-label.js";
 import { HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL } from "../../model/http-routes.js";
 import { PUBLISH_LABEL } from "../../model/publish-label.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
@@ -57,7 +58,8 @@ export function mergedSpec(
   keepsReplicas: boolean,
 ): ServiceSpec {
   // A hold of a migration is in no file, and stays until the migration releases it.
-  const wanted = withHold(written, heldNode(live));
+  const held = withHold(written, heldNode(live));
+  const wanted = keepsPause(live, written) ? withPause(held, true) : held;
   const scaled = keepsReplicas && live.mode?.$case === wanted.mode?.$case ? { ...wanted, mode: live.mode } : wanted;
   const changed = new Set(changesBetween(live, scaled, naming).map(({ part }) => part));
   const pick = <K extends Part & keyof ServiceSpec>(part: K) => (changed.has(part) ? scaled[part] : live[part]);

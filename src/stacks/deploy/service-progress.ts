@@ -1,9 +1,11 @@
 /** Determines the progress of a stack's service, and whether its dependents may start. The module is pure. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { assess } from "../../client/convergence/assess.js";
 import { type Progress, type ServiceView, slotKey } from "../../client/convergence/view.js";
 import { createdMs } from "../../client/objects.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
 import type { Dependency } from "../stack.js";
@@ -13,7 +15,7 @@ import type { Dependency } from "../stack.js";
  * like; elsewhere only the tasks of jobs are meant to complete.
  */
 export function progressOf(view: ServiceView): Progress {
-  const done = isJob(view.service.spec) ? [] : completedSlots(view);
+  const done = isJob(view.service.spec) || isScheduled(view.service) ? [] : completedSlots(view);
   if (done.length === 0) return assess(view);
   const slots = new Set(done.map(slotKey));
   const tasks = view.tasks.filter((task) => !slots.has(slotKey(task)));

@@ -44,7 +44,8 @@ export function progressLines(
 }
 
 /** Says in a few words how far a service is. */
-export function progressText({ running, serving, completed, wanted, stopping, step }: Progress): string {
+export function progressText({ running, serving, completed, wanted, stopping, step, schedule }: Progress): string {
+  if (schedule !== undefined) return schedule;
   if (step !== undefined) return visible(step);
   const total = wanted === undefined ? "no eligible node yet" : totalText(running, serving, completed, wanted);
   return stopping > 0 ? `${total}, ${stopping} stopping` : total;

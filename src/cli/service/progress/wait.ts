@@ -5,7 +5,9 @@ import { isHeldBackReason } from "../../../client/volumes/waiting-task.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
+import { visible } from "../../render/table.js";
 import { durationMs, parseDuration } from "../../values/duration.js";
+import { nextRunText } from "../schedule-text.js";
 import { progressDisplay, silentDisplay } from "./display.js";
 
 const DEFAULT_VERIFY = "1s";
@@ -72,7 +74,9 @@ export async function waitForService(
         `service ${awaited.name} did not converge within ${waitTimeoutMs! / 1000} s (--timeout); the operation continues in the background, see "tsctl service ps ${awaited.name}"${heldBack ? `: ${heldBack}` : ""}`,
       );
     }
-    display.end(progress.completed === undefined ? "verify: service converged" : "job complete");
+    if (progress.schedule !== undefined)
+      display.end(visible(await nextRunText(connection, awaited.id, progress.schedule)));
+    else display.end(progress.completed === undefined ? "verify: service converged" : "job complete");
     return ExitCode.success;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;

@@ -34,6 +34,7 @@ import {
   readArguments,
   readRuntimeFlags,
 } from "./runtime.js";
+import { addScheduleFlags, readScheduleLabels } from "./schedule.js";
 
 /** A service as requested, whose networks, secrets, configs and image are still only names. */
 export interface ServiceDraft {
@@ -61,8 +62,9 @@ export function addCreateFlags(command: Command): void {
       "Task runtime (process, container; default: container with --image, otherwise process)",
     );
   addModeFlags(command, "create");
+  command.option("-l, --label <key=value>", "Set a service label (repeatable)", repeated);
+  addScheduleFlags(command, "create");
   command
-    .option("-l, --label <key=value>", "Set a service label (repeatable)", repeated)
     .optionsGroup("Networks:")
     .option("--network <network>", "Attach to a network: NETWORK or NETWORK,alias=NAME (repeatable)", repeated)
     .option(
@@ -110,7 +112,7 @@ export function draftService(
   const publish = flags.texts("--publish").flatMap((text) => parseAskedPorts(text, "--publish"));
   const mode = flags.value("--endpoint-mode", oneOf("vip", "dnsrr"));
   const routed = readHttpLabels(flags, "create")(parseLabels(flags.texts("--label"), "--label"));
-  const labels = readBehaviourLabels(flags)(routed);
+  const labels = readBehaviourLabels(flags)(readScheduleLabels(flags, "create")(routed));
   const named = ServiceSpecCodec.fromPartial({ annotations: { name, labels }, task: {} });
   const spec = editPorts(named, { mode, publish, unpublish: [] }, "--publish");
   return {

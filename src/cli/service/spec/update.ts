@@ -27,6 +27,7 @@ import { editPorts } from "./publish.js";
 import { NO_REFERENCES, type ResolvedReferences } from "./references.js";
 import { addRightsFlags } from "./rights.js";
 import { addCommandFlags, editRuntime, type RuntimeEdit, readArguments, readRuntimeFlags } from "./runtime.js";
+import { addScheduleFlags, readScheduleLabels } from "./schedule.js";
 
 /** A change of a service, checked as far as possible without the service. */
 export interface ServiceUpdate {
@@ -73,7 +74,9 @@ export function addChangeFlags(command: Command): void {
   addModeFlags(command, "update");
   command
     .option("--label-add <key=value>", "Add or update a service label (repeatable)", repeated)
-    .option("--label-rm <key>", "Remove a service label by its key (repeatable)", repeated)
+    .option("--label-rm <key>", "Remove a service label by its key (repeatable)", repeated);
+  addScheduleFlags(command, "update");
+  command
     .optionsGroup("Networks:")
     .option(
       "--publish-add <port>",
@@ -132,6 +135,7 @@ export function readServiceUpdate(
   const labels = readNamedValues(flags, "--label");
   const behaviour = readBehaviourLabels(flags);
   const routes = readHttpLabels(flags, "update");
+  const schedule = readScheduleLabels(flags, "update");
   const logDriver = readLogDriverEdit(flags);
   const mode = readModeEdit(flags);
   const placement = readPlacementEdit(flags);
@@ -159,7 +163,7 @@ export function readServiceUpdate(
         annotations: {
           name: spec.annotations?.name ?? "",
           indices: spec.annotations?.indices ?? [],
-          labels: behaviour(routes(labels(spec.annotations?.labels ?? {}, "label"))),
+          labels: behaviour(schedule(routes(labels(spec.annotations?.labels ?? {}, "label")))),
         },
         task: {
           ...task,

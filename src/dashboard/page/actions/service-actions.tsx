@@ -2,7 +2,16 @@ import type { ServiceData } from "../../views/service.js";
 import { ActionButton } from "./actions.js";
 
 /** The buttons for what can be done with a service of this kind. */
-export function ServiceActions({ id: serviceId, name, mode, wanted, image, hasPrevious, isJob }: ServiceData) {
+export function ServiceActions({
+  id: serviceId,
+  name,
+  mode,
+  wanted,
+  image,
+  hasPrevious,
+  isJob,
+  schedule,
+}: ServiceData) {
   const scale = (value: string) => {
     if (!/^\d{1,9}$/.test(value)) return "Enter a whole number, 0 or more.";
     const replicas = Number(value);
@@ -12,7 +21,7 @@ export function ServiceActions({ id: serviceId, name, mode, wanted, image, hasPr
   };
   return (
     <>
-      {mode === "replicated" && (
+      {mode === "replicated" && !isJob && (
         <ActionButton
           verb="Scale"
           object={name}
@@ -31,7 +40,7 @@ export function ServiceActions({ id: serviceId, name, mode, wanted, image, hasPr
       {hasPrevious && !isJob && (
         <ActionButton verb="Roll back" object={name} action={() => ({ kind: "roll-back", serviceId })} />
       )}
-      <ActionButton verb="Restart" object={name} action={() => ({ kind: "restart", serviceId })} />
+      {!schedule && <ActionButton verb="Restart" object={name} action={() => ({ kind: "restart", serviceId })} />}
     </>
   );
 }

@@ -13,7 +13,7 @@ import { Problems } from "../components/problems.js";
 import { RolloutProgress } from "../components/rollout.js";
 import { RouteName } from "../components/route-name.js";
 import { Badge } from "../components/status.js";
-import { Ago } from "../components/time.js";
+import { Ago, When } from "../components/time.js";
 import { formatCount } from "../format.js";
 import { ServiceTraffic } from "../traffic/traffic-screen.js";
 import { Runs, SERVICES, Tags } from "./services.js";
@@ -63,7 +63,9 @@ function Service(service: ServiceData) {
   );
 }
 
-function Tasks({ id, name, runs, image, ports, routes, moreRoutes, networks, changedMs, wanted }: ServiceData) {
+function Tasks(service: ServiceData) {
+  const { id, name, runs, image, ports, routes, moreRoutes, networks, changedMs, wanted, schedule, nextRunMs } =
+    service;
   const networkLinks = networks.map((network) => (
     <p key={network.id}>
       <Link to={{ view: "network", id: network.id, service: id }}>{network.name}</Link>{" "}
@@ -86,6 +88,8 @@ function Tasks({ id, name, runs, image, ports, routes, moreRoutes, networks, cha
         <Facts
           facts={[
             [image ? "Image" : "Command", <Runs key="runs" text={runs} />],
+            ["Schedule", schedule !== "" && <code>{schedule}</code>],
+            ["Next run", nextRunMs > 0 && <When ms={nextRunMs} />],
             ["Routes", routes.length > 0 && routeLinks],
             ["Published ports", ports.length > 0 ? <Tags texts={ports} /> : "None"],
             ["Networks", networks.length > 0 ? networkLinks : "None"],

@@ -21,8 +21,8 @@ export function taskStatus(state: NetworkState, task: Task): Status {
 }
 
 /** Whether a service should have a task that serves, and has none. */
-export function isUnserved({ spec }: Service, tasks: readonly Task[]): boolean {
-  if (isJob(spec) || (spec?.mode?.$case === "replicated" && !spec.mode.value.replicas)) return false;
+export function isUnserved({ spec, jobStatus }: Service, tasks: readonly Task[]): boolean {
+  if (isJob(spec) || jobStatus || (spec?.mode?.$case === "replicated" && !spec.mode.value.replicas)) return false;
   return !tasks.some(
     ({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING,
   );

@@ -1,0 +1,56 @@
+import { JobRun_State as RunState, type ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
+import { listSchedules } from "../../client/jobs/calls.js";
+import { runState, timeText } from "../../client/jobs/wording.js";
+import type { CommandDefinition } from "../command-maker.js";
+import type { Action } from "../invocation.js";
+import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
+import { timestampText } from "../render/time-ago.js";
+import { runJson } from "./runs.js";
+
+/** Implements `tsctl job ls`. */
+const listJobs: Action = async (invocation) => {
+  const { schedules } = await listSchedules(await invocation.connect());
+  await printList(invocation, {
+    rows: schedules,
+    id: ({ serviceId }) => serviceId,
+    columns: [
+      { title: "NAME", value: ({ serviceName }) => serviceName },
+      { title: "SCHEDULE", value: ({ expression }) => expression },
+      { title: "TIME ZONE", value: ({ timeZone }) => timeZone },
+      { title: "NEXT RUN", value: ({ next, isPaused }) => (isPaused ? "paused" : timeText(next) || "never") },
+      { title: "LAST RUN", value: ({ active: [newest], last = newest }) => (last ? runState(newest ?? last) : "") },
+    ],
+    fields: {
+      ID: ({ serviceId }) => shortId(invocation, serviceId),
+      LastSuccess: ({ lastSuccess }) => timeText(lastSuccess),
+    },
+    json: (status) => ({
+      id: status.serviceId,
+      name: status.serviceName,
+      schedule: status.expression,
+      timeZone: status.timeZone,
+      overlap: status.overlap,
+      paused: status.isPaused,
+      cronjobLabels: status.isCronjob,
+      next: timestampText(status.next) || null,
+      active: status.active.map(runJson),
+      last: status.last ? runJson(status.last) : null,
+      lastSuccess: timestampText(status.lastSuccess) || null,
+      problem: status.problem,
+    }),
+  });
+  printRemarks(invocation, schedules.flatMap(remarksOf), "tsctl job ls");
+  return undefined;
+};
+
+/** Defines `tsctl job ls` and its flags. */
+export const JOB_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listJobs };
+
+function remarksOf({ serviceName, problem, last, skipped }: ScheduleStatus): readonly string[] {
+  return [
+    problem,
+    last?.state === RunState.FAILED ? `run ${last.number} failed: ${last.reason}` : "",
+    last?.state === RunState.MISSED ? `its last time was missed: ${last.reason}` : "",
+    skipped > 0 ? `a run is still under way, so ${skipped === 1 ? "a time was" : `${skipped} times were`} skipped` : "",
+  ].flatMap((text) => (text ? `${serviceName}: ${text}` : []));
+}

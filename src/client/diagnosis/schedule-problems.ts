@@ -1,0 +1,71 @@
+/** Finds what is wrong with the runs of a scheduled job. That it runs nothing between them is not. This module is pure. */
+import { type JobRun, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
+import { timestampMs } from "../../api/time.js";
+import { idleText, timeText } from "../jobs/wording.js";
+import { createdMs, serviceName } from "../objects.js";
+import type { ServiceCase } from "./facts.js";
+import { failureCause } from "./failure-causes.js";
+import type { Problem } from "./problem.js";
+import { isFailure } from "./slots.js";
+import { counted, readable, serviceSubject, tsctl } from "./wording.js";
+
+/** One skipped time may be a slow run; more mean that it hangs, or that the schedule is too tight. */
+const MIN_SKIPPED = 2;
+
+export function scheduleSummary({ snapshot, service }: ServiceCase): string {
+  const status = snapshot.schedules.get(service.id);
+  const [run] = status?.active ?? [];
+  if (run) return `run ${run.number} is under way`;
+  return status?.next ? `its next run is at ${timeText(status.next)}` : idleText(service);
+}
+
+export function scheduleProblems(the: ServiceCase): readonly Problem[] {
+  const { snapshot, service } = the;
+  const status = snapshot.schedules.get(service.id);
+  if (!status) return [];
+  const { last, problem, skipped, active, overlap } = status;
+  const name = serviceName(service);
+  const about = (key: string, since?: JobRun["ended"]) => ({
+    key: `service/${service.id}/${key}`,
+    subject: serviceSubject(service),
+    severity: "warning" as const,
+    sinceMs: timestampMs(since) || undefined,
+    command: tsctl("job runs", name),
+  });
+  const problems: Problem[] = [];
+  if (problem) {
+    const summary = "its schedule is not followed as written";
+    const command = tsctl("service inspect", name);
+    problems.push({ ...about("schedule"), summary, cause: readable(snapshot, problem), command });
+  }
+  if (last?.state === RunState.FAILED) {
+    problems.push({
+      ...about("run", last.ended),
+      severity: "error",
+      summary: "its last run failed",
+      ...failureOf(the, last),
+    });
+  }
+  if (last?.state === RunState.MISSED) {
+    const time = last.lastScheduled ?? last.scheduled;
+    const summary = `its run of ${timeText(time)} was missed`;
+    problems.push({ ...about("run", time), summary, cause: last.reason, command: tsctl("job run", name) });
+  }
+  const oldest = active.at(-1);
+  if (oldest && skipped >= MIN_SKIPPED) {
+    const cause = `run ${oldest.number} has not ended, and the job's overlap setting is ${overlap}`;
+    problems.push({ ...about("skipped", oldest.started), summary: `${counted(skipped, "time")} were skipped`, cause });
+  }
+  return problems;
+}
+
+/** The run's own reason is not used, because it may quote values that a viewer must not see. */
+function failureOf(the: ServiceCase, { number }: JobRun): Pick<Problem, "cause" | "taskId"> & { command?: string } {
+  const [task] = (the.snapshot.tasksByService.get(the.service.id) ?? [])
+    .filter((one) => one.jobIteration?.index === number && isFailure(one))
+    .sort((a, b) => createdMs(b) - createdMs(a));
+  if (!task) return { cause: `the tasks of run ${number} did not complete` };
+  const { text, command } = failureCause(the, task);
+  const logs = tsctl("job logs", serviceName(the.service), String(number));
+  return { cause: text, command: command.startsWith("tsctl service logs") ? logs : command, taskId: task.id };
+}

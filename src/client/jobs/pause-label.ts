@@ -1,0 +1,27 @@
+/** Reads and changes the label that pauses a schedule. This module is pure. */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { hasSchedule, PAUSED_LABEL } from "../../model/schedules/labels.js";
+
+export function isPaused(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[PAUSED_LABEL] === "true";
+}
+
+export function withPause(spec: ServiceSpec, pauses: boolean): ServiceSpec {
+  const { name = "", indices = [], labels: { [PAUSED_LABEL]: _, ...labels } = {} } = spec.annotations ?? {};
+  return { ...spec, annotations: { name, indices, labels: pauses ? { ...labels, [PAUSED_LABEL]: "true" } : labels } };
+}
+
+/** Whether a change lets a paused job run on a schedule again. */
+export function resumes(before: ServiceSpec | undefined, after: ServiceSpec): boolean {
+  const isTimed = hasSchedule(after) || after.annotations?.labels["swarm.cronjob.schedule"] !== undefined;
+  return isTimed && isPaused(before) && !isPaused(after);
+}
+
+export function resumedText(name: string): string {
+  return `job ${name} was paused, and this change resumes it: "tsctl job pause ${name}" pauses it again`;
+}
+
+/** Whether a pause outlasts the deployment of a file, as it does unless the file has the label itself. */
+export function keepsPause(live: ServiceSpec | undefined, written: ServiceSpec): boolean {
+  return resumes(live, written) && written.annotations?.labels[PAUSED_LABEL] === undefined;
+}
