@@ -57,6 +57,15 @@ groups:
           summary: The update or rollback of service {{ $labels.service }} does not finish
           command: tsctl why {{ $labels.service }}
 
+      - alert: TswarmJobFailed
+        expr: max by (job, service) (tswarm_job_failed) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last run of job {{ $labels.service }} failed or was missed
+          command: tsctl why {{ $labels.service }}
+
   - name: tswarm-nodes
     rules:
       # A drained node may be switched off for maintenance.

@@ -2,6 +2,7 @@
  * Computes a manager's metrics in its own process, so that no objects are sent to the daemon. Every manager that has quorum describes the whole cluster,
  * so that an election leaves no gap, which would reset the timers of alerts.
  */
+
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { Exposition } from "../../model/metrics/exposition.js";
 import { NOBODY } from "../../raft/core/member-id.js";
@@ -9,10 +10,12 @@ import type { Raft } from "../../raft/node/raft.js";
 import type { Store } from "../../store/store.js";
 import { backupOverview } from "../backups/overview.js";
 import { subnetSources } from "../bootstrap.js";
+import { scheduleStatuses } from "../schedules/schedule-status.js";
 import { addAddresses } from "./address-series.js";
 import { addBackups } from "./backup-series.js";
 import { addNodes, addServices } from "./cluster-series.js";
 import { addIngress } from "./ingress-series.js";
+import { addJobs } from "./job-series.js";
 import { addProcess, addRaft } from "./own-series.js";
 import { TaskCounts } from "./task-counts.js";
 
@@ -51,6 +54,7 @@ export class ManagerMetrics {
       addServices(page, read, counters.tasks);
       addNodes(page, read);
       addAddresses(page, read, subnetSources(store));
+      addJobs(page, scheduleStatuses(read, Date.now()));
       addBackups(page, backupOverview(read, store.clock.now()));
       if (ingress) addIngress(page, ingress, read, Date.now());
     });

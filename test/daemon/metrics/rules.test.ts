@@ -63,6 +63,11 @@ const CASES: Readonly<Record<string, Case>> = {
   ],
   TswarmUpdatePaused: [WEB, update("web", "rollback_paused"), update("done", "completed")],
   TswarmUpdateStuck: [WEB, update("web", "updating"), update("recent", "updating", "_x30 1+0x40")],
+  TswarmJobFailed: [
+    WEB,
+    [ALL, 'tswarm_job_failed{service="web"}', always(1)],
+    [ALL, 'tswarm_job_failed{service="recovered"}', "1+0x60 0+0x10"],
+  ],
   TswarmNodeDown: [
     NODE,
     [ALL, `tswarm_node_ready{${node("h1")}}`, always(0)],
