@@ -62,6 +62,8 @@ export interface ClusterOptions {
   readonly daemonArguments?: readonly string[];
   /** The build folder of another version of tswarm, which all hosts run until {@link Cluster.install}. */
   readonly build?: string;
+  /** Starts every daemon in no cluster, as a new installation does. */
+  readonly isFresh?: boolean;
   /** The time limit in milliseconds until all nodes are ready. */
   readonly timeoutMs?: number;
 }
@@ -129,8 +131,8 @@ export class Cluster {
     const { hosts } = this.#options;
     await this.engines.start(this.hosts);
     if (this.#options.ownMounts) await this.engines.separate(this.#fabric.hosts);
-    const { managers } = this;
-    const [first, ...others] = [...managers, ...hosts.filter((host) => !managers.includes(host))];
+    if (this.#options.isFresh) return void (await Promise.all(hosts.map((name) => this.startWaiting(name))));
+    const [first, ...others] = new Set([...this.managers, ...hosts]);
     await this.startDaemon(first!);
     await Promise.all(others.map((name) => this.startDaemon(name)));
     await this.untilReady();

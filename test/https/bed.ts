@@ -32,6 +32,8 @@ const POLL_TIMEOUT_MS = 3000;
 export interface HttpsBedOptions extends Omit<ClusterOptions, "clients" | "ownMounts"> {
   /** The lifetime of pebble's certificates. */
   readonly validitySeconds?: number;
+  /** The root that the client trusts, in PEM. Default: that of the bed's pebble. */
+  readonly root?: string;
 }
 
 export interface AcmeDirectory {
@@ -66,7 +68,7 @@ export class HttpsBed {
   }
 
   /** Starts the cluster and pebble, but does not enable the ingress. On failure everything is removed. */
-  static async start({ validitySeconds, ...options }: HttpsBedOptions): Promise<HttpsBed> {
+  static async start({ validitySeconds, root, ...options }: HttpsBedOptions): Promise<HttpsBed> {
     const cluster = await Cluster.start({ timeoutMs: 120_000, ...options, clients: [CLIENT, CA], ownMounts: true });
     let pebble: Pebble | undefined;
     try {
@@ -75,7 +77,7 @@ export class HttpsBed {
       for (const name of [...options.hosts, CLIENT])
         cluster.run(name, ["ip", "route", "add", NAME_SERVER, "via", ca.address]);
       pebble = await startPebble({ namespace: ca.namespace, address: NAME_SERVER, validitySeconds });
-      return new HttpsBed(cluster, pebble, await pebble.issuingRoot());
+      return new HttpsBed(cluster, pebble, root ?? (await pebble.issuingRoot()));
     } catch (error) {
       await pebble?.stop();
       await cluster.remove();

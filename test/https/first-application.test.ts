@@ -1,16 +1,13 @@
 /** Runs the commands of docs/first-application.md on three managers with Docker Engines, while a client stores rows. Needs root. */
 import test from "ava";
 import { running } from "../cluster/with-cluster.js";
-import { pageCommands, Shell } from "./application/page.js";
+import { headOf, pageCommands, Shell } from "./application/page.js";
 import { READER_PAGE, Reader } from "./application/reader.js";
 import { THREE_HOSTS, useHttpsBed } from "./use-bed.js";
 
 /** The host that has the database in the page. */
 const PAGE_HOLDER = "host3";
 const bed = useHttpsBed(test, "ha", { hosts: THREE_HOSTS, managers: THREE_HOSTS, engines: {} });
-
-/** Returns the head of a table with single spaces, and nothing for other output. */
-const headOf = (output: string) => /^[A-Z ]+$/m.exec(output)?.[0].replace(/ +/g, " ");
 
 test.serial("the page's commands deploy, update and move the application, and its rows survive", async (t) => {
   t.timeout(1_200_000);

@@ -1,7 +1,7 @@
 /** Reads the commands of a page of the manual, and runs them in a shell on a host, as its reader does. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BUILD } from "../../../scripts/fabric/programs.js";
+import { BUILD, DAEMON } from "../../../scripts/fabric/programs.js";
 import { chapters } from "../../docs/markdown.js";
 import type { HttpsBed } from "../bed.js";
 
@@ -9,21 +9,25 @@ export interface PageCommand {
   readonly script: string;
   /** The output that the page shows. */
   readonly shown: string;
+  /** The host in its prompt. */
+  readonly host?: string;
 }
 
 /** Returns the commands of each chapter: every block of the language sh, and in blocks without a language every line after a prompt. */
 export function pageCommands(path: string): ReadonlyMap<string, readonly PageCommand[]> {
-  const commandsOf = (chapter: string) =>
+  const commandsOf = (chapter: string): readonly PageCommand[] =>
     [...chapter.matchAll(/^```(\w*)\n(.*?)^```$/gms)].flatMap(([, language, text = ""]) => {
       if (language !== "") return language === "sh" ? [{ script: text, shown: "" }] : [];
-      const [, ...sessions] = text.split(/^host\d# /m);
-      return sessions.map((session) => {
-        const [script = "", ...output] = session.split("\n");
-        return { script, shown: output.join("\n").trim() };
-      });
+      const sessions = [...text.matchAll(/^(host\d)# (.*)\n((?:(?!host\d# ).*\n)*)/gm)];
+      return sessions.map(([, host = "", script = "", output = ""]) => ({ script, shown: output.trim(), host }));
     });
   const all = [...chapters(path)].map(([title, chapter]) => [title, commandsOf(chapter)] as const);
   return new Map(all.filter(([, commands]) => commands.length > 0));
+}
+
+/** Returns the head of a table with single spaces, and nothing for other output. */
+export function headOf(output: string): string | undefined {
+  return /^[A-Z ]+$/m.exec(output)?.[0].replace(/ +/g, " ");
 }
 
 /** A shell in which the commands of a page work as they are written, but with the bed's CA in place of Let's Encrypt. */
@@ -45,6 +49,8 @@ export class Shell {
 exec ${process.execPath} ${join(BUILD, "src/cli/tsctl.cjs")} -s ${bed.cluster.socketOf(host)} "$@"
 `;
     writeFileSync(join(this.#programs, "tsctl"), tsctl, { mode: 0o755 });
+    const tswarmd = `#!/bin/sh\nexec ${DAEMON} -d ${join(bed.cluster.directory, host)} "$@"\n`;
+    writeFileSync(join(this.#programs, "tswarmd"), tswarmd, { mode: 0o755 });
   }
 
   /** @returns the output, with that on standard error @throws Error when a command fails */

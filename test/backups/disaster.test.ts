@@ -1,0 +1,194 @@
+/**
+ * Runs the commands of docs/backup.md: backs up the example application, destroys every host, and brings it back on hosts with other names and addresses
+ * from the target, the recovery key and the unlock key. Needs root.
+ */
+import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { running, tasks } from "../cluster/with-cluster.js";
+import { headOf, type PageCommand, pageCommands, Shell } from "../https/application/page.js";
+import { READER_NAME, READER_PAGE, Reader } from "../https/application/reader.js";
+import { HttpsBed, type HttpsBedOptions } from "../https/bed.js";
+import { THREE_HOSTS } from "../https/use-bed.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+const PAGE = pageCommands("docs/backup.md");
+const NEW_HOSTS: readonly string[] = ["host4", "host5", "host6"];
+const VOLUME = "reader_db-data";
+
+interface Folders {
+  /** What the hosts have mounted at /mnt. */
+  readonly share: string;
+  /** The Compose file and its secrets. After the disaster only the test reads it, for the password of the application's user. */
+  readonly reader: string;
+  /** The two keys, and nothing else. */
+  readonly keys: string;
+}
+
+/** What is known of the lost cluster. */
+interface Lost {
+  readonly root: string;
+  readonly fingerprint: string;
+  readonly objects: string;
+  readonly backups: string;
+  /** The rows that were confirmed before the last backup began. */
+  readonly rows: readonly string[];
+}
+
+test("the application comes back on fresh hosts, with its services, secrets, certificate and rows", async (t) => {
+  t.timeout(1_800_000);
+  const directory = temporaryDirectory(t);
+  const folders = { share: join(directory, "share"), reader: join(directory, "reader"), keys: join(directory, "keys") };
+  mkdirSync(join(folders.share, "backup"), { recursive: true });
+  mkdirSync(folders.keys);
+  const lost = await withHosts(t, folders, { tag: "da", hosts: THREE_HOSTS }, (reader) => lose(t, reader, folders));
+  // These hosts have another CA, so a certificate that the client trusts can only come from the backup.
+  const fresh = { tag: "db", hosts: NEW_HOSTS, subnet: "192.168.98", isFresh: true, root: lost.root };
+  await withHosts(t, folders, fresh, (reader) => recover(t, reader, folders, lost));
+});
+
+async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Promise<Lost> {
+  const { bed } = reader;
+  const { cluster } = bed;
+  const shell = new Shell(bed, "host1", folders.reader);
+  await bed.tsctl("cluster", "update", "--autolock");
+  writeFileSync(join(folders.keys, "unlock.key"), await bed.tsctl("unlock-key", "--quiet"));
+  // The hardest case: the node that is restored is the one that held the volume, so its pin names a ready node with an empty disk.
+  const leader = await cluster.untilLeader();
+  await bed.tsctl("volume", "create", "--node", leader, VOLUME);
+  const first = pageCommands(READER_PAGE);
+  for (const { script } of [...first.get("Switch on HTTPS")!, ...first.get("Deploy")!]) await shell.run(script);
+  await reader.untilHealthy();
+
+  await follow(t, "Create a target", ({ script }) => shell.run(script));
+  copyFileSync(join(folders.reader, "recovery.key"), join(folders.keys, "recovery.key"));
+  t.true(await reader.addCategory("host1", "first"));
+  await follow(t, "Back up", ({ script }) => shell.run(script));
+  await reader.untilHealthy();
+  t.true(await reader.addCategory("host1", "a mistake"));
+  await follow(t, "Restore a volume", ({ script }) => shell.run(script));
+  await reader.untilHealthy();
+  t.deepEqual([...(await reader.categories("host1"))].sort(), ["All", "first"]);
+
+  const confirmed = ["first"];
+  let isOver = false;
+  const storing = (async () => {
+    for (let n = 1; !isOver; n++) {
+      if (await reader.addCategory(THREE_HOSTS[n % THREE_HOSTS.length]!, `row ${n}`)) confirmed.push(`row ${n}`);
+    }
+  })();
+  let rows: readonly string[] = [];
+  try {
+    await cluster.until("rows are stored", () => confirmed.length > 20);
+    await follow(t, "Back up", ({ script }) => {
+      if (script.startsWith("tsctl volume backup ")) rows = [...confirmed];
+      return shell.run(script);
+    });
+  } finally {
+    isOver = true;
+    await storing;
+  }
+  const [answer] = await bed.untilServed(READER_NAME, { path: "/healthcheck" });
+  t.true(await reader.addCategory("host1", "too late"));
+  const [objects, backups] = [await objectsOf(bed), await backupsOf(bed)];
+  await Promise.all(THREE_HOSTS.map((host) => cluster.powerOff(host)));
+  return { root: bed.root, fingerprint: answer!.certificate.fingerprint256, objects, backups, rows };
+}
+
+async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lost: Lost): Promise<void> {
+  const { bed } = reader;
+  const { cluster } = bed;
+  const shells = new Map(NEW_HOSTS.map((host) => [host, new Shell(bed, host, folders.keys)]));
+  let joinCommand = "";
+  await follow(t, "After losing every host", async ({ script, host = "host4" }) => {
+    // These hosts have no systemd.
+    if (script === "systemctl stop tswarmd") return cluster.stopDaemon(host).then(() => "");
+    if (script === "systemctl start tswarmd") return cluster.startWaiting(host).then(() => "");
+    if (script.startsWith("tsctl volume restore")) await waitsForVolume(t, bed, lost);
+    const output = await shells.get(host)!.run(script.startsWith("tsctl join --token") ? joinCommand : script);
+    joinCommand = /tsctl join --token .*/.exec(output)?.[0] ?? joinCommand;
+    return output;
+  });
+
+  const answers = await bed.untilServed(READER_NAME, { path: "/healthcheck" });
+  t.deepEqual([...new Set(answers.map(({ certificate }) => certificate.fingerprint256))], [lost.fingerprint]);
+  t.is(await objectsOf(bed), lost.objects);
+  const stored = await reader.categories("host6");
+  t.true(lost.rows.length > 20);
+  t.deepEqual(
+    lost.rows.filter((row) => !stored.includes(row)),
+    [],
+  );
+  t.false(stored.includes("too late"));
+  t.is(await reader.databaseNode(), "host5");
+  t.true(await reader.addCategory("host4", "a new one"));
+  await cluster.untilReady();
+
+  // The restored cluster goes on with the same repositories.
+  await bed.tsctl("volume", "backup", VOLUME);
+  await bed.tsctl("backup", "--target", "main");
+  t.true((await backupsOf(bed)).endsWith(lost.backups));
+  const [files] = await follow(t, "Using restic directly", ({ script }) => shells.get("host4")!.run(script));
+  t.regex(files!, /^PG_VERSION$/m);
+}
+
+/** Checks that the database neither starts nor is backed up without its data. */
+async function waitsForVolume(t: ExecutionContext, bed: HttpsBed, lost: Lost): Promise<void> {
+  const { cluster } = bed;
+  await cluster.until("the database misses its volume", () =>
+    tasks(cluster, "reader_db").some(({ node, error }) => node === "host4" && error.includes(VOLUME)),
+  );
+  t.deepEqual(running(cluster, "reader_db"), []);
+  await t.throwsAsync(bed.tsctl("volume", "backup", VOLUME), { message: /no longer|missing|no such|not exist/ });
+  t.is(await backupsOf(bed), lost.backups);
+  for (const host of NEW_HOSTS) t.is(await new Shell(bed, host, "/").run("docker volume ls --quiet"), "");
+}
+
+/** Runs the commands of a chapter, and compares the columns of their tables with the page. @returns their outputs */
+async function follow(
+  t: ExecutionContext,
+  title: string,
+  run: (command: PageCommand) => Promise<string>,
+): Promise<readonly string[]> {
+  const outputs: string[] = [];
+  for (const command of PAGE.get(title)!) {
+    const output = await run(command);
+    if (command.shown !== "") t.is(headOf(output), headOf(command.shown), command.script);
+    outputs.push(output);
+  }
+  return outputs;
+}
+
+async function objectsOf(bed: HttpsBed): Promise<string> {
+  const kinds = ["service", "secret", "network"];
+  return (await Promise.all(kinds.map((kind) => bed.tsctl(kind, "ls", "--format", "{{.ID}} {{.Name}}")))).join("");
+}
+
+/** Returns the ids of the volume's backups, the newest first. */
+function backupsOf(bed: HttpsBed): Promise<string> {
+  return bed.tsctl("volume", "backups", "--quiet", VOLUME);
+}
+
+/** Provides three hosts with engines, the application's images and the share, and removes them with their disks. */
+async function withHosts<T>(
+  t: ExecutionContext,
+  folders: Folders,
+  { tag, ...options }: HttpsBedOptions,
+  work: (reader: Reader) => Promise<T>,
+): Promise<T> {
+  const bed = await HttpsBed.start({
+    ...options,
+    tag: `${tag}${process.pid % 10_000}`,
+    managers: options.hosts,
+    engines: {},
+  });
+  try {
+    for (const host of options.hosts) bed.cluster.run(host, ["mount", "--bind", folders.share, "/mnt"]);
+    return await work(await Reader.prepare(bed, folders.reader));
+  } catch (error) {
+    t.log(bed.cluster.logs());
+    throw error;
+  } finally {
+    await bed.remove();
+  }
+}
