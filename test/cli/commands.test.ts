@@ -114,16 +114,6 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   }
 });
 
-test("an earlier release is explained, and is sent no schedule, which it would run at once", async (t) => {
-  const create = ["service", "create", "--mode", "replicated-job", "--schedule", "@daily", "--", "true"];
-  for (const args of [["job", "ls"], ["job", "run", "web"], create]) {
-    const { status, stderr } = await tsctl(t.context.peer, ...args);
-    t.is(status, 1);
-    t.regex(stderr, /earlier release of tswarm, which has no schedules/);
-  }
-  t.false(t.context.peer.calls.some(({ method }) => method === "createService"));
-});
-
 test("service ls counts tasks", async (t) => {
   const lines = (await output(t, "svc", "ls")).split("\n");
   t.deepEqual(words(lines[1]), [

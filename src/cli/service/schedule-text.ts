@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { findSchedules } from "../../client/jobs/calls.js";
-import { runState, timeText } from "../../client/jobs/wording.js";
+import { IDLE_TEXTS, runState, timeText } from "../../client/jobs/wording.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import type { Section } from "../render/sections.js";
 
@@ -28,5 +28,6 @@ export async function scheduleSections(connection: Connection, service: Service)
 export async function nextRunText(connection: Connection, serviceId: string, idle: string): Promise<string> {
   const [status] = (await findSchedules(connection, [serviceId])) ?? [];
   if (status?.problem) return status.problem;
+  if (status?.isPaused) return IDLE_TEXTS.paused;
   return status?.next ? `no run was started; the next is at ${timeText(status.next)}` : idle;
 }

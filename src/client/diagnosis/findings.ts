@@ -18,6 +18,7 @@ import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { restrictionOf } from "../../model/publish-label.js";
+import { isScheduled } from "../../model/schedules/labels.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
@@ -163,7 +164,7 @@ function progressText(snapshot: ClusterSnapshot, task: Task): string {
 function updateFindings({ snapshot, service, nowMs }: ServiceCase): readonly Finding[] {
   const { state = UpdateState.UNKNOWN, message = "", startedAt, completedAt } = service.updateStatus ?? {};
   const agoMs = Math.max(0, nowMs - timestampMs(completedAt ?? startedAt));
-  if (state === UpdateState.UNKNOWN || (completedAt && agoMs > UPDATE_SHOWN_MS)) return [];
+  if (state === UpdateState.UNKNOWN || isScheduled(service) || (completedAt && agoMs > UPDATE_SHOWN_MS)) return [];
   const said = readable(snapshot, withoutValues(message, service.spec?.task, serviceName(service)));
   const text = `${said || formatEnum(UpdateState, state)}${completedAt ? " " : "; it began "}${humanDuration(agoMs)} ago`;
   const isWrong = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;

@@ -29,7 +29,7 @@ export function idleState(spec: ServiceSpec | undefined): "scheduled" | "paused"
   return isPaused(spec) ? "paused" : "scheduled";
 }
 
-const IDLE_TEXTS = {
+export const IDLE_TEXTS = {
   scheduled: "the job runs on its schedule",
   paused: "the job's schedule is paused",
   unscheduled: "the job has lost its schedule, and runs at its next update",
