@@ -28,6 +28,14 @@ export function noteBackup(tx: RecordWriter, run: BackupRun, snapshot: Snapshot)
   if (pin) PINS.put(tx, { ...pin, lineage });
 }
 
+/**
+ * Records that the cluster's state may be a restored one, so that its next backups do not push out later ones that it knows nothing of. The sign of that is
+ * a backup of the state that is begun again, which a change of leader can also cause.
+ */
+export function noteStateRestored(tx: RecordWriter): void {
+  for (const record of BACKUPS.all(tx)) if (record.volume === "") BACKUPS.put(tx, { ...record, lineage: "" });
+}
+
 /** Records that a volume has the data of a backup again, so that the retention applies to that backup's predecessors too. Its pin must be written. */
 export function noteRestored(tx: RecordWriter, volume: string, target: string, snapshot: Snapshot): void {
   const pin = PINS.get(tx, volume);

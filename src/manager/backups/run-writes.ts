@@ -6,7 +6,7 @@ import { isWanted } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
 import { restartElsewhere } from "../volumes/users.js";
 import { unlocked } from "../volumes/volume-lock.js";
-import { noteBackup } from "./lineage.js";
+import { noteBackup, noteStateRestored } from "./lineage.js";
 import { isRunning, RUNS, TARGETS } from "./records.js";
 import { usersOf } from "./run-plan.js";
 
@@ -26,6 +26,8 @@ export function writePlanned(tx: Transaction, runs: readonly BackupRun[], random
   // Runs of a group share tasks, so these are listed before the first is stopped.
   const stops = runs.map((run) => (run.phase === Phase.STOPPING ? usersOf(run, tx).filter(isWanted) : undefined));
   for (const [at, run] of runs.entries()) {
+    const isBegunAgain = run.phase === Phase.CHECKING && RUNS.get(tx, run.id)?.phase === Phase.COPYING;
+    if (run.volume === "" && isBegunAgain) noteStateRestored(tx);
     const users = stops[at];
     for (const { id } of users ?? [])
       restartElsewhere(tx, id, `its volume ${run.volume} is being backed up`, random, nowMs);
