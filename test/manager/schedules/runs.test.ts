@@ -150,6 +150,7 @@ test("a global run has a task on each node, and a dead node holds up no later ru
   await job.untilRunning(3);
   for (const task of job.running) if (alive.some(({ nodeId }) => nodeId === task.nodeId)) await job.end(COMPLETE, task);
   await job.pass(60, alive);
+  await job.cluster.until("the run has ended", () => job.states !== "RUNNING");
   t.deepEqual([job.states, job.runs[0]!.reason], ["FAILED", "task report on host3: its node is down"]);
   t.is((await job.runNow()).taskIds.length, 2);
 });
