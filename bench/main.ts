@@ -32,6 +32,7 @@ const GROUPS = [
   "slow-pull",
   "volume-move",
   "database-move",
+  "backup",
   "migrate",
   "engine-api",
   "dashboard",

@@ -3,38 +3,23 @@
  * outage that a client sees, and the speed of the first pass beside plain rsync between the same hosts. An argument sets the number of moves
  * (default: 3).
  */
-import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { connectTcp, openNamespace } from "../netns/index.js";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { leaderSeenBy } from "../scripts/fabric/control-client.js";
-import { makeImage } from "../scripts/fabric/image.js";
 import { VolumeMove_Phase as Phase, VolumePinsService } from "../src/api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../src/api/time.js";
 import { callUnary, openChannel } from "../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../src/security/transport.js";
 import { removeOnSignal } from "./remove-on-signal.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
+import { dataOn, longestOutageMs, serveChangingVolume } from "./volume-move/changing-volume.js";
 import { PlainRsync } from "./volume-move/plain-rsync.js";
 
 const HOSTS = ["host1", "host2", "host3"];
-const IMAGE = "bench:1";
-const PORT = 8080;
-const FILES = 2000;
-const FILE_BYTES = 1_000_000;
-const MEGABYTES = (FILES * FILE_BYTES) / 1e6;
+const MEGABYTES = 2000;
 const MOVES = Number(process.argv[2] ?? 3);
 const LOOK_MS = 50;
 const CALL = { timeoutMs: 60_000 };
-const REQUEST_TIMEOUT_MS = 1000;
-/** Rewrites a page in every hundredth file each second, and serves the volume. */
-const SERVICE = `httpd -p 80 -h /data; trap exit TERM
-  while :; do
-    for n in $(seq 0 100 ${FILES - 1}); do dd if=/dev/urandom of=/data/$n bs=8k count=1 conv=notrunc 2>/dev/null; done
-    sleep 1 & wait $!
-  done`;
 
 const cluster = Cluster.prepare({
   ...{ tag: `m${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: ["client"] },
@@ -50,17 +35,8 @@ try {
 }
 
 async function measure(): Promise<readonly Figure[]> {
-  await cluster.engines.load(makeImage({ tags: [IMAGE] }));
   const rsync = await PlainRsync.start(cluster);
-  cluster.control(["volume", "create", "--node", "host1", "data"]);
-  const folder = dataOn("host1");
-  for (let file = 0; file < FILES; file++) writeFileSync(join(folder, String(file)), randomBytes(FILE_BYTES));
-  writeFileSync(join(folder, "index.html"), "served");
-  cluster.run("host1", ["sync", "-f", folder]);
-  cluster.control([
-    ...["service", "create", "--name", "db", "--mount", "source=data,target=/data", "--publish", `${PORT}:80`],
-    ...["--no-resolve-image", "--pull", "never", "--image", IMAGE, "--", "sh", "-c", SERVICE],
-  ]);
+  await serveChangingVolume(cluster, MEGABYTES);
   const term = async () => (await leaderSeenBy(cluster.socket))!.term;
   const speeds = { ssh: [] as number[], daemon: [] as number[] };
   const moves: MoveTimes[] = [];
@@ -69,7 +45,7 @@ async function measure(): Promise<readonly Figure[]> {
     const from = HOSTS[at % HOSTS.length]!;
     const to = HOSTS[(at + 1) % HOSTS.length]!;
     for (const by of ["ssh", "daemon"] as const) {
-      speeds[by].push(MEGABYTES / (await rsync.seconds(by, dataOn(from), from, to)));
+      speeds[by].push(MEGABYTES / (await rsync.seconds(by, dataOn(cluster, from), from, to)));
     }
     const before = await term();
     moves.push(await move(to));
@@ -96,11 +72,6 @@ async function measure(): Promise<readonly Figure[]> {
   ];
 }
 
-function dataOn(host: string): string {
-  const docker = ["docker", "--host", `unix://${cluster.engines.of(host).socket}`];
-  return cluster.run(host, [...docker, "volume", "inspect", "--format={{.Mountpoint}}", "data"]).trim();
-}
-
 interface MoveTimes {
   readonly firstPassMs: number;
   readonly finishingMs: number;
@@ -111,7 +82,7 @@ interface MoveTimes {
 async function move(to: string): Promise<MoveTimes> {
   const channel = openChannel(grpcTarget(cluster.socket), skipVerifyCredentials(), true);
   const over = new AbortController();
-  const outage = longestOutageMs(over.signal);
+  const outage = longestOutageMs(cluster, over.signal);
   try {
     const request = { name: "data", toNodeId: cluster.nodeId(to) };
     const { id } = (await callUnary(channel, VolumePinsService.startMove, request, CALL)).move!;
@@ -130,26 +101,4 @@ async function move(to: string): Promise<MoveTimes> {
     over.abort();
     channel.close();
   }
-}
-
-/** Sends requests to the published port, until the signal is aborted and one more is answered. @returns the longest time without an answer */
-async function longestOutageMs(over: AbortSignal): Promise<number> {
-  const namespace = openNamespace(cluster.host("client").namespace);
-  let answeredMs = performance.now();
-  let longestMs = 0;
-  let isOver = false;
-  while (!isOver && performance.now() - answeredMs < 60_000) {
-    const isLast = over.aborted;
-    const socket = connectTcp(namespace, { address: cluster.host("host1").address, port: PORT });
-    socket.setTimeout(REQUEST_TIMEOUT_MS, () => socket.destroy()).on("error", () => socket.destroy());
-    socket.once("connect", () => socket.write("GET / HTTP/1.0\r\n\r\n"));
-    socket.once("data", () => {
-      longestMs = Math.max(longestMs, performance.now() - answeredMs);
-      answeredMs = performance.now();
-      isOver ||= isLast;
-    });
-    await pause(LOOK_MS);
-  }
-  namespace[Symbol.dispose]();
-  return isOver ? longestMs : Number.POSITIVE_INFINITY;
 }
