@@ -8,13 +8,13 @@ import type { Proxies } from "../contract.js";
 import { ingressSettings } from "../settings.js";
 import { AccountKeeper } from "./account.js";
 import { unreachableProblem } from "./ca-problems.js";
+import { testUrl } from "./challenge-url.js";
 import { type Job, Setback } from "./job.js";
 import { OrderRun } from "./order-run.js";
 import { type Action, type HostFacts, type Memory, needsTest } from "./plan.js";
 import { signPrivately } from "./private-ca.js";
 import { problemOf } from "./problems.js";
 import { askAdvice } from "./renewal-advice.js";
-import { testUrl } from "./url-test.js";
 
 export interface HostJobsOptions extends Omit<Job, "signal"> {
   readonly directory: string;

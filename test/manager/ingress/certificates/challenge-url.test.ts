@@ -7,7 +7,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { CertificateCause as Cause } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import { LookUpError, lookUpIn } from "../../../../src/manager/ingress/acme/look-up.js";
-import { type Finding, judge, testUrl } from "../../../../src/manager/ingress/certificates/url-test.js";
+import { type Finding, judge, testUrl } from "../../../../src/manager/ingress/certificates/challenge-url.js";
 import { ownLoopbackAddress } from "../../../loopback-address.js";
 import { temporaryDirectory } from "../../../temporary-directory.js";
 import { serve } from "./bed.js";
