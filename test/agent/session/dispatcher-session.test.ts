@@ -11,7 +11,7 @@ import {
   grpcDispatcher,
 } from "../../../src/agent/session/dispatcher-transport.js";
 import { describeNode } from "../../../src/agent/session/node-description.js";
-import type { Clock } from "../../../src/agent/worker/clock.js";
+import { type Clock, systemClock } from "../../../src/agent/worker/clock.js";
 import {
   AssignmentsMessage as Assignments,
   type AssignmentsMessage,
@@ -27,21 +27,25 @@ import {
 import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 
-/** A real-time clock that shortens long pauses while preserving their order. */
-const hastyClock: Clock = {
-  now: () => Date.now(),
-  steady: () => performance.now(),
-  pause: (durationMs, signal) =>
-    new Promise((resolve) => {
-      const end = () => {
-        clearTimeout(timer);
-        signal?.removeEventListener("abort", end);
-        resolve();
-      };
-      const timer = setTimeout(end, Math.min(durationMs, 20));
-      signal?.addEventListener("abort", end);
-    }),
-};
+/** The period is also the time limit of a heartbeat, so a short one would end sessions on a busy machine. */
+const HEARTBEAT_PERIOD_S = 600;
+
+/** A real-time clock that the test can set ahead. Pauses end early, so that the session notices. */
+class SkippingClock implements Clock {
+  skippedMs = 0;
+
+  now(): number {
+    return Date.now();
+  }
+
+  steady(): number {
+    return performance.now() + this.skippedMs;
+  }
+
+  pause(durationMs: number, signal?: AbortSignal): Promise<void> {
+    return systemClock.pause(Math.min(durationMs, 20), signal);
+  }
+}
 
 type Stream<Request, Message> = ServerWritableStream<Request, Message>;
 
@@ -72,7 +76,7 @@ class FakeDispatcher {
       heartbeat: (_call, callback) => {
         this.heartbeats++;
         if (this.invalid) callback({ code: status.INVALID_ARGUMENT, details: "session invalid" });
-        else callback(null, { period: { seconds: 0, nanos: 100_000_000 } });
+        else callback(null, { period: { seconds: HEARTBEAT_PERIOD_S, nanos: 0 } });
       },
       updateTaskStatus: (call, callback) => {
         if (call.request.updates.some(({ taskId }) => taskId === this.refusedTask)) {
@@ -111,6 +115,7 @@ async function makeBed(t: ExecutionContext) {
   const nodes: Node[] = [];
   const facts = { hostname: "host", engineVersion: "0.1.0", engineLabels: { zone: "a" }, runtimes: ["process"] };
   const bed = { dispatcher, statuses, applied, nodes, facts, answer: "applied" as "applied" | "resync", streams: 0 };
+  const clock = new SkippingClock();
   const session = new DispatcherSession({
     connect: () => {
       const channel = new Channel(dispatcher.address, credentials.createInsecure(), DISPATCHER_CHANNEL_OPTIONS);
@@ -130,13 +135,20 @@ async function makeBed(t: ExecutionContext) {
     },
     onNode: (node) => nodes.push(node),
     log: (line) => t.log(line),
-    clock: hastyClock,
+    clock,
   });
   t.teardown(() => {
     session.stop();
     dispatcher.stop();
   });
-  return { ...bed, bed, session };
+  /** Lets heartbeat periods pass until the condition holds. */
+  const beatUntil = (condition: () => boolean) =>
+    until(() => {
+      if (condition()) return true;
+      if (session.registered) clock.skippedMs += HEARTBEAT_PERIOD_S * 1000;
+      return false;
+    });
+  return { ...bed, bed, session, beatUntil };
 }
 
 function until(condition: () => boolean): Promise<void> {
@@ -144,9 +156,9 @@ function until(condition: () => boolean): Promise<void> {
 }
 
 test("a session registers the node with its description, sends heartbeats and receives assignments", async (t) => {
-  const { session, dispatcher, nodes, applied } = await makeBed(t);
+  const { session, dispatcher, nodes, applied, beatUntil } = await makeBed(t);
   session.start();
-  await until(() => nodes.length > 0 && applied.length > 0 && dispatcher.heartbeats >= 3);
+  await beatUntil(() => nodes.length > 0 && applied.length > 0 && dispatcher.heartbeats >= 3);
   const { description, sessionId } = dispatcher.sessions[0]!.request;
   t.is(sessionId, "");
   t.is(description!.hostname, "host");
@@ -198,17 +210,16 @@ test("a status that the dispatcher refuses does not hold up the others", async (
 });
 
 test("a broken stream leads to a new session under the old id, an invalid one to a new id", async (t) => {
-  const { session, dispatcher, bed } = await makeBed(t);
+  const { session, dispatcher, bed, beatUntil } = await makeBed(t);
   session.start();
   await until(() => dispatcher.assignments.length === 1);
   dispatcher.assignments[0]!.emit("error", { code: status.UNAVAILABLE, details: "leader changed" });
   await until(() => dispatcher.sessions.length === 2 && session.registered);
   t.is(dispatcher.sessions[1]!.request.sessionId, "session1");
   dispatcher.invalid = true;
-  await until(() => !session.registered);
+  await beatUntil(() => dispatcher.sessions.some(({ request }, index) => index > 0 && request.sessionId === ""));
   dispatcher.invalid = false;
-  await until(() => session.registered && dispatcher.sessions.at(-1)!.request.sessionId === "");
-  await until(() => bed.streams >= 3);
+  await until(() => session.registered && bed.streams >= 3);
   t.true(dispatcher.nextId > 2);
 });
 
