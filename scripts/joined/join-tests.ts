@@ -34,7 +34,8 @@ function specifiersOf(module: string): readonly string[] {
 }
 
 /** Folders whose tests take long enough for a process of their own, or are not part of `npm test`. */
-const LONG = /^(bed|cluster|demo|packaging|systems)\//;
+const LONG =
+  /^(backups|bed|cluster|demo|deployments|docker-tools|https|interop|interop-kernel|monitoring|packaging|systems)\//;
 /** Modules that start whole hosts, whose tests take as long. */
 const LARGE = /\/scripts\/fabric\/(cluster|engine|host-fabric)\.js$/;
 /** Matches code that changes or measures its own process, which therefore needs one of its own. */
