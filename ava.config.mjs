@@ -112,4 +112,5 @@ export default {
   concurrency: 3,
   timeout: "30m",
   workerThreads: false,
+  require: process.env.TEST_STALL_MS ? ["./build/scripts/stalls.js"] : [],
 };
