@@ -1,4 +1,4 @@
-/** Waits for loops that end with a signal. None of them rejects. */
+/** Lets a loop that ends with a signal wait for events. The wait never rejects. */
 
 /** Counts events, so that a loop misses none that happens while it is busy, and handles many of them as one. */
 export class Wakeup {
@@ -30,9 +30,4 @@ export class Wakeup {
     });
     return this.#count;
   }
-}
-
-/** Waits until the time is up or the signal is aborted. */
-export async function pause(durationMs: number, signal: AbortSignal): Promise<void> {
-  await new Wakeup().after(0, signal, durationMs);
 }

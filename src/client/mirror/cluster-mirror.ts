@@ -3,7 +3,8 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import { pause, Wakeup } from "../../async/wakeup.js";
+import { pause } from "../../async/timeout.js";
+import { Wakeup } from "../../async/wakeup.js";
 import { findBackups } from "../backups/calls.js";
 import { askForIngress, askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";

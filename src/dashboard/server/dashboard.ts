@@ -1,6 +1,6 @@
 /** Answers the dashboard's HTTP requests, for `tsctl dashboard` and for tswarmd alike. */
 import type { IncomingMessage, ServerOptions, ServerResponse } from "node:http";
-import { pause } from "../../async/wakeup.js";
+import { pause } from "../../async/timeout.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { stackOf } from "../../log/stack-trace.js";

@@ -1,6 +1,6 @@
 /** Runs the parts of views for the tabs that show them. One mirror serves all tabs, and runs only while somebody may look. */
 import { setMaxListeners } from "node:events";
-import { pause } from "../../async/wakeup.js";
+import { pause } from "../../async/timeout.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { ClusterMirror } from "../../client/mirror/cluster-mirror.js";
