@@ -1,4 +1,5 @@
 /** Explains in one line why a task is unhealthy. Pure. */
+import { oneLine } from "../../log/one-line.js";
 
 /** The result of one check. */
 export interface CheckResult {
@@ -24,15 +25,8 @@ export function notYetText(last: CheckResult, timeoutMs: number): string {
 
 function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
   const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `exited with status ${status}`;
-  const line = oneLine(output);
+  const line = oneLine(output, MAX_OUTPUT);
   return line ? `${how}: ${line}` : how;
-}
-
-/** Converts output to one short line, so that a check can neither control a terminal nor fill a screen. */
-function oneLine(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is to go
-  const line = text.replace(/[\u0000-\u001f\u007f-\u009f\s]+/g, " ").trim();
-  return line.length > MAX_OUTPUT ? `${line.slice(0, MAX_OUTPUT)}…` : line;
 }
 
 function secondsText(ms: number): string {

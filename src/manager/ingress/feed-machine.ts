@@ -1,4 +1,5 @@
 /** Decides what the link of each node carries next, and keeps what the nodes report. The module is pure. */
+
 import { isDeepStrictEqual } from "node:util";
 import type {
   BackendStatus,
@@ -10,6 +11,7 @@ import type {
   RequestCounts,
 } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
+import { oneLine } from "../../log/one-line.js";
 import { RecentRequests } from "../metrics/recent-requests.js";
 
 /** The size of the certificates in one message, unless a single one is larger. Rows share the link, and must not wait long behind them. */
@@ -186,10 +188,6 @@ export class FeedMachine {
     const config: ProxyConfig = { ...edition, revision };
     return { revision, message: { message: { $case: "proxy", value: { certificates: [], config } } } };
   }
-}
-
-function oneLine(text: string, length: number): string {
-  return text.slice(0, length).replace(/[\p{Cc}\p{Cs}]/gu, " ");
 }
 
 function plausible(counts: RequestCounts | undefined): RequestCounts {

@@ -15,6 +15,7 @@ import {
 } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Log } from "../../log/log.js";
+import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { MAX_DRIFT_TEXT } from "../../model/traffic.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
@@ -340,7 +341,7 @@ export class LinkService {
     const nowMs = this.#options.clock.now();
     if (link.driftAtMs !== undefined && nowMs - link.driftAtMs < DRIFT_INTERVAL_MS) return;
     link.driftAtMs = nowMs;
-    this.#options.onDrift?.(nodeId, text.slice(0, MAX_DRIFT_TEXT).replace(/[\p{Cc}\p{Cs}]/gu, " "));
+    this.#options.onDrift?.(nodeId, oneLine(text, MAX_DRIFT_TEXT));
   }
 
   #send(): void {

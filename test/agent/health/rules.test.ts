@@ -107,6 +107,6 @@ test("the reason is one line of bounded length without control characters", (t) 
   );
   t.is(unhealthyText(1, { status: undefined, output: "" }, 1500), "task: unhealthy: the check took longer than 1.5s");
   const long = unhealthyText(2, { status: 1, output: "y".repeat(4096) }, 10);
-  t.true(long.endsWith(`${"y".repeat(400)}…`));
+  t.true(long.endsWith(`${"y".repeat(399)}…`));
   t.true(long.length < 500);
 });

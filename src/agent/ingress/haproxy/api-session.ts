@@ -1,9 +1,11 @@
 /** A connection to the run-time API of HAProxy's master or worker, in its interactive mode. */
+
 import { once } from "node:events";
 import { closeSync, constants, fstatSync, openSync } from "node:fs";
 import { connect, type Socket } from "node:net";
+import { oneLine } from "../../../log/one-line.js";
 import type { Command } from "./commands.js";
-import { HaproxyError, oneLine } from "./haproxy-error.js";
+import { HaproxyError } from "./haproxy-error.js";
 
 const O_PATH = 0o10000000;
 const REPLY_LIMIT_MS = 20_000;

@@ -1,9 +1,10 @@
 /** Checks certificates, and turns them into the entries of HAProxy's certificate list. */
+
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
+import { oneLine } from "../../../log/one-line.js";
 import { isWildcard } from "../../../model/http-routes.js";
 import { decodePem, encodePem } from "../../../security/pki/pem.js";
-import { oneLine } from "./haproxy-error.js";
 import { invalid, isHost } from "./values.js";
 
 export type CheckedCertificate = { readonly pem: string; readonly isRsa: boolean } | { readonly refusal: string };

@@ -1,5 +1,6 @@
 /** How HAProxy is started, and how to read what it prints. This module is pure. */
-import { HaproxyError, oneLine } from "./haproxy-error.js";
+import { oneLine } from "../../../log/one-line.js";
+import { HaproxyError } from "./haproxy-error.js";
 import { pathsOf } from "./paths.js";
 
 export { HAPROXY_OUTPUT } from "./paths.js";

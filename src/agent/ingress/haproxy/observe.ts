@@ -1,8 +1,10 @@
 /** Reads the state of HAProxy's worker through its run-time API. */
+
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../../collections/get-or-add.js";
+import { oneLine } from "../../../log/one-line.js";
 import type { ApiSession } from "./api-session.js";
-import { HaproxyError, oneLine } from "./haproxy-error.js";
+import { HaproxyError } from "./haproxy-error.js";
 import type { Entries } from "./layout.js";
 import { MAP_NAMES, type MapName, type Paths } from "./paths.js";
 import type { RetiredServer, Served } from "./plan.js";

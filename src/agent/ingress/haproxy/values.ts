@@ -2,11 +2,12 @@
  * Says which values may be written into HAProxy's files and commands. The managers have checked them already, but a node relies on nobody for
  * this: none of these forms has a space, a quote, a separator or an escape. This module is pure.
  */
+
 import { isIPv4 } from "node:net";
 import type { ProxyChallenge, ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
+import { oneLine } from "../../../log/one-line.js";
 import { MAX_WEIGHT } from "../../../model/http-routes.js";
 import type { WantedServer } from "../wanted.js";
-import { oneLine } from "./haproxy-error.js";
 
 const ID = /^[A-Za-z0-9][\w-]{0,63}$/;
 const HOST = /^(?=.{1,253}$)(?:\*\.)?[a-z0-9][a-z0-9-]*(?:\.[a-z0-9-]+)*$/;

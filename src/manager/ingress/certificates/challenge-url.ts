@@ -1,13 +1,15 @@
 /** Fetches a challenge as a CA would, at every address of a name. A failure here is free, whereas the CA allows five in an hour. */
+
 import { isIP, isIPv6 } from "node:net";
 import {
   CertificateCause as Cause,
   type CertificateProblem,
   type ProxyChallenge,
 } from "../../../api/generated/tswarm/v1/ingress.js";
+import { oneLine } from "../../../log/one-line.js";
 import { type HttpAnswer, httpRequest, NoAnswerError } from "../acme/http-request.js";
 import { type LookUp, LookUpError } from "../acme/look-up.js";
-import { oneLine, problemOf } from "./problems.js";
+import { problemOf } from "./problems.js";
 
 export interface UrlTest {
   readonly host: string;

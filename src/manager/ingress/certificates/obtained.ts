@@ -1,9 +1,10 @@
 /** Converts the certificates that the cluster has obtained to and from the form in which they are stored. */
+
 import type { ObtainedCertificate } from "../../../api/generated/tswarm/v1/certificates.js";
+import { oneLine } from "../../../log/one-line.js";
 import { encodePem } from "../../../security/pki/pem.js";
 import type { ServerBundle } from "../../../security/pki/server-bundle.js";
 import type { StoreReader } from "../../../store/tables.js";
-import { oneLine } from "./problems.js";
 import { unsealedDer } from "./sealed-keys.js";
 import { MAX_ISSUER_LENGTH, type ServedCertificate, servedOf } from "./served-certificate.js";
 

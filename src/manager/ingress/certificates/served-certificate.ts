@@ -1,8 +1,9 @@
 /** A certificate as the proxies get it, with what the status says of it. */
+
 import { createHash } from "node:crypto";
 import type { ProxyCertificate } from "../../../api/generated/tswarm/v1/ingress.js";
+import { oneLine } from "../../../log/one-line.js";
 import type { ServerBundle } from "../../../security/pki/server-bundle.js";
-import { oneLine } from "./problems.js";
 
 export interface ServedCertificate {
   readonly forProxy: ProxyCertificate;
