@@ -159,7 +159,7 @@ test("reports are cut, and only plausible counts of routed services are summed",
   report(machine, "n1", { services: [of("a", 5, 1), of("other", 9, 9)], problem: `a\x1b[2J\n${"x".repeat(9999)}` });
   report(machine, "n2", { services: [of("a", 7, -1e300)], version: "9".repeat(9999) });
   report(machine, "n3", { services: [of("a", 1000, 1000)] });
-  t.is(machine.progress("n1", true)?.problem, "a [2J ".padEnd(MAX_PROBLEM_LENGTH, "x"));
+  t.is(machine.progress("n1", true)?.problem, `${"a [2J ".padEnd(MAX_PROBLEM_LENGTH - 1, "x")}…`);
   t.is(machine.progress("n2", true)?.version.length, 40);
   t.is(machine.requests("other", 0).counts?.requests, 0);
   machine.linkDown("n1");
