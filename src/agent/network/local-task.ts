@@ -12,7 +12,8 @@ import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { assignedPorts } from "../../model/publish-rows.js";
-import { readWorkload } from "../../model/workload.js";
+import { sysctlPath, UNPRIVILEGED_PORT_START } from "../../model/sandbox-sysctls.js";
+import { containerOf, readWorkload } from "../../model/workload.js";
 import { TaskError } from "../runtime/contract.js";
 import { type NetworkFacts, readNetwork } from "./network-facts.js";
 
@@ -68,6 +69,8 @@ export interface LocalTask {
   readonly hostname: string;
   /** The task's own name servers, if it was given any. */
   readonly nameServers?: readonly string[];
+  /** Whether the container sets {@link UNPRIVILEGED_PORT_START} itself. */
+  readonly setsPortStart?: boolean;
   /** The attachments in the order of the task's interfaces: ingress first. */
   readonly attachments: readonly LocalAttachment[];
   readonly ingressPorts: readonly PublishedPort[];
@@ -125,6 +128,7 @@ export function readTask(
       }));
   const http = ingressIds.size > 0 ? askedTarget(task) : undefined;
   const { hostname, dns } = readWorkload(task.spec).settings;
+  const sysctls = Object.keys(containerOf(task.spec)?.sysctls ?? {}).map(sysctlPath);
   return {
     networks,
     task: {
@@ -135,6 +139,7 @@ export function readTask(
       serviceName: task.serviceAnnotations?.name ?? "",
       hostname: hostname || defaultHostname,
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
+      ...(sysctls.includes(UNPRIVILEGED_PORT_START) && { setsPortStart: true }),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),

@@ -149,6 +149,16 @@ test("a sandbox speaks IPv6 where a network has it and nowhere else, and forward
   t.false("net/ipv6/conf/all/forwarding" in four);
 });
 
+test("a sandbox lets programs listen on every port, unless its container sets a limit", (t) => {
+  const portStart = (sysctls: Record<string, string>) => {
+    const spec = { runtime: { $case: "container", value: { sysctls } } } as const;
+    const { sandbox } = wantedOf(Task.fromPartial({ ...assigned(BACK), spec }));
+    return sandbox.sysctls["net/ipv4/ip_unprivileged_port_start"];
+  };
+  t.is(portStart({ "net.core.somaxconn": "99" }), "0");
+  t.is(portStart({ "net.ipv4.ip_unprivileged_port_start": "1024" }), undefined);
+});
+
 test("a node that cannot support IPv6 wants no IPv6 state, and reports the reason", (t) => {
   const reasons = [
     [{ hasIpv6: false }, "its kernel does not support IPv6"],

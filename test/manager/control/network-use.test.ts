@@ -7,6 +7,7 @@ import { type PartialServiceSpec, processService, TestCluster } from "../test-cl
 
 const { INVALID_ARGUMENT, UNIMPLEMENTED, FAILED_PRECONDITION, PERMISSION_DENIED } = status;
 const CONTAINER = { $case: "container", value: { image: "nginx" } } as const;
+const withSysctls = (sysctls: Record<string, string>) => ({ ...CONTAINER, value: { ...CONTAINER.value, sysctls } });
 const on = (...networks: readonly string[]) => networks.map((target) => ({ target }));
 const port = (publishMode: number, publishedPort = 80) => ({ ports: [{ targetPort: 80, publishedPort, publishMode }] });
 const [INGRESS, HOST] = [0, 1];
@@ -49,6 +50,11 @@ const REFUSED: readonly (readonly [service: PartialServiceSpec, code: status, te
     { task: { networks: [{ target: "shop", addresses: ["10.0.0.9"] }] } },
     INVALID_ARGUMENT,
     /10.0.0.9 is not supported/,
+  ],
+  [
+    { task: { runtime: withSysctls({ "net.ipv4.conf.all.arp_ignore": "1", "net.ipv4.conf.all.rp_filter": "1" }) } },
+    INVALID_ARGUMENT,
+    /^ContainerSpec: sysctl "net.ipv4.conf.all.rp_filter" cannot be changed: nodes keep it at 0/,
   ],
 ];
 

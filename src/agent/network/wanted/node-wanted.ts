@@ -1,7 +1,6 @@
 /** Computes the wanted links, addresses and entries of a node, as a pure function of its tasks and of the rows. */
 
 import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../../../../ipsec/index.js";
-
 import { IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import { ETHERNET_MTU } from "../../../../overlay/mtu.js";
@@ -16,6 +15,7 @@ import type {
 } from "../../../../overlay/wanted.js";
 import { tunnelNamespace } from "../../../../wireguard/wanted.js";
 import { bareAddress } from "../../../model/address.js";
+import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/sandbox-sysctls.js";
 import { linkMtu } from "../../../mtu/network-mtu.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
@@ -42,18 +42,6 @@ export interface NodeNetworkState {
   readonly gatewayAddresses: ReadonlyMap<string, string>;
 }
 
-/** Sandboxes accept what policy routes deliver, and answer ARP for interface addresses only (a virtual address is a local route). */
-const SANDBOX_SYSCTLS: Readonly<Record<string, string>> = {
-  "net/ipv4/conf/all/rp_filter": "0",
-  "net/ipv4/conf/default/rp_filter": "0",
-  "net/ipv4/conf/all/arp_ignore": "1",
-  // When an address is replaced by another one of the same subnet, its removal must not remove the new one as well.
-  "net/ipv4/conf/all/promote_secondaries": "1",
-  "net/ipv4/conf/all/accept_redirects": "0",
-  "net/ipv4/conf/all/send_redirects": "0",
-  "net/ipv4/conf/default/send_redirects": "0",
-};
-
 const INGRESS_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, "net/ipv4/ip_forward": "1" };
 
 /**
@@ -65,10 +53,7 @@ const NO_IPV6 = IPV6_OFF_FOR_NEW_LINKS;
 const OVERLAY_IPV6: Readonly<Record<string, string>> = { ...NO_IPV6, "net/ipv6/conf/all/forwarding": "0" };
 
 /** Programs may listen on ports below 1024 inside a sandbox without a privilege. */
-const TASK_SYSCTLS: Readonly<Record<string, string>> = {
-  ...SANDBOX_SYSCTLS,
-  "net/ipv4/ip_unprivileged_port_start": "0",
-};
+const TASK_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, [UNPRIVILEGED_PORT_START]: "0" };
 
 /**
  * Two connections with the same addresses and ports are distinguished by a new source port on their way in. Before Linux 6.7,
@@ -205,7 +190,11 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
   const linksOfIpv4 = [...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)), names.gateway ?? []];
   const sysctls = task.shared
     ? sharedSysctls(state.hasIpv6 ? linksOfIpv4.flat() : [])
-    : { ...TASK_SYSCTLS, ...(state.hasIpv6 ? ipv6 : {}), ...(ingress ? PUBLISHED_SYSCTLS : {}) };
+    : {
+        ...(task.setsPortStart ? SANDBOX_SYSCTLS : TASK_SYSCTLS),
+        ...(state.hasIpv6 ? ipv6 : {}),
+        ...(ingress ? PUBLISHED_SYSCTLS : {}),
+      };
   return {
     id: task.id,
     interfaces: task.attachments.map((attachment, index) => ({

@@ -2,6 +2,7 @@
  * This module checks what a container may ask for: everything that a Docker Engine on Linux can run, and nothing that it refuses every time, because
  * a task would fail there again and again. Texts are SwarmKit's and the engine's where people know them.
  */
+
 import { isIP } from "node:net";
 import { constants } from "node:os";
 import {
@@ -17,6 +18,7 @@ import { HOST_GATEWAY } from "../../../model/extra-hosts.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { imageProblem } from "../../../model/image-reference.js";
 import { capabilityName, ULIMITS } from "../../../model/process-rules.js";
+import { sysctlPath } from "../../../model/sandbox-sysctls.js";
 import { invalidArgument, unimplemented } from "../../../rpc/status-error.js";
 import { checkDuration } from "./change-policy.js";
 import { checkHealth, checkUlimit } from "./common-settings.js";
@@ -36,7 +38,7 @@ const CONTAINER_ULIMITS = [...ULIMITS, "as"];
 /** These kernel settings belong to the IPC and UTS namespaces; everything in `net.` and `fs.mqueue.` is a container's own too. */
 const NAMESPACED_SYSCTLS: ReadonlySet<string> = new Set(
   ["msgmax", "msgmnb", "msgmni", "sem", "shmall", "shmmax", "shmmni", "shm_rmid_forced", "domainname"].map(
-    (name) => `kernel.${name}`,
+    (name) => `kernel/${name}`,
   ),
 );
 
@@ -108,10 +110,9 @@ function checkLimits({ pidsLimit, oomScoreAdj, ulimits, sysctls }: ContainerSpec
   }
   for (const ulimit of ulimits) checkUlimit({ ...ulimit, name: ulimit.name.toLowerCase() }, CONTAINER_ULIMITS, OF);
   for (const name of Object.keys(sysctls)) {
-    // When the first separator is a slash, a dot stands for a slash: net/ipv4/conf/eth0.100/rp_filter.
-    const dotted = /^[^.]*\//.test(name) ? name.replace(/[./]/g, (one) => (one === "." ? "/" : ".")) : name;
-    if (/^(net|fs\.mqueue)\../.test(dotted) || NAMESPACED_SYSCTLS.has(dotted)) continue;
-    const hint = dotted === "kernel.hostname" ? "is set by the hostname" : "is not in a separate kernel namespace";
+    const path = sysctlPath(name);
+    if (/^(net|fs\/mqueue)\/./.test(path) || NAMESPACED_SYSCTLS.has(path)) continue;
+    const hint = path === "kernel/hostname" ? "is set by the hostname" : "is not in a separate kernel namespace";
     throw invalidArgument(`${OF}: sysctl "${name}" ${hint}`);
   }
   const { memoryBytes = 0 } = resources?.limits ?? {};

@@ -12,6 +12,7 @@ import {
 import { socketProblems } from "../../../model/docker-socket.js";
 import { algorithmOf } from "../../../model/load-balancing.js";
 import { predefinedNetwork } from "../../../model/node-local-networks.js";
+import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/sandbox-sysctls.js";
 import { containerOf } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../store/tables.js";
@@ -54,6 +55,7 @@ function* ofNetworks({ task, networks: older, endpoint }: ServiceSpec, read: Sto
       yield `${of}: the driver option ${option} has no effect in this version of tswarm: remove it`;
     }
   }
+  if (local === undefined) yield* ofSysctls(containerOf(task)?.sysctls ?? {});
   for (const { publishMode, publishedPort, targetPort } of ports) {
     if (publishMode !== PublishMode.HOST) continue;
     if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
@@ -72,6 +74,14 @@ function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
   yield `EndpointSpec: the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
+}
+
+function* ofSysctls(sysctls: Readonly<Record<string, string>>): Iterable<string> {
+  for (const [name, value] of Object.entries(sysctls)) {
+    const needed = SANDBOX_SYSCTLS[sysctlPath(name)];
+    if (needed === undefined || needed === value.trim()) continue;
+    yield `ContainerSpec: sysctl "${name}" cannot be changed: nodes keep it at ${needed} for overlay networks and published ports`;
+  }
 }
 
 function* ofTask({ task }: ServiceSpec): Iterable<string> {
