@@ -27,7 +27,9 @@ test("UDP: a socket answers inside its namespace and is unreachable from outside
 
 test("TCP: a server inside, reached from inside only", async (t) => {
   const namespace = scratchNamespace(t, "tcp");
-  const server = await listenTcp(namespace, ANY_PORT, (connection) => void connection.pipe(connection));
+  // Outside, a server of another test may have any port that the kernel assigns, but not this one.
+  const local = { address: "127.0.0.1", port: 7 };
+  const server = await listenTcp(namespace, local, (connection) => void connection.pipe(connection));
   t.teardown(() => void server.close());
   const client = connectTcp(namespace, { address: "127.0.0.1", port: portOf(server) });
   await once(client, "connect");

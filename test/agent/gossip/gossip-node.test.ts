@@ -61,9 +61,13 @@ class Host {
   }
 }
 
+/** The tests of this file run at the same time, so their subnets are counted: random ones would sometimes be equal. */
+const NETWORK = `127.${randomInt(100, 250)}`;
+let groups = 0;
+
 /** Returns a function that makes the host with a number from 1 to 3. */
 function group(t: ExecutionContext): (number: number, options?: Partial<GossipNodeOptions>) => Host {
-  const subnet = `127.${randomInt(100, 250)}.${randomInt(256)}`;
+  const subnet = `${NETWORK}.${groups++}`;
   const seeds = () => [1, 2, 3].map((number) => `${subnet}.${number}`);
   return (number, options) => {
     const address = `${subnet}.${number}`;
