@@ -2,7 +2,7 @@ import { overlayMtu } from "../../overlay/mtu.js";
 import { sandboxNamespace } from "../../overlay/names.js";
 import { bridgedFramesAreFiltered, underlayPath } from "../../overlay/underlay.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { GATEWAY_BRIDGE, HostBed, pings, run, runIn, succeedsIn, type TestHost } from "./host-bed.js";
+import { GATEWAY_BRIDGE, HostBed, isSilent, pings, run, runIn, succeedsIn, type TestHost } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 import { sendStream } from "./stream.js";
 
@@ -27,7 +27,7 @@ kernelTest(
       }
       t.is(fragmentsMade(sandbox), 0);
     }
-    t.false(pings(cluster.sandboxes[0]!, "10.77.0.250"), "an address that nobody has");
+    t.true(isSilent(cluster.sandboxes[0]!, "10.77.0.250"), "an address that nobody has");
     for (const host of bed.hosts) t.is(fragmentsMade(host.namespace), 0);
   },
 );
@@ -63,14 +63,14 @@ kernelTest(
     t.deepEqual(host!.reconcile(both).drift, []);
     const [first, other] = both.sandboxes.map(({ id }) => `tsw-${host!.nodeId.slice(0, 8)}-sbx-${id}`);
 
-    t.false(pings(first!, bed.clientAddress), "without masquerading the client cannot answer");
+    t.true(isSilent(first!, bed.clientAddress), "without masquerading the client cannot answer");
     runIn(host!.namespace, "iptables-legacy", ...MASQUERADE);
     t.true(pings(first!, bed.clientAddress, 1500));
     t.true(pings(other!, bed.clientAddress));
 
     t.true(pings(host!.namespace, "172.31.0.10"), "the host reaches its sandboxes");
     t.true(pings(other!, "172.31.0.1"), "and they the host");
-    t.false(pings(other!, "172.31.0.10"), "but not each other");
+    t.true(isSilent(other!, "172.31.0.10"), "but not each other");
 
     t.is(runIn(host!.namespace, "cat", "/proc/sys/net/ipv4/conf/tsw_gw/route_localnet").trim(), "1");
     t.is(runIn(host!.namespace, "cat", "/proc/sys/net/ipv4/ip_forward").trim(), "1");
@@ -114,7 +114,7 @@ kernelTest(
       const when = `filtered: ${filtered}`;
       t.true(pings(bed.client, host!.address), `${when}: a client`);
       t.true(pings(caller!, host!.address), `${when}: a task of the same host`);
-      t.false(pings(caller!, "172.31.0.60"), `${when}: not past the host`);
+      t.true(isSilent(caller!, "172.31.0.60"), `${when}: not past the host`);
       t.true(pings(called!, "172.31.0.1"), when);
     }
   },

@@ -17,6 +17,7 @@ import { sampleCluster } from "./sample-cluster.js";
 
 const HAS_IPV6 = probe("ipv6") === undefined;
 const KILLS = Number(process.env.TSWARM_OVERLAY_KILLS ?? rounds(5, 50));
+const MAX_KILLS = 50;
 /** Longest time that a child may work before it is killed: some five rounds through all states. */
 const MAX_LIFE_MS = 400;
 
@@ -24,7 +25,7 @@ kernelTest(
   `killed ${KILLS} times at random points while applying, the next start converges and leaves nothing extra`,
   { needs: ["vxlan", "bridge", "native-speed"] },
   async (t) => {
-    t.timeout(60_000 + KILLS * 5_000);
+    t.timeout(300_000 + KILLS * 5_000);
     const bed = HostBed.of(t, { hosts: 2 });
     const folder = temporaryDirectory(t);
     const [host, other] = bed.hosts;
@@ -35,7 +36,8 @@ kernelTest(
     writeFileSync(states, JSON.stringify(variations(wanted!)));
     const linksBefore = hostLinks(host!.namespace);
     let unfinished = 0;
-    for (let kill = 1; kill <= KILLS; kill++) {
+    // A kill that happens to meet the wanted state shows nothing, and all of a few kills may.
+    for (let kill = 1; kill <= KILLS || (unfinished === 0 && kill <= MAX_KILLS); kill++) {
       const life = randomInt(MAX_LIFE_MS);
       await workFor(life, [host!.namespace, host!.nodeId, states]);
       if (host!.drift(wanted!).length > 0) unfinished++;
@@ -50,7 +52,7 @@ kernelTest(
       if (HAS_IPV6) t.true(pings6(cluster.sandboxes[0]!, cluster.address6(1, 1), 1450), when);
     }
     t.true(unfinished > 0, "no kill met a state other than the wanted one");
-    t.log(`${unfinished} of ${KILLS} kills left work to do`);
+    t.log(`${unfinished} kills left work to do`);
   },
 );
 
@@ -69,7 +71,7 @@ async function workFor(lifeMs: number, args: readonly string[]): Promise<void> {
   if (signal !== "SIGKILL") throw new Error(`the child ended by itself with status ${status}`);
 }
 
-/** Returns the states to cycle through: empty; complete; with another VNI, MTU and remote; with one more sandbox; with one network fewer. */
+/** Returns the states to cycle through: with another VNI, MTU and remote; with one more sandbox; with one network fewer; empty; complete. */
 function variations(wanted: NodeWanted): readonly NodeWanted[] {
   const [network, second] = wanted.networks;
   const [sandbox] = wanted.sandboxes;
@@ -81,11 +83,11 @@ function variations(wanted: NodeWanted): readonly NodeWanted[] {
     gateway: { name: "eth1", addressPrefix: "172.31.0.60/24" },
   };
   return [
-    wanted,
     { ...wanted, networks: [{ ...network!, vni: 5000, mtu: 1400, remotes: moved }, second!] },
     { ...wanted, sandboxes: [sandbox!, more] },
     { ...wanted, networks: [network!], sandboxes: [more] },
     { ...wanted, networks: [], sandboxes: [] },
+    wanted,
   ];
 }
 

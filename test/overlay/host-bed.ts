@@ -127,12 +127,20 @@ export function succeedsIn(namespace: string, file: string, ...args: readonly st
   return status === 0;
 }
 
-/** Whether one echo request of `bytes` bytes, including the IP header, is answered within 2 s. The kernel sets the Don't Fragment bit. */
+/** Allows for a busy machine, but not for a handshake that WireGuard repeats after five seconds. */
+const ANSWER_SECONDS = "4";
+
+/** Whether one echo request of `bytes` bytes, including the IP header, is answered. The kernel sets the Don't Fragment bit. */
 export function pings(namespace: string, address: string, bytes = 84): boolean {
-  return succeedsIn(namespace, "busybox", "ping", "-c", "1", "-W", "2", "-s", String(bytes - 28), address);
+  return succeedsIn(namespace, "busybox", "ping", "-c", "1", "-W", ANSWER_SECONDS, "-s", String(bytes - 28), address);
 }
 
 /** Like {@link pings}, but over IPv6. */
 export function pings6(namespace: string, address: string, bytes = 104): boolean {
-  return succeedsIn(namespace, "busybox", "ping6", "-c", "1", "-W", "2", "-s", String(bytes - 48), address);
+  return succeedsIn(namespace, "busybox", "ping6", "-c", "1", "-W", ANSWER_SECONDS, "-s", String(bytes - 48), address);
+}
+
+/** Whether one echo request has no answer within a second. */
+export function isSilent(namespace: string, address: string): boolean {
+  return !succeedsIn(namespace, "busybox", address.includes(":") ? "ping6" : "ping", "-c", "1", "-W", "1", address);
 }

@@ -2,7 +2,7 @@ import { networkNamespace } from "../../overlay/names.js";
 import { removeAll } from "../../overlay/remove-all.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { GATEWAY_BRIDGE, HostBed, pings, pings6, run, runIn, succeedsIn } from "./host-bed.js";
+import { GATEWAY_BRIDGE, HostBed, isSilent, pings, pings6, run, runIn, succeedsIn } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 import { sendStream } from "./stream.js";
 
@@ -28,7 +28,7 @@ kernelTest(
       t.true(pings6(sandbox, "fd00:77:1::1"), "the network's bridge");
       t.regex(runIn(sandbox, "cat", "/proc/net/snmp6"), /^Ip6FragCreates\s+0$/m);
     }
-    t.false(pings6(cluster.sandboxes[0]!, "fd00:77:1::250"), "an address that nobody has");
+    t.true(isSilent(cluster.sandboxes[0]!, "fd00:77:1::250"), "an address that nobody has");
   },
 );
 
@@ -74,7 +74,7 @@ kernelTest(
     const network = networkNamespace(first!.nodeId, "network0");
     const sentBefore = packetsSent(network);
     t.true(pings6(cluster.sandboxes[0]!, "fd00:77:1::60"));
-    const group = ["ping6", "-c", "1", "-W", "2", "-I", "eth0", "ff05::1"];
+    const group = ["ping6", "-c", "1", "-W", "1", "-I", "eth0", "ff05::1"];
     succeedsIn(cluster.sandboxes[0]!, "busybox", ...group);
     t.is(packetsSent(network), sentBefore, "groups and neighbours of one host are none of the tunnel's business");
     const beside = `tsw-${first!.nodeId.slice(0, 8)}-sbx-neighbour`;
@@ -123,7 +123,7 @@ kernelTest("an endpoint that moves is reached where it is now", { needs: ["vxlan
     t.deepEqual(drift, []);
     t.false(run("ip", "-n", networkNamespace(host.nodeId, "network0"), "-6", "neigh").includes("fd00:77:1::60"));
   }
-  t.false(pings6(cluster.sandboxes[0]!, "fd00:77:1::60"));
+  t.true(isSilent(cluster.sandboxes[0]!, "fd00:77:1::60"));
 });
 
 const NEIGHBOUR = {

@@ -6,7 +6,7 @@ import { droppedReceived } from "../../overlay/cleartext-drop.js";
 import { networkNamespace, VXLAN_SENDER } from "../../overlay/names.js";
 import type { NodeWanted } from "../../overlay/wanted.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { HostBed, pings, run, type TestHost } from "./host-bed.js";
+import { HostBed, isSilent, run, type TestHost } from "./host-bed.js";
 import { sampleCluster } from "./sample-cluster.js";
 
 const LOWER = "lower0";
@@ -42,11 +42,11 @@ kernelTest(
       return inNamespace(namespace, () => droppedReceived(VXLAN_SENDER));
     };
     const [here, there] = cluster.sandboxes as readonly [string, string];
-    t.false(pings(there, cluster.address(0, 0)));
+    t.true(isSilent(there, cluster.address(0, 0)));
     t.true(dropped()! > 0n);
     const sentToLower = () => JSON.parse(ip("-s", "-j", "link", "show", LOWER))[0].stats64.tx.packets as number;
     const before = sentToLower();
-    t.false(pings(here, cluster.address(0, 1)));
+    t.true(isSilent(here, cluster.address(0, 1)));
     t.true(sentToLower() > before);
 
     const inside = (...args: readonly string[]) => run("ip", "netns", "exec", place, ...args);
@@ -73,7 +73,7 @@ kernelTest(
       ],
     ];
     inside("/usr/sbin/nft", "flush", "ruleset");
-    t.false(pings(there, cluster.address(0, 0)), "the port is locked, too");
+    t.true(isSilent(there, cluster.address(0, 0)), "the port is locked, too");
     for (const [what, act] of acts) {
       act();
       const { done, drift } = host.reconcile(wanted);

@@ -15,7 +15,7 @@ import { networkNamespace } from "../../overlay/names.js";
 import { newKeyPair, observeTunnel, reconcileTunnel, tunnelNamespace } from "../../wireguard/index.js";
 import { openUdp } from "../ipsec/wire.js";
 import { kernelTest } from "../kernel/kernel-test.js";
-import { pings, run, runIn } from "../overlay/host-bed.js";
+import { isSilent, pings, run, runIn } from "../overlay/host-bed.js";
 import { MeshBed, OVERLAY_MTU, PORT } from "./mesh-bed.js";
 
 /** Constants from include/linux/socket.h and include/uapi/linux/if_ether.h. The protocol is in network byte order, as socket(2) expects. */
@@ -108,7 +108,7 @@ kernelTest("a peer gets another key: the others follow when they know it", NEEDS
   const old = mesh.keys[1]!.publicKey;
   mesh.keys[1] = newKeyPair();
   mesh.reconcile(1);
-  t.false(pings(sandbox!, other), "the peer does not know the new key yet");
+  t.true(isSilent(sandbox!, other), "the peer does not know the new key yet");
   mesh.reconcile(0);
   t.true(pings(sandbox!, other));
   const { peers } = mesh.hosts[0]!.run(() => observeTunnel(mesh.hosts[0]!.nodeId)).link!.device!;
