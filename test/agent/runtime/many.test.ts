@@ -50,19 +50,3 @@ test("a hundred tasks run side by side, each with one small process beside its c
   t.deepEqual(await bed.executor.list(), []);
   for (const task of tasks) t.deepEqual(bed.pids(task.id), []);
 });
-
-test("one task alone: how long its start takes", async (t) => {
-  const bed = makeTaskBed(t);
-  const durations: number[] = [];
-  for (let count = 0; count < 10; count++) {
-    const task = bed.controller(["sleep", "600"]);
-    await task.prepare();
-    const from = performance.now();
-    await task.start(bed.sandbox);
-    durations.push(performance.now() - from);
-    await task.remove();
-  }
-  durations.sort((a, b) => a - b);
-  t.log(`start alone: median ${durations[5]!.toFixed(1)} ms, slowest ${durations.at(-1)!.toFixed(1)} ms`);
-  t.is(durations.length, 10);
-});

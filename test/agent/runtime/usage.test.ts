@@ -65,14 +65,12 @@ test("usage and the process list include exec commands and exclude the agent's h
     seen = await commands();
     return seen.filter(([, command]) => /^sleep 62[01]$/.test(command!)).length === 2;
   });
-  t.deepEqual(
-    seen.map(([user, command]) => [user, command!.slice(0, 12)]),
-    [
-      ["root", "sh -c sleep "],
-      ["root", "sleep 620"],
-      ["nobody", "sleep 621"],
-    ],
-  );
+  // The list is in the order of the pids, which wrap around.
+  t.deepEqual(seen.map(([user, command]) => [user, command!.slice(0, 12)]).sort(), [
+    ["nobody", "sleep 621"],
+    ["root", "sh -c sleep "],
+    ["root", "sleep 620"],
+  ]);
   session.close();
   await task.terminate();
   await t.throwsAsync(task.usage(), { message: "web.1: the task is not running" });

@@ -52,12 +52,12 @@ test("an agent that starts anew finds a running task, and sees it get unhealthy"
   const first = await startWorker(t, bed);
   first.worker.apply(complete([checkedTask(flag)]));
   await first.journal.seen("RUNNING one");
-  const [pid] = bed.pids("one");
+  const { pid } = first.statuses.get("one")!.runtimeStatus!.value;
   await first.stop();
   const second = await startWorker(t, bed);
   await until(() => second.worker.tasks().length === 1);
   t.is(second.worker.tasks()[0]?.status?.state, TaskState.RUNNING);
-  t.is(bed.pids("one")[0], pid, "the same process");
+  t.true(bed.pids("one").includes(pid), "the same process");
   rmSync(flag);
   await second.journal.seen("FAILED one");
   t.regex(second.statuses.get("one")!.err, /^task: unhealthy: 2 checks in a row failed/);

@@ -8,6 +8,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { unlessMissing } from "../../../src/host/missing-file.js";
 import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
 import { startWorker } from "./process-worker.js";
@@ -37,10 +38,11 @@ function given(tasks: readonly Task[]): AssignmentsMessage {
   } as never);
 }
 
+/** Lists the files that have the password. The worker may rename a temporary file meanwhile. */
 function holders(folder: string): readonly string[] {
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .map((name) => join(folder, name))
-    .filter((path) => statSync(path).isFile() && readFileSync(path).includes(PASSWORD));
+    .filter((path) => unlessMissing(() => statSync(path).isFile() && readFileSync(path).includes(PASSWORD)));
 }
 
 test("a secret that comes with its task is in the task, and in no file of the agent's", async (t) => {

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -31,11 +31,14 @@ test("from assignment to removal with a real process", async (t) => {
 test("a running task survives an agent restart as the same process, and one that ended is reported", async (t) => {
   const bed = makeTaskBed(t);
   const first = await startWorker(t, bed);
-  first.worker.apply(complete([wanted("stays", ["sleep", "600"]), wanted("ends", ["sh", "-c", "sleep 0.2; exit 3"])]));
+  const end = join(bed.stateDir, "end");
+  const ends = wanted("ends", ["sh", "-c", `until [ -e ${end} ]; do sleep 0.05; done; exit 3`]);
+  first.worker.apply(complete([wanted("stays", ["sleep", "600"]), ends]));
   await first.journal.seen("RUNNING stays");
   await first.journal.seen("RUNNING ends");
   const pid = pidOf(first.statuses.get("stays"));
   await first.stop();
+  writeFileSync(end, "");
   await until("the task has ended", () => bed.pids("ends").length === 0);
   const second = await startWorker(t, bed);
   await second.journal.seen("FAILED ends");

@@ -26,7 +26,7 @@ async function makeBed(t: ExecutionContext): Promise<RealRuntimeBed> {
     },
     task: (behaviour) =>
       processTask(`${behaviour}${++tasks}x${nodeId}`, COMMANDS[behaviour], {
-        stopGracePeriod: { seconds: 1, nanos: 0 },
+        stopGracePeriod: { seconds: behaviour === "stubborn" ? 1 : 60, nanos: 0 },
       }),
   };
 }

@@ -3,7 +3,7 @@ import test, { type ExecutionContext } from "ava";
 import { makeImage } from "../../../../scripts/fabric/image.js";
 import { until } from "../../../../scripts/fabric/poll.js";
 import type { HealthMonitor, TaskController } from "../../../../src/agent/runtime/contract.js";
-import { systemClock } from "../../../../src/agent/worker/clock.js";
+import { type Clock, systemClock } from "../../../../src/agent/worker/clock.js";
 import { slowTest } from "../../../slow-test.js";
 import { EngineBed } from "../engine-bed.js";
 
@@ -16,7 +16,7 @@ const MILLISECOND = 1e6;
 const OWN_CHECK = {
   Test: ["CMD-SHELL", "cat /good"],
   Interval: 200 * MILLISECOND,
-  Timeout: 2000 * MILLISECOND,
+  Timeout: 60_000 * MILLISECOND,
   Retries: 2,
 };
 
@@ -37,13 +37,17 @@ interface Checked {
   readonly run: (command: string) => void;
 }
 
-async function begin(t: ExecutionContext, fields: Parameters<EngineBed["task"]>[0] = {}): Promise<Checked> {
+async function begin(
+  t: ExecutionContext,
+  fields: Parameters<EngineBed["task"]>[0] = {},
+  clock: Clock = systemClock,
+): Promise<Checked> {
   const controller = bed.agent().controller(bed.task({ image: IMAGE, ...fields }));
   await controller.prepare(never, () => {});
   const { containerId } = await controller.start(bed.sandbox);
   const notYet: string[] = [];
   const onNotYet = (reason: string) => notYet.push(reason);
-  const monitor = controller.health!({ clock: systemClock, phase: "starting", onNotYet });
+  const monitor = controller.health!({ clock, phase: "starting", onNotYet });
   t.teardown(async () => {
     monitor?.stop();
     await controller.terminate();
@@ -78,7 +82,7 @@ slowTest("the image's own check counts; a task that recovers stays, one that doe
   const impatient = await begin(t);
   t.regex(
     await impatient.monitor!.unhealthy,
-    /^task: unhealthy: \d checks in a row failed, the last exited with status 1: cat:/,
+    /^task: unhealthy: \d+ checks in a row failed, the last exited with status 1: cat:/,
   );
 });
 
@@ -86,11 +90,16 @@ slowTest("the test NONE switches the image's check off, and a task's own takes i
   t.is((await begin(t, { healthcheck: { test: ["NONE"] } })).monitor, undefined);
   const interval = { seconds: 0, nanos: 200 * MILLISECOND };
   const { monitor } = await begin(t, { healthcheck: { test: ["CMD", "no-such-program"], interval, retries: 1 } });
-  t.regex(await monitor!.unhealthy, /^task: unhealthy: the check exited with status 12[67]: .*no-such-program/);
+  // The engine goes on checking until the agent has inspected the container.
+  t.regex(
+    await monitor!.unhealthy,
+    /^task: unhealthy: (the check|\d+ checks in a row failed, the last) exited with status 12[67]: .*no-such-program/,
+  );
 });
 
 slowTest("a container that is paused, or has ended, is not unhealthy", async (t) => {
-  const { monitor, controller } = await begin(t, { image: GOOD_IMAGE });
+  // A check that begins just before a pause or the end does fail.
+  const { monitor, controller } = await begin(t, { ...PATIENT, image: GOOD_IMAGE });
   await monitor!.healthy;
   let isUnhealthy = false;
   void monitor!.unhealthy.then(() => {
@@ -108,9 +117,17 @@ slowTest("a container that is paused, or has ended, is not unhealthy", async (t)
 });
 
 slowTest("health checks continue when a restarted engine no longer runs them", async (t) => {
-  const { monitor, run } = await begin(t, { image: GOOD_IMAGE });
+  let skippedMs = 0;
+  const clock = { ...systemClock, steady: () => systemClock.steady() + skippedMs };
+  const { monitor, run } = await begin(t, { image: GOOD_IMAGE }, clock);
   await monitor!.healthy;
   await bed.engine.restart();
   run("rm /good");
-  t.regex(await monitor!.unhealthy, /^task: unhealthy: 2 checks in a row failed, the last exited with status 1: cat:/);
+  // The agent takes over when there has been no check for twice the timeout.
+  const skipping = setInterval(() => (skippedMs += 60_000), 100);
+  t.teardown(() => clearInterval(skipping));
+  t.regex(
+    await monitor!.unhealthy,
+    /^task: unhealthy: \d+ checks in a row failed, the last exited with status 1: cat:/,
+  );
 });

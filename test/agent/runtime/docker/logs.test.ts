@@ -1,9 +1,11 @@
 /** Tests how a node publishes the logs of containers. */
 
 import { EventEmitter } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../../scripts/fabric/poll.js";
 import type { LogPublisher } from "../../../../src/agent/logs/log-publisher.js";
 import { LogSubscription } from "../../../../src/agent/logs/log-subscription.js";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
@@ -118,14 +120,22 @@ async function prepare(
 slowTest(
   "a container that has ended: both streams in order, one of them, the newest lines, and since a time",
   async (t) => {
-    // The engine reads stdout and stderr concurrently, so lines written at the same time may be reordered.
-    const command = "for i in 1 2 3; do echo out $i; sleep 0.02; echo error $i >&2; sleep 0.02; done; printf 'no end'";
+    // The engine reads stdout and stderr concurrently, so each line is written only when the one before it is in the log.
+    const say = 'say() { echo "$1"; until [ -e "/$1" ]; do sleep 0.01; done; }';
+    const command = `${say}; for i in 1 2 3; do say "out $i"; say "error $i" >&2; done; printf 'no end'`;
+    const lines = [1, 2, 3].flatMap((number) => [`out ${number}`, `error ${number}`]);
     const { executor, task, controller } = await prepare(t, command);
-    await controller.start(bed.sandbox);
+    const { pid, containerId } = await controller.start(bed.sandbox);
+    const log = bed.docker("inspect", "--format", "{{.LogPath}}", containerId!);
+    for (const line of lines) {
+      await until(`${line} is in the log`, () => readFileSync(log, "utf8").includes(line));
+      writeFileSync(`/proc/${pid}/root/${line}`, "");
+    }
     await controller.wait();
     const { reader, done } = read(t, executor, task);
     await done;
     const { messages } = reader;
+    t.is(reader.text, [...lines, "no end"].join("\n"));
     t.deepEqual(
       [...messages].sort((a, b) => compareTimes(a.timestamp, b.timestamp)),
       messages,
