@@ -1,6 +1,7 @@
 /** Tests that the Engine API's thread starts with the first connection and ends without any, and that clients do not notice. */
 import { mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import test from "ava";
@@ -47,7 +48,9 @@ test("connections are answered while the thread that serves them begins, ends an
     await Promise.all(Array.from({ length: 20 }, ask)),
     Array.from({ length: 20 }, () => 200),
   );
-  t.true(listener.isServed);
+  const held = connect(path);
+  await until("the API's thread runs while a client is connected", () => listener.isServed);
+  held.destroy();
   for (let at = 0; at < 12; at++) {
     // Some of these requests arrive just as the thread exits.
     await wait(IDLE_MS - 6 + at);

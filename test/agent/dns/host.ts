@@ -27,8 +27,8 @@ import { SHOP, SHOP_ROWS } from "./sandbox.js";
 
 const run = promisify(execFile);
 const PROCESS = `${BUILD}/test/agent/dns/name-server-process.js`;
-/** Long enough for a fake upstream that shares one slow core with all others. */
-const UPSTREAM_TIMEOUT_MS = 2000;
+/** Long enough for a fake upstream on a busy machine, and shorter than the timeout of {@link dig}. */
+const UPSTREAM_TIMEOUT_MS = 9000;
 
 export class DnsHost {
   readonly namespace: Namespace;

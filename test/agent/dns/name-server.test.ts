@@ -2,6 +2,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { ExecutionContext } from "ava";
 import { connectTcp, inNamespace, listenTcp, openNamespace, openUdpSocket } from "../../../netns/index.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { DNS_PORT } from "../../../src/agent/dns/constants.js";
 import { parseMessage } from "../../../src/agent/dns/message-reader.js";
 import { FrameReader, frame } from "../../../src/agent/dns/tcp-framing.js";
@@ -69,14 +70,13 @@ kernelTest.serial("other names go to the host's name servers, in the host's name
   const box = await host.sandbox("t1");
   t.regex(await dig(box, "example.com"), /status: SERVFAIL/, "without a server at once");
   const failing = await FakeUpstream.open(t, host.namespace, "127.0.0.53", () => ({ rcode: 2 }));
-  const silent = await FakeUpstream.open(t, host.namespace, "127.0.0.54", () => undefined);
   const good = await FakeUpstream.open(t, host.namespace, "127.0.0.55", ({ query: asked }) => ({
     answers: address(asked, 192, 0, 2, 80),
   }));
-  host.nameServers("127.0.0.53", "127.0.0.54", "127.0.0.55");
+  host.nameServers("127.0.0.53", "127.0.0.55");
   await settingsSeen(t, box);
   t.deepEqual(await digShort(box, "Example.COM"), ["192.0.2.80"]);
-  for (const upstream of [failing, silent, good]) t.is(upstream.names().at(-1), "Example.COM");
+  for (const upstream of [failing, good]) t.is(upstream.names().at(-1), "Example.COM");
   const own = await FakeUpstream.open(t, host.namespace, "127.0.0.56", ({ query: asked }) => ({
     answers: address(asked, 192, 0, 2, 90),
   }));
@@ -96,6 +96,27 @@ kernelTest.serial("other names go to the host's name servers, in the host's name
   );
   const { result } = await host.order({ do: "stats" });
   t.like(result, { outstanding: 0, overLimit: 0, sandboxes: 1 });
+});
+
+kernelTest.serial("a silent name server is given up for the next one, over UDP and TCP", { needs }, async (t) => {
+  const host = await DnsHost.make(t, { upstreamTimeoutMs: 200 });
+  const box = await host.sandbox("t1");
+  const servers = ["127.0.0.53", "127.0.0.54"];
+  const [, second] = await Promise.all(
+    servers.map((one) => FakeUpstream.open(t, host.namespace, one, () => undefined)),
+  );
+  await host.serve("t1", box, servers);
+  for (const [transport, option] of [
+    ["udp", "+notcp"],
+    ["tcp", "+tcp"],
+  ] as const) {
+    // On a busy machine the time for a server may be over before the query is sent.
+    await until(`the second server is asked over ${transport}`, async () => {
+      t.regex(await dig(box, option, "example.com"), /status: SERVFAIL/);
+      return second!.asked.some((asked) => asked.transport === transport);
+    });
+  }
+  t.like((await host.order({ do: "stats" })).result, { outstanding: 0 });
 });
 
 kernelTest.serial("a truncated answer from upstream leads the client to TCP, all the way", { needs }, async (t) => {

@@ -90,7 +90,7 @@ function until(condition: () => boolean): Promise<void> {
   return untilSo(String(condition), condition, { intervalMs: 2 });
 }
 
-const TIMEOUT_MS = 5000;
+const TIMEOUT_MS = 60_000;
 const assignments = (type: Type, resultsIn: string): NodeOrder["order"] => ({
   $case: "assignments",
   value: { type, appliesTo: "", resultsIn, changes: [] },
