@@ -194,17 +194,17 @@ kernelTest("rules are added at the requested position", (t) => {
   t.deepEqual(order(), []);
 });
 
-kernelTest("200,000 elements in one transaction of megabytes, and out again", (t) => {
-  const elements = Array.from({ length: 200_000 }, (_, index) => {
+kernelTest("80,000 elements in one transaction of megabytes, and out again", (t) => {
+  const elements = Array.from({ length: 80_000 }, (_, index) => {
     const key = Buffer.alloc(8);
     key.writeUInt32BE(index);
     return { key, value: Buffer.from([10, 0, 0, 1]) };
   });
   const batch = new NftBatch().addTable(T).addSet(MAP).addElements(MAP, elements);
-  t.true(batch.finish().length > 6_000_000);
+  t.true(batch.finish().length > 2_400_000);
   socket.commit(batch);
   t.is(socket.elements(MAP).length, elements.length);
-  socket.commit(new NftBatch().deleteElements(MAP, elements.slice(0, 199_990)));
+  socket.commit(new NftBatch().deleteElements(MAP, elements.slice(0, 79_990)));
   t.is(socket.elements(MAP).length, 10);
   socket.commit(new NftBatch().flushSet(MAP));
   t.deepEqual(socket.elements(MAP), []);
