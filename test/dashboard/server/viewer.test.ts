@@ -29,8 +29,7 @@ function secretsIn(value: unknown): readonly string[] {
 
 /** Starts a cluster in which every place for a private value has one. */
 async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
-  // The leader waits a moment for the agent, which answers no questions about volumes.
-  const cluster = await TestCluster.start(t, 1, { clock: systemClock, ...WITHOUT_HEARTBEATS });
+  const cluster = await TestCluster.start(t, 0, { clock: systemClock, ...WITHOUT_HEARTBEATS });
   const service = (...args: readonly string[]) => outputOf(tsctlAt(cluster.socket)("service", ...args));
   const annotations = { name: "settings", labels: {}, indices: [] };
   await cluster.call(ControlService.createConfig, {
@@ -52,11 +51,12 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
       `tswarm.pre-start=${JSON.stringify([{ command: ["migrate"], environment: { KEY: "private-step" } }])}`,
     ],
   );
-  const [agent] = cluster.agents;
+  // The agent joins last, because it answers no questions about volumes, and a creation would wait for it.
+  const agent = await cluster.join(1);
   const isFailing = (task: Task) => readWorkload(task.spec).settings.env.includes("KEY=private-process");
-  await until("the worker has a task", () => [...agent!.tasks.values()].some(isFailing));
-  await agent!.report(
-    [...agent!.tasks.values()].find(isFailing)!.id,
+  await until("the worker has a task", () => [...agent.tasks.values()].some(isFailing));
+  await agent.report(
+    [...agent.tasks.values()].find(isFailing)!.id,
     TaskState.FAILED,
     "unhealthy: private-process is wrong",
   );
