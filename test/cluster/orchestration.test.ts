@@ -15,7 +15,8 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { slowTest } from "../slow-test.js";
 import { peakConcurrency, slotGaps, slotOverlaps } from "./orchestration/lifecycle-events.js";
-import { type TaskLifecycleOptions, TaskLifecycles } from "./orchestration/task-lifecycles.js";
+import { type TaskLifecycleOptions, TaskLifecycles, type TrackedTask } from "./orchestration/task-lifecycles.js";
+import { STEADY_LEADER } from "./with-cluster.js";
 
 const MANAGERS = ["host1", "host2", "host3"];
 const HOSTS = [...MANAGERS, "host4", "host5"];
@@ -26,7 +27,8 @@ let lives: TaskLifecycles;
 
 test.before("three managers and five agents", async (t) => {
   t.timeout(300_000);
-  cluster = await Cluster.start({ tag: `o${process.pid % 10000}`, hosts: HOSTS, managers: MANAGERS });
+  const tag = `o${process.pid % 10000}`;
+  cluster = await Cluster.start({ tag, hosts: HOSTS, managers: MANAGERS, daemonArguments: STEADY_LEADER });
   operator = Operator.of(cluster);
   lives = new TaskLifecycles(`${cluster.directory}/lives`);
 });
@@ -65,6 +67,11 @@ async function untilRuns(name: string, service: Service, slots: readonly number[
   await operator.until(
     () => found() === wanted,
     () => `runs ${wanted}; it is ${found()}`,
+  );
+  const hasBegun = ({ taskId }: TrackedTask) => lives.begun(name).some((event) => event.taskId === taskId);
+  await operator.until(
+    () => lives.running(name).every(hasBegun),
+    () => "each process has logged its start",
   );
 }
 
@@ -140,7 +147,9 @@ slowTest("an update that starts first: each slot has a process at every moment",
 slowTest(
   "an update whose tasks fail is rolled back by itself: what ran before runs, and most of it never stopped",
   async (t) => {
-    const update = { parallelism: 2, monitor: { seconds: 2 }, failureAction: FailureAction.ROLLBACK };
+    // The failing tasks run briefly. However late their failure is reported, it counts, and the update has not moved on.
+    const [monitor, delay] = [{ seconds: 60 }, { seconds: 60 }];
+    const update = { parallelism: 2, monitor, delay, failureAction: FailureAction.ROLLBACK };
     const restart = { condition: 2, delay: NOW };
     const web = await create(
       "failing",
@@ -155,8 +164,7 @@ slowTest(
     await untilRuns("failing", web, upTo(8), "1");
     const pids = new Set(before.map(({ pid }) => pid));
     const stayed = lives.running("failing").filter(({ pid }) => pids.has(pid));
-    // The failing tasks ran briefly, so the update may have moved on to the next two.
-    t.true(stayed.length >= 4, `two at a time: ${stayed.length} of 8 never stopped`);
+    t.true(stayed.length >= 6, `two at a time: ${stayed.length} of 8 never stopped`);
     t.deepEqual(slotOverlaps(lives.of("failing")), []);
     await removed(t, "failing", web);
   },
@@ -166,12 +174,7 @@ slowTest(
   "an update whose tasks cannot start is paused, says which task failed, and goes on with the next change",
   async (t) => {
     const update = { parallelism: 1, monitor: { seconds: 1 }, failureAction: FailureAction.PAUSE };
-    const restart = { condition: 2, delay: NOW };
-    const web = await create(
-      "paused",
-      { release: "1" },
-      { ...replicas(4), update, rollback: { parallelism: 0, monitor: { seconds: 1 } }, task: { restart } },
-    );
+    const web = await create("paused", { release: "1" }, { ...replicas(4), update });
     await untilRuns("paused", web, upTo(4), "1");
     await operator.release(web.id, { ...command("paused", { release: "2" }), command: ["/no/such/program"] });
     const paused = await operator.untilUpdate(web.id, UpdateState.PAUSED);
@@ -184,9 +187,6 @@ slowTest(
     await operator.release(web.id, command("paused", { release: "3" }));
     await operator.untilUpdate(web.id, UpdateState.COMPLETED);
     await untilRuns("paused", web, upTo(4), "3");
-    await operator.rollBack(web.id);
-    await operator.untilUpdate(web.id, UpdateState.ROLLBACK_STARTED).catch(() => undefined);
-    t.pass();
     await removed(t, "paused", web);
   },
 );
@@ -230,8 +230,9 @@ slowTest("a process that exits is restarted in its slot after the delay, and the
   const web = await create("killed", { release: "1" }, { ...replicas(3), task: { restart } });
   await untilRuns("killed", web, upTo(3), "1");
   const [victim, ...others] = lives.running("killed");
-  process.kill(victim!.pid, "SIGKILL");
+  // The end is logged first, or the successor might log its start before it.
   lives.lost([victim!]);
+  process.kill(victim!.pid, "SIGKILL");
   await operator.until(
     () => lives.running("killed").some(({ slot, taskId }) => slot === victim!.slot && taskId !== victim!.taskId),
     () => "another runs in its slot",

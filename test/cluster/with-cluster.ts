@@ -33,6 +33,9 @@ export function heartbeatSeconds(): number {
   return Math.min(10, Math.max(2, Math.ceil(load / availableParallelism())));
 }
 
+/** Flags of tswarmd for a test that needs its leader to stay. By default, a leader that stands still for a second may be replaced. */
+export const STEADY_LEADER = ["--election-tick", "40"] as const;
+
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
 
 /** A program that answers each request with the name of its task. */

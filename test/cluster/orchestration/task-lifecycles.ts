@@ -84,7 +84,10 @@ export class TaskLifecycles {
   }
 
   #read(pid: number): readonly TrackedTask[] {
-    if (procText(pid, "cmdline").split("\0")[3] !== NAME) return [];
+    if (!runsScript(pid)) return [];
+    // A child of the script has its command line until it has become `sleep`.
+    const [, parent] = /^PPid:\s+(\d+)$/m.exec(procText(pid, "status")) ?? [];
+    if (parent === undefined || runsScript(Number(parent))) return [];
     const env = new Map(
       procText(pid, "environ")
         .split("\0")
@@ -125,6 +128,10 @@ export class TaskLifecycles {
         writtenAt: Number(writtenAt),
       }));
   }
+}
+
+function runsScript(pid: number): boolean {
+  return procText(pid, "cmdline").split("\0")[3] === NAME;
 }
 
 /** Reads a file in /proc/PID. @returns an empty string if the process has exited */
