@@ -14,11 +14,11 @@ import { WriteCoalescer } from "../concurrency.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { serviceKey } from "../network/rows/row-table.js";
 import type { RowContext } from "../network/wanted/usable-rows.js";
-import { ProxyFeed, type ProxySettings, type ReceivedConfig } from "./proxy-feed.js";
+import { ProxyFeed, type ReceivedConfig } from "./proxy-feed.js";
 import { PROXY_PORTS } from "./proxy-ports.js";
 import type { ProxyRunner } from "./proxy-runner.js";
 import { proxyServers, type Servers } from "./proxy-servers.js";
-import type { ProxyWanted } from "./wanted.js";
+import type { ProxySettings, ProxyWanted } from "./wanted.js";
 
 export interface NodeProxyOptions {
   readonly node: Omit<RowContext, "network">;
@@ -32,6 +32,8 @@ export interface NodeProxyOptions {
   readonly publishedPorts: () => readonly number[];
   readonly report: (report: ProxyReport) => void;
   readonly log: Log;
+  /** How long an acknowledgement waits for HAProxy. */
+  readonly stallMs?: number | undefined;
 }
 
 export interface ProxyState {
@@ -56,8 +58,13 @@ const LOOK_MS = 250;
 const RETRY: BackoffRange = { firstMs: 100, maxMs: 4000 };
 /** After this long without a failure, the backoff begins anew. */
 const HEALTHY_MS = 30_000;
-/** How long an acknowledgement, or an agent that stops, waits for HAProxy. It is below the 5 s that a drain waits for all nodes. */
-const WAIT_LIMIT_MS = 3000;
+/**
+ * After this long HAProxy counts as stalled, and rows are acknowledged without it. A proxy that is merely slow, on a busy host or in a reload, must
+ * not confirm a drain that it has not applied, so this is well above the 5 s that a drain waits for all nodes.
+ */
+const STALL_MS = 15_000;
+/** How long an agent that stops waits for the round that is under way. */
+const STOP_LIMIT_MS = 3000;
 const NO_INGRESS =
   'the node is on no ingress network: create one with "tsctl network create --driver overlay --ingress ingress"';
 
@@ -121,7 +128,7 @@ export class NodeProxy {
     this.#isStopped = true;
     this.#unwatch();
     this.#options.runner.close();
-    await isLate(this.#rounds.request());
+    await isLate(this.#rounds.request(), STOP_LIMIT_MS);
   }
 
   onNode({ attachments }: Node): void {
@@ -152,7 +159,8 @@ export class NodeProxy {
   async caughtUp(): Promise<void> {
     if (this.#settings === "off" || this.#currentServers() === this.#settled) return;
     const round = this.#rounds.request();
-    if (this.#isStalled || !(await isLate(round))) return;
+    // Several acknowledgements may reach the limit, of which the first says so.
+    if (this.#isStalled || !(await isLate(round, this.#options.stallMs ?? STALL_MS)) || this.#isStalled) return;
     this.#isStalled = true;
     this.#options.log("the ingress proxy is slow to take changes: tasks stop without waiting for it", "warning");
   }
@@ -228,7 +236,7 @@ export class NodeProxy {
   }
 
   async #adopt(): Promise<void> {
-    const last = await this.#options.runner.lastWanted();
+    const last = await this.#options.runner.lastSettings();
     // The leader may have been faster.
     if (this.#settings === "adopt") this.#settings = last ?? "unknown";
   }
@@ -274,7 +282,7 @@ export class NodeProxy {
 }
 
 /** Waits for a round. @returns whether the time limit came first */
-async function isLate(round: Promise<void>): Promise<boolean> {
-  const limit = new Timeout(WAIT_LIMIT_MS);
+async function isLate(round: Promise<void>, limitMs: number): Promise<boolean> {
+  const limit = new Timeout(limitMs);
   return Promise.race([round.then(() => false), limit.expired.then(() => true)]).finally(() => limit.cancel());
 }

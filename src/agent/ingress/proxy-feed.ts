@@ -1,9 +1,6 @@
 /** Puts together what the leader sends a proxy node over one link. This module is pure. */
 import type { ProxyUpdate } from "../../api/generated/tswarm/v1/ingress.js";
-import type { ProxyWanted } from "./wanted.js";
-
-/** What a proxy serves, but for its servers. */
-export type ProxySettings = Omit<ProxyWanted, "servers">;
+import type { ProxySettings } from "./wanted.js";
 
 export interface ReceivedConfig {
   readonly revision: number;

@@ -1,9 +1,10 @@
 /** Starts and ends the proxy's processes: under systemd as a transient unit, elsewhere by themselves. */
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { pause } from "../../async/timeout.js";
 import { bundlePath } from "../../host/installation.js";
-import { SETUP_PATH } from "../runtime/process/fork-server.js";
+import type { Log } from "../../log/log.js";
+import { NO_SUCH_UNIT, SETUP_PATH } from "../runtime/process/fork-server.js";
 import { isAlive, signalProcess } from "../runtime/process/process-identity.js";
 import { TASK_SLICE } from "../runtime/process/task-unit.js";
 import { ProxyFolder, type ProxyLaunch } from "./proxy-folder.js";
@@ -22,7 +23,12 @@ export function proxyUnitName(nodeId: string): string {
 }
 
 /** @param unit the name of the unit to start; undefined without systemd @throws Error of one line */
-export async function startProxyProcess(folder: ProxyFolder, launch: ProxyLaunch, unit?: string): Promise<void> {
+export async function startProxyProcess(
+  folder: ProxyFolder,
+  launch: ProxyLaunch,
+  unit: string | undefined,
+  log: Log,
+): Promise<void> {
   if (unit === undefined) return spawnProxy(folder, launch);
   const properties = [
     // The unit lasts as long as its cgroup has processes.
@@ -32,7 +38,9 @@ export async function startProxyProcess(folder: ProxyFolder, launch: ProxyLaunch
     ...[`LimitNOFILE=${launch.maxDescriptors}`, "OOMScoreAdjust=-500", "SyslogIdentifier=tswarmd"],
   ];
   // systemd may not have noticed yet that the last process has ended. Usually there is no such unit.
-  await run("systemctl", "--quiet", "stop", "--", unit).catch(() => {});
+  await run("systemctl", "--quiet", "stop", "--", unit).catch(({ message, cause }: Error) => {
+    if ((cause as ExecFileException).code !== NO_SUCH_UNIT) log(`cannot stop ${unit}: ${message}`, "warning");
+  });
   await run(
     ...["systemd-run", "--quiet", "--collect", `--unit=${unit}`, `--slice=${TASK_SLICE}`],
     "--description=tswarm ingress proxy",
@@ -75,6 +83,6 @@ export async function removeProxy(runDir: string, graceMs = STOP_GRACE_MS, signa
 async function run(...[program, ...args]: readonly string[]): Promise<void> {
   const options = { env: { PATH: SETUP_PATH }, timeout: COMMAND_TIMEOUT_MS };
   await promisify(execFile)(program!, args, options).catch((error: Error & { readonly stderr?: string }) => {
-    throw new Error(`${program}: ${(error.stderr || error.message).split("\n", 1)[0]}`);
+    throw new Error(`${program}: ${(error.stderr || error.message).split("\n", 1)[0]}`, { cause: error });
   });
 }

@@ -15,7 +15,7 @@ import { checkVersion, descriptorLimit, findHaproxy, haproxyPath, programStamp, 
 import { closeProxyPorts, kernelHasIpv6, listenerNumbers, openProxyPorts } from "./proxy-ports.js";
 import { endProxyProcess, removeProxy, STOP_GRACE_MS, startProxyProcess } from "./proxy-process.js";
 import { proxyScript } from "./proxy-script.js";
-import type { ProxyWanted } from "./wanted.js";
+import type { ProxySettings, ProxyWanted } from "./wanted.js";
 
 export interface ProxyRunnerOptions {
   /** A folder on a file system in memory. */
@@ -89,7 +89,7 @@ export class ProxyRunner {
   }
 
   /** Returns what the proxy of an earlier agent was to serve, whether it still runs or not. */
-  async lastWanted(): Promise<ProxyWanted | undefined> {
+  async lastSettings(): Promise<ProxySettings | undefined> {
     const launch = this.#folder.launch();
     if (!launch) return undefined;
     const control = this.#controlOf(launch);
@@ -168,7 +168,7 @@ export class ProxyRunner {
       writeFileSync(folder.script, proxyScript(folder, launch, haproxyArguments(folder.haproxy)));
       writeFileSync(launch.output, "", { mode: 0o600 });
       rmSync(folder.pidFile, { force: true });
-      await startProxyProcess(folder, launch, this.#options.unit).catch((error: Error) => {
+      await startProxyProcess(folder, launch, this.#options.unit, this.#options.log).catch((error: Error) => {
         throw new Error(`cannot start HAProxy: ${lastWords(launch) ?? error.message}`);
       });
       this.#running = runningOf(await this.#untilAnswering(control, launch), launch, control);

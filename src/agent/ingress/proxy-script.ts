@@ -35,6 +35,8 @@ export function proxyScript(
     "read -r pid _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ start _ </proc/self/stat",
     `echo "$pid $start" >${quote(folder.pidFile)}`,
     ...Object.entries(SYSCTLS).map(([name, value]) => `echo ${value} >/proc/sys/net/ipv4/${name}`),
+    // A core dump would put the keys on a disk, and Debian's systemd-coredump ignores the limit below. With this filter a dump has no memory.
+    "[ ! -e /proc/self/coredump_filter ] || echo 0 >/proc/self/coredump_filter",
     // These mounts would keep the sandboxes of ended tasks alive.
     `umount -l ${NAMESPACE_FOLDER} 2>/dev/null || :`,
     `mount -t tmpfs -o nosuid,nodev,noexec,mode=755,size=64k tswarm ${quote(folder.root)}`,
@@ -49,7 +51,6 @@ export function proxyScript(
     "done",
     `mount -o bind,nosuid,nodev,noexec ${own} .${own}`,
     "mount -t proc -o ro,nosuid,nodev,noexec tswarm proc",
-    // A core dump would put the keys on a disk.
     `exec prlimit --nofile=${maxDescriptors} --core=0 chroot . \\`,
     `  setpriv --reuid=${owner.uid} --regid=${owner.gid} --clear-groups --no-new-privs --inh-caps=-all --bounding-set=-all -- \\`,
     `  ${[program, ...args].map(quote).join(" ")}`,

@@ -18,3 +18,6 @@ export interface ProxyWanted {
   readonly certificates: ReadonlyMap<string, Uint8Array>;
   readonly challenges: readonly ProxyChallenge[];
 }
+
+/** What a proxy serves, but for its servers. */
+export type ProxySettings = Omit<ProxyWanted, "servers">;

@@ -19,6 +19,7 @@ import { procText } from "../../../scripts/fabric/host-processes.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { findHaproxy, haproxyPath, proxyOwner } from "../../../src/agent/ingress/proxy-host.js";
 import { kernelHasIpv6 } from "../../../src/agent/ingress/proxy-ports.js";
+import { endProxyProcess } from "../../../src/agent/ingress/proxy-process.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { checkProxy } from "../../../src/cli/doctor/ingress.js";
 import { readStatus } from "../../../src/cli/doctor/security/processes.js";
@@ -26,6 +27,8 @@ import { PortsInUse } from "../../../src/daemon/addresses/ports-in-use.js";
 import { ProxyNode } from "./proxy-node.js";
 
 const workersOf = (pid: number) => procText(pid, `task/${pid}/children`).split(" ").filter(Boolean).map(Number);
+const isStopped = (pid: number) =>
+  readdirSync(`/proc/${pid}/task`).every((thread) => /^State:\s+T/m.test(procText(pid, `task/${thread}/status`)));
 
 test.serial("it is confined, follows drains, is adopted without a leader, and ends with its files", async (t) => {
   const node = new ProxyNode(t);
@@ -51,6 +54,7 @@ test.serial("it is confined, follows drains, is adopted without a leader, and en
       capabilities: 0n,
       noNewPrivileges: true,
     });
+    t.is(procText(one, "coredump_filter").trim(), "00000000", "a core dump would have no keys");
   }
   const root = `/proc/${pid}/root`;
   for (const path of ["/etc/passwd", "/var", "/root", "/run/netns", node.folder.script, `/proc/${process.pid}`]) {
@@ -60,9 +64,6 @@ test.serial("it is confined, follows drains, is adopted without a leader, and en
 
   node.setActive(["b"]);
   await node.proxy.caughtUp();
-  // On a stalled machine an acknowledgement may reach its limit, and then promises nothing.
-  const isLate = node.lines.some((line) => line.includes("is slow"));
-  if (isLate) await until("only b answers", async () => (await node.answering()) === "b");
   t.is(await node.answering(), "b");
 
   await node.startAgent(["b"]);
@@ -83,7 +84,7 @@ test.serial("it comes back after a crash and in a new sandbox, also under an age
   await node.untilServed(node.configure());
   await node.proxy.stop();
   const first = node.pid;
-  process.kill(first, "SIGKILL");
+  await endProxyProcess(node.folder, 0);
   await node.startAgent(["b"]);
   await until("it is started from the files", async () => (await node.ask()) === "b");
   t.not(node.pid, first);
@@ -105,11 +106,13 @@ test.serial("it comes back after a crash and in a new sandbox, also under an age
 
 test.serial("a hung HAProxy holds up one acknowledgement, and then catches up", async (t) => {
   const node = new ProxyNode(t);
+  node.stallMs = 50;
   await node.makeSandbox();
   await node.startAgent(["a", "b"]);
   await node.untilServed(node.configure());
   const frozen = [node.pid, ...workersOf(node.pid)];
   for (const pid of frozen) process.kill(pid, "SIGSTOP");
+  await until("all threads have stopped", () => frozen.every(isStopped));
   node.setActive(["a"]);
   await node.proxy.caughtUp();
   node.setActive(["b"]);

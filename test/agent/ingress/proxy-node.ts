@@ -30,6 +30,8 @@ export class ProxyNode {
   readonly reports: ProxyReport[] = [];
   readonly lines: string[] = [];
   publishedPorts: readonly number[] = [];
+  /** By default longer than any test, so that a busy machine does not reach it. */
+  stallMs = 600_000;
   proxy!: NodeProxy;
   readonly #sandbox = `tswx-proxy-${process.pid}`;
   readonly #t: ExecutionContext;
@@ -79,7 +81,7 @@ export class ProxyNode {
     const log = (line: string) => void this.lines.push(line);
     this.#relay = relay;
     this.proxy = new NodeProxy({
-      ...{ node, directory: relay, log },
+      ...{ node, directory: relay, log, stallMs: this.stallMs },
       runner: new ProxyRunner({ runDir: this.runDir, namespacePath: namespacePath(this.#sandbox), path, log }),
       ingress: () => INGRESS,
       flushed: async () => {},

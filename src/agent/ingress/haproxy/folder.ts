@@ -4,13 +4,13 @@
  */
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { selfSignedCertificate } from "../../../security/pki/self-signed.js";
-import type { ProxyWanted, WantedServer } from "../wanted.js";
+import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import type { Config } from "./config.js";
 import { HaproxyError } from "./haproxy-error.js";
 import type { Layout } from "./layout.js";
 import { MAP_NAMES, type Paths } from "./paths.js";
 import { EMPTY_LEDGER, type Ledger } from "./request-ledger.js";
-import { serverOfName, serverSettings, slotName } from "./servers.js";
+import { serverSettings, slotName } from "./servers.js";
 
 export interface Owner {
   readonly uid: number;
@@ -69,19 +69,13 @@ export class HaproxyFolder {
   }
 
   /** Returns what was last written, without the certificates that were left out. */
-  readWanted(): ProxyWanted | undefined {
+  readSettings(): ProxySettings | undefined {
     const { paths } = this;
     const note = readNote(paths, "wanted.json");
     if (!note) return undefined;
-    const servers = new Map<string, WantedServer[]>();
-    for (const [, slot, serviceId = ""] of readFileSync(paths.maps.services, "utf8").matchAll(/^(\S+) (\S+)$/gm)) {
-      const lines = readFileSync(`${paths.backends}/${slot}.cfg`, "utf8").matchAll(/^ {2}server (\S+)/gm);
-      const tasks = [...lines].map(([, name = ""]) => serverOfName(name));
-      if (tasks.length > 0) servers.set(serviceId, tasks);
-    }
     const { files, hosts, ...rest } = note;
     const certificates = new Map(files.map(([id, name]) => [id, readFileSync(`${paths.certificates}/${name}`)]));
-    return { ...rest, servers, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
+    return { ...rest, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
   }
 
   readLedger(): Ledger {

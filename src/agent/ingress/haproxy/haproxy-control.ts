@@ -2,7 +2,7 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
-import type { ProxyWanted } from "../wanted.js";
+import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import { ApiSession, CommandRefused } from "./api-session.js";
 import { type CheckedCertificate, checkCertificate } from "./certificates.js";
 import { commandsOf } from "./commands.js";
@@ -73,8 +73,8 @@ export class HaproxyControl {
   }
 
   /** Returns what an earlier agent last wanted, from the folder. */
-  adopted(): Promise<ProxyWanted | undefined> {
-    return this.#inTurn(async () => this.#folder.readWanted());
+  adopted(): Promise<ProxySettings | undefined> {
+    return this.#inTurn(async () => this.#folder.readSettings());
   }
 
   /** Returns the version of the worker; undefined if none answers. */

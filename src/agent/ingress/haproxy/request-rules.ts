@@ -42,7 +42,8 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
 
 /** Does for the usual request what the other rules would do, in a fraction of their time. */
 function shortcut(paths: Paths, scheme: Scheme): string[] {
-  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub / * } || odd_headers";
+  // `base` would end the host at a comma.
+  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub / * , } || odd_headers";
   return [
     "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
     `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,

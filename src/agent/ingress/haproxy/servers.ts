@@ -21,7 +21,7 @@ export function serverName({ taskId, address, port, isH2c }: WantedServer): stri
   return `${taskId}:${address}:${port}:${isH2c ? "h2c" : "http"}`;
 }
 
-export function serverOfName(name: string): WantedServer {
+function serverOfName(name: string): WantedServer {
   const [taskId = "", address = "", port, protocol] = name.split(":");
   return { taskId, address, port: Number(port), isH2c: protocol === "h2c" };
 }

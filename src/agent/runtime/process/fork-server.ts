@@ -16,7 +16,7 @@ import { TaskError } from "../contract.js";
 import { STOP_SCRIPT, stopTimeout, TASK_SLICE, unitOptions } from "./task-unit.js";
 
 /** The exit status of systemctl(1) for a unit that is not loaded. */
-const NO_SUCH_UNIT = 5;
+export const NO_SUCH_UNIT = 5;
 /** The PATH for programs of the set-up, which are looked up nowhere else. */
 export const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 

@@ -44,6 +44,7 @@ const ROUTED: Readonly<Record<string, string | number>> = {
   "*.shop.test/": 404,
   ".shop.test/": 404,
   "shop.test.evil.test/": 404,
+  "shop.test,evil.test/": 404,
   "only.test/": 404,
   "empty.test/": 503,
   // Every reading of these paths has the same route.
