@@ -42,6 +42,9 @@ export function parseShortPorts(text: string, errors: PortErrors, isStrict = fal
   const addressText = ipv6 ?? ipv4 ?? "";
   const isChosen = publishedText === undefined || (publishedText === "" && (!isStrict || addressText !== ""));
   const published = isChosen ? [0] : portRange(publishedText, isStrict ? 1 : 0);
+  if (targets && !published && publishedText?.includes(".")) {
+    throw errors.wrong(`has an address but only one port: write ${publishedText}:${targetText}:${targetText}`);
+  }
   if (!targets || !published)
     throw errors.wrong(`is not a port from 1 to ${MAX_PORT} or a port mapping such as 8080:80`);
   const protocol = PROTOCOLS[name.toLowerCase() as keyof typeof PROTOCOLS];

@@ -72,6 +72,13 @@ export function restrictsPorts(spec: PublishingSpec | undefined): boolean {
   return spec?.endpoint?.ports.some((port) => addressesOf(port) !== undefined) ?? false;
 }
 
+/** Returns the keys of the ports that the label names, be it with 0.0.0.0. */
+export function namedPorts(spec: PublishingSpec): ReadonlySet<string> {
+  const label = restrictionOf(spec).problem === undefined ? spec.annotations?.labels[PUBLISH_LABEL] : undefined;
+  const ports = entriesOf(label ?? "").flatMap((entry) => parseEntry(entry, spec.endpoint?.ports ?? []).selected);
+  return new Set(ports.map(portKey));
+}
+
 /** Whether tasks of `known` publish their ports where `wanted` asks. A label that cannot be read asks for nothing, so that an upgrade replaces no task. */
 export function publishesAlike(known: PublishingSpec | undefined, wanted: PublishingSpec | undefined): boolean {
   if (known?.annotations?.labels[PUBLISH_LABEL] === wanted?.annotations?.labels[PUBLISH_LABEL]) return true;
@@ -105,9 +112,13 @@ export function portKey({ protocol, publishedPort, targetPort }: PortNumbers): s
   return `${publishedPort || `:${targetPort}`}/${Protocol[protocol]?.toLowerCase()}`;
 }
 
+function entriesOf(label: string): readonly string[] {
+  return label.split(/[\s,]+/).filter((entry) => entry !== "");
+}
+
 /** Returns the addresses of every port, by its key. @throws LabelError */
 function parseLabel(label: string, ports: readonly PortNumbers[]): ReadonlyMap<string, readonly string[] | undefined> {
-  const entries = label.split(/[\s,]+/).filter((entry) => entry !== "");
+  const entries = entriesOf(label);
   if (entries.length === 0) throw new LabelError("it is empty: name an address and a port, such as 127.0.0.1:5432");
   if (entries.length > MAX_ENTRIES) throw new LabelError(`it has more than ${MAX_ENTRIES} entries: use ranges`);
   const named = new Map<string, string[]>(ports.map((port) => [portKey(port), []]));

@@ -10,6 +10,7 @@ import {
 import { serviceLimits } from "../../src/model/docker-limits.js";
 import { hostAccessOf } from "../../src/model/host-access.js";
 import { PUBLISH_LABEL, publishesAlike, readRestriction, writeLabel } from "../../src/model/publish-label.js";
+import { openingWarnings, unaskedOpening } from "../../src/model/publish-opening.js";
 import { assignedPorts, rowPorts, withoutRestrictedHostPorts, withPublishLabel } from "../../src/model/publish-rows.js";
 import { serviceRow, serviceRowOfTask } from "../../src/model/service-row.js";
 
@@ -133,4 +134,27 @@ test("only another meaning replaces tasks, and only a restriction is beyond Dock
   for (const [known, wanted, isAlike] of cases) t.is(publishesAlike(specOf(known), specOf(wanted)), isAlike, wanted);
   const isHarmless = (label: string) => serviceLimits(specOf(label)).map((limit) => limit.isHarmless);
   t.deepEqual([isHarmless("wg0:54"), isHarmless("0.0.0.0:54")], [[false], []]);
+});
+
+test("a change that opens a restricted port is named, and is unasked unless the label has 0.0.0.0", (t) => {
+  const before = specOf("wg0:54,[::1]:54,lo:55", [port(54, 80), port(55, 81), port(56, 80)]);
+  const cases = [
+    [specOf("wg1:54", [port(54, 80), port(56, 80)]), undefined, undefined],
+    [specOf(undefined, [port(56, 80)]), undefined, undefined],
+    [specOf("wg0:54", [port(54, 80), port(57, 80)]), undefined, undefined],
+    [specOf("nonsense", [port(54, 80)]), undefined, undefined],
+    [specOf("0.0.0.0:54", [port(54, 80)]), "54/tcp, so far only on [::1], wg0,", undefined],
+    [
+      specOf("lo:55", [port(54, 8), port(55, 81)]),
+      "54/tcp, so far only on [::1], wg0,",
+      "[::1]:54/tcp,wg0:54/tcp,lo:55/tcp",
+    ],
+    [specOf(undefined, [port(0, 81)]), "::81/tcp, so far only on lo,", "lo::81/tcp"],
+    [specOf("0.0.0.0:54", [port(57, 81), port(54, 80)]), "57/tcp (and 1 more), so far only on lo,", "lo:57/tcp"],
+  ] as const;
+  for (const [after, subject, label] of cases) {
+    t.deepEqual(openingWarnings(before, after), subject ? [`port ${subject} opens on all addresses`] : []);
+    t.is(unaskedOpening(before, after)?.replace(/^.*publish-on=(\S+), or .*$/, "$1"), label);
+  }
+  t.deepEqual(openingWarnings(undefined, specOf(undefined)), []);
 });

@@ -1,9 +1,10 @@
-/** Says what a change of a service means for volumes and HTTP routes, before the change is made. */
+/** Says what a change of a service means for volumes, HTTP routes and restricted ports, before the change is made. */
 
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { routeWarnings } from "../../client/route-warnings.js";
 import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
+import { openingWarnings } from "../../model/publish-opening.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 
@@ -14,7 +15,7 @@ export async function warnOfVolumes(
   change: ServiceChange,
 ): Promise<readonly string[]> {
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = (await Promise.all(found)).flat();
+  const warnings = [...(await Promise.all(found)).flat(), ...openingWarnings(change.current?.spec, change.spec)];
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

@@ -1,8 +1,9 @@
-/** Checks what a deployment means for volumes, before its first change. */
+/** Checks what a deployment means for volumes and restricted ports, before its first change. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { type CheckOptions, volumeWarnings } from "../../client/volumes/check-service.js";
+import { openingWarnings } from "../../model/publish-opening.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Plan, ServicePlan } from "./plan.js";
@@ -26,7 +27,11 @@ export async function checkVolumes(
     const named = (text: string) => `service ${service.name}: ${text}`;
     try {
       const change = { current: service.live, spec: specToCheck(service, plan, live) };
-      return { warnings: (await volumeWarnings(connection, change, options)).map(named), refusals: [] };
+      const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);
+      return {
+        warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].map(named),
+        refusals: [],
+      };
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       return { warnings: [], refusals: [named(error.message)] };

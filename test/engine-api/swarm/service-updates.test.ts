@@ -24,6 +24,7 @@ async function start(t: ExecutionContext) {
   };
   return {
     cluster,
+    user,
     read,
     tasks,
     async create(body: Json): Promise<void> {
@@ -161,4 +162,26 @@ test("integers are 64 bits wide, and each new ForceUpdate replaces the task", as
   }
   const [service] = cluster.manager.store.view((store) => store.all("service"));
   t.notThrows(() => ServiceSpec.decode(ServiceSpec.encode(service!.spec!).finish()), "any release can read it");
+});
+
+test("a client that drops the address of a port does not open it, and a rollback that does says so", async (t) => {
+  const { user, create, read } = await start(t);
+  const database = (label?: string) => ({
+    ...{ Name: "db", Labels: label ? { "tswarm.publish-on": label } : {} },
+    TaskTemplate: { ContainerSpec: { Image: IMAGE } },
+    EndpointSpec: { Ports: [{ PublishedPort: 5432, TargetPort: 5432 }] },
+    Mode: { Replicated: { Replicas: 0 } },
+  });
+  const update = async (body: Json, rollback = "") => {
+    const query = { version: String((await read("db")).Version.Index), rollback };
+    return user.ask("POST /services/db/update", { query, body });
+  };
+  const warned = { body: { Warnings: ["port 5432/tcp, so far only on 127.0.0.1, opens on all addresses"] } };
+  await create(database("127.0.0.1:5432"));
+  const refused = await update(database());
+  t.is(refused.status, 400);
+  t.regex(String(refused.body), /would open on all addresses: .* tswarm.publish-on=127.0.0.1:5432\/tcp, or /);
+  t.like(await update(database("0.0.0.0:5432")), warned);
+  t.like(await update(database("127.0.0.1:5432")), { body: { Warnings: null } });
+  t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
 });

@@ -10,6 +10,7 @@ import { SERVICE_FILTERS } from "../../../client/filters.js";
 import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { unaskedOpening } from "../../../model/publish-opening.js";
 import { runtimeName } from "../../../model/workload.js";
 import { jsonText } from "../../json.js";
 import { ApiError } from "../../route.js";
@@ -109,6 +110,8 @@ export const serviceHandlers: Handlers = {
     const current = await findService(connection, call.params.id!);
     const spec = await sentService(call, connection, current.spec);
     const isRollback = rollback === Rollback.PREVIOUS;
+    const opening = isRollback ? undefined : unaskedOpening(current.spec, spec);
+    if (opening !== undefined) throw new ApiError(400, opening);
     const next = isRollback ? current.previousSpec : spec;
     const warnings = next ? await warningsOf(cluster, call, { current, spec: next, isRollback }) : null;
     const change = { serviceId: current.id, serviceVersion, spec };

@@ -1,0 +1,57 @@
+/** Finds the restricted ports that a change of a service opens on all addresses. The module is pure. */
+import { bracketed } from "./host-address.js";
+import {
+  namedPorts,
+  type PortNumbers,
+  PUBLISH_LABEL,
+  type PublishingSpec,
+  portKey,
+  restrictionOf,
+  writeLabel,
+} from "./publish-label.js";
+
+/** The addresses that ports had before, by the keys that the ports have afterwards. */
+type Opened = ReadonlyMap<string, readonly string[]>;
+
+/** Returns a line if the change opens a port. */
+export function openingWarnings(before: PublishingSpec | undefined, after: PublishingSpec): readonly string[] {
+  const opened = openedPorts(before, after);
+  return opened.size === 0 ? [] : [`${subject(opened)} opens on all addresses`];
+}
+
+/**
+ * Returns why a change is refused that comes from a client which drops the addresses of ports: there, a missing address does not show that its
+ * user has removed it. Only 0.0.0.0 in the label does.
+ */
+export function unaskedOpening(before: PublishingSpec | undefined, after: PublishingSpec): string | undefined {
+  const named = namedPorts(after);
+  const opened = new Map([...openedPorts(before, after)].filter(([key]) => !named.has(key)));
+  if (opened.size === 0) return undefined;
+  const { addressesOf } = restrictionOf(after);
+  const label = writeLabel(after.endpoint?.ports ?? [], (port) => opened.get(portKey(port)) ?? addressesOf(port));
+  return `${subject(opened)} would open on all addresses: give the service the label ${PUBLISH_LABEL}=${label}, or with 0.0.0.0 as the address to open it`;
+}
+
+/** A port continues the one with its number, or else one with its target that is gone. */
+function openedPorts(before: PublishingSpec | undefined, after: PublishingSpec): Opened {
+  const [known, wanted] = [restrictionOf(before), restrictionOf(after)];
+  const restricted = (before?.endpoint?.ports ?? []).filter((port) => known.addressesOf(port)?.length);
+  if (restricted.length === 0) return new Map();
+  const targetOf = ({ targetPort, protocol }: PortNumbers) => `${targetPort}/${protocol}`;
+  const [had, has] = [before, after].map((spec) => new Set(spec?.endpoint?.ports.map(portKey)));
+  const byKey = new Map(restricted.map((port) => [portKey(port), port]));
+  const gone = new Map(restricted.filter((port) => !has!.has(portKey(port))).map((port) => [targetOf(port), port]));
+  return new Map(
+    (after.endpoint?.ports ?? []).flatMap((port) => {
+      const key = portKey(port);
+      const old = had!.has(key) ? byKey.get(key) : gone.get(targetOf(port));
+      return old && !wanted.addressesOf(port) ? [[key, known.addressesOf(old)!] as const] : [];
+    }),
+  );
+}
+
+function subject(opened: Opened): string {
+  const [key, addresses] = [...opened][0]!;
+  const others = opened.size > 1 ? ` (and ${opened.size - 1} more)` : "";
+  return `port ${key.replace(/^:/, "::")}${others}, so far only on ${addresses.map(bracketed).join(", ")},`;
+}
