@@ -126,6 +126,15 @@ test.serial("a full repository and a wrong password are named, and the earlier b
   t.regex(bed.byHand("check", "--read-data"), /no errors were found/);
 });
 
+test.serial("snapshots that cannot be listed are an error, and not an empty list", async (t) => {
+  const bed = await ResticBed.of(t);
+  await bed.run(CREATE);
+  shell(bed.repository.location, "rmdir snapshots; ln -s snapshots snapshots");
+  // restic tries for about 45 s before it gives up.
+  const listed = bed.restic({ stallMs: 300_000 }).backups(NEVER);
+  await t.throwsAsync(listed, { message: /volume-data.*too many levels of symbolic links/ });
+});
+
 test.serial("a server that is silent or gone is named without its password", async (t) => {
   const bed = await ResticBed.of(t);
   const server = createServer((socket) => socket.on("error", () => socket.destroy()).resume());

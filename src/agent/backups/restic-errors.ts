@@ -43,6 +43,11 @@ export function isHopeless(line: string): boolean {
   return request !== undefined && (FULL.test(line) || REFUSED_WRITE.test(line) || request.startsWith("Stat(<config"));
 }
 
+/** Whether a line shows that restic could not list the snapshots. It then prints an empty list, and exits with status 0. */
+export function isUnlisted(line: string): boolean {
+  return line.startsWith("could not load snapshots:");
+}
+
 /** Returns a location without its password. */
 export function shownLocation(location: string): string {
   return location.replace(/(\/\/[^/:@]*):[^/]*@/, "$1:***@");

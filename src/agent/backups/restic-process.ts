@@ -2,7 +2,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
 import type { ScriptRunner } from "../volumes/transfer/script-runner.js";
-import { isHopeless, ResticError, resticFailure, retriedRequest, shownLocation } from "./restic-errors.js";
+import { isHopeless, isUnlisted, ResticError, resticFailure, retriedRequest, shownLocation } from "./restic-errors.js";
 import { type Confinement, GRACE_SECONDS, IO_LINE, resticInput, resticScript } from "./restic-scripts.js";
 
 /** A line of restic's JSON output. */
@@ -112,7 +112,7 @@ export async function runRestic(
     const status = await scripts.run(script, kill.signal);
     await reading;
     if (verdict) throw verdict;
-    if (!isCutOff && (status === 0 || (status === INCOMPLETE && hasSkipped))) return;
+    if (!isCutOff && !lines.some(isUnlisted) && (status === 0 || (status === INCOMPLETE && hasSkipped))) return;
     throw resticFailure(repository, lines, new ResticError(`restic failed on ${name} with status ${status}`));
   } finally {
     signal.removeEventListener("abort", onAbort);

@@ -1,12 +1,11 @@
 /** Takes one run from the phase in which it is recorded to its end. The node's steps can be asked again, so a new leader begins that phase again. */
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { type ResticProgress, ResticService } from "../../api/generated/tswarm/v1/restic.js";
-import type { Log } from "../../log/log.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { scrubbed } from "../history/wording.js";
 import type { Operation } from "../volumes/operation-driver.js";
-import { CALL_TIMEOUT_MS, isPassing, nodeError, type Step, type StepDependencies } from "./node-steps.js";
+import { CALL_TIMEOUT_MS, isPassing, nodeError, notEndedText, type Step, type StepDependencies } from "./node-steps.js";
 import { isRunning, RUNS, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 import { advanced, failed, planRun, type RunAction } from "./run-plan.js";
@@ -16,13 +15,9 @@ import { writePlanned, writeRun } from "./run-writes.js";
 const SILENCE_LIMIT_MS = 30_000;
 const CALL_RETRY_MS = 250;
 
-export interface RunDependencies extends StepDependencies {
-  readonly log: Log;
-}
-
 export class BackupRunner implements Operation {
   readonly #id: string;
-  readonly #deps: RunDependencies;
+  readonly #deps: StepDependencies;
   readonly #termMs: number;
   /** The state of the run that the following fields belong to. */
   #seen: BackupRun | undefined;
@@ -31,7 +26,7 @@ export class BackupRunner implements Operation {
   #heardMs = 0;
 
   /** @param termMs when this manager began to lead */
-  constructor(id: string, dependencies: RunDependencies, termMs: number) {
+  constructor(id: string, dependencies: StepDependencies, termMs: number) {
     this.#id = id;
     this.#deps = dependencies;
     this.#termMs = termMs;
@@ -97,6 +92,7 @@ export class BackupRunner implements Operation {
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       if (isPassing(error) && hasTime()) return CALL_RETRY_MS;
+      log(notEndedText(run.nodeName, error));
     }
     await this.#write(run, () => ({ ...run, isClosed: true }));
     if (run.phase === Phase.FAILED) log(`the backup of ${subjectText(run)} has failed: ${run.error}`, "warning");

@@ -28,9 +28,9 @@ import { planPin } from "../volumes/pin-plan.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
 import { writing } from "../write-error.js";
-import { BackupRunner, type RunDependencies } from "./backup-runner.js";
+import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
-import { listSnapshots } from "./node-steps.js";
+import { listSnapshots, type StepDependencies } from "./node-steps.js";
 import { backupOverview, shownRun } from "./overview.js";
 import { isRunning, RUNS } from "./records.js";
 import { targetFor } from "./repositories.js";
@@ -39,7 +39,7 @@ import { startAsked } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
 import { putTarget, removeTarget } from "./targets.js";
 
-export interface LeaderBackupsOptions extends RunDependencies {
+export interface LeaderBackupsOptions extends StepDependencies {
   readonly causeOf?: CauseOf | undefined;
 }
 

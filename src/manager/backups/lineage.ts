@@ -3,7 +3,7 @@
  * before it, the retention no longer applies to the earlier ones.
  */
 import type { BackupRecord, BackupRun } from "../../api/generated/tswarm/v1/backups.js";
-import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes } from "../../api/time.js";
 import type { RecordWriter } from "../resource-records.js";
 import { PINS } from "../volumes/records.js";
@@ -15,7 +15,8 @@ const EMPTIED_SHARE = 0.1;
 /** Whether a backup is of other data than the last. So is the first that this cluster makes: the repository may be that of a lost one. */
 export function isOfOtherData({ last, lineage }: BackupRecord, snapshot: Snapshot, ofPin: string | undefined): boolean {
   if (lineage === "" || lineage !== ofPin) return true;
-  return last?.consistency === snapshot.consistency && snapshot.bytes < last.bytes * EMPTIED_SHARE;
+  const isDump = ({ consistency }: Snapshot) => consistency === Consistency.CONSISTENCY_DUMP;
+  return last !== undefined && isDump(last) === isDump(snapshot) && snapshot.bytes < last.bytes * EMPTIED_SHARE;
 }
 
 /** Records a run's new backup. */

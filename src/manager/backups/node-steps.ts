@@ -10,6 +10,7 @@ import {
   type ResticStepResponse,
   type Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
+import type { Log } from "../../log/log.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
@@ -30,6 +31,7 @@ export interface StepDependencies {
   readonly random: RandomBytes;
   /** The id of this manager's node. */
   readonly nodeId: string;
+  readonly log: Log;
 }
 
 /** A node answers a step within a second, once its link is up, for which a call waits eight. */
@@ -58,7 +60,7 @@ export function isManagerNode(node: Node | undefined): boolean {
 }
 
 /** Returns a step's error as one line that names the node. */
-export function nodeError(nodeName: string, { message }: StatusError): string {
+export function nodeError(nodeName: string, { message }: Error): string {
   const text = message.slice(0, MAX_ERROR_LENGTH);
   return text.startsWith(`node ${nodeName} `) ? text : `node ${nodeName}: ${text}`;
 }
@@ -92,11 +94,12 @@ function readyHolder(read: StoreReader, volume: string): string | undefined {
  * @throws StatusError (FAILED_PRECONDITION)
  */
 export async function runErrand(
-  { store, caller, random }: StepDependencies,
+  { store, caller, random, log }: StepDependencies,
   place: { readonly nodeId: string; readonly volume: string; readonly repository: Repository },
   steps: readonly Step[],
 ): Promise<ResticStepResponse> {
   const request = { ...place, runId: newObjectId(random) };
+  const nodeName = store.view((read) => nodeNameOf(read, place.nodeId));
   const limitMs = store.clock.now() + ERRAND_LIMIT_MS;
   const late = `the repository did not answer within ${ERRAND_LIMIT_MS / 1000} s: check that the node reaches it`;
   try {
@@ -110,15 +113,14 @@ export async function runErrand(
     return answer!;
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
-    throw failedPrecondition(
-      nodeError(
-        store.view((read) => nodeNameOf(read, place.nodeId)),
-        error,
-      ),
-    );
+    throw failedPrecondition(nodeError(nodeName, error));
   } finally {
     const end = { ...request, repository: undefined, step: { $case: "end", value: {} } } as const;
-    // A node that misses this forgets an idle run by itself.
-    caller.ask(ResticService.step, end, CALL_TIMEOUT_MS).catch(() => {});
+    caller.ask(ResticService.step, end, CALL_TIMEOUT_MS).catch((error: Error) => log(notEndedText(nodeName, error)));
   }
+}
+
+/** Returns the log's line for a step "end" that has failed. */
+export function notEndedText(nodeName: string, error: Error): string {
+  return `a run of restic was not ended, and its node will end it by itself: ${nodeError(nodeName, error)}`;
 }

@@ -12,14 +12,13 @@ import {
 import { VolumeTransferService } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { timestampMs } from "../../api/time.js";
 import { taskName } from "../../model/labels/task-label.js";
-import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
-import { stopGraceMs } from "../../model/task-limits.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";
 import { isWanted } from "../task-life.js";
 import type { MoveDependencies } from "../volumes/move-run.js";
 import { nodeNameOf, PINS } from "../volumes/records.js";
+import { lateUser } from "../volumes/users.js";
 import { CALL_TIMEOUT_MS, isPassing, nodeError } from "./node-steps.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
@@ -32,8 +31,6 @@ const SILENCE_LIMIT_MS = 20_000;
 const CALL_RETRY_MS = 250;
 /** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
 const STOP_POLL_MS = 25;
-/** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
-const STOP_REPORT_MS = 30_000;
 /** The pause before a clean-up is tried again, as while its node is down. */
 const CLEAN_UP_RETRY_MS = 5000;
 /** How long the record of an ended restore stays, for clients that follow it. The history keeps its outcome. */
@@ -105,7 +102,7 @@ export class RestoreRun {
     const nowMs = store.clock.now();
     const users = store.view((read) => usersOf(read, restore).filter((task) => !isGivenUp(read, restore, task)));
     if (users.length === 0) return this.#write(restore, { phase: Phase.SWITCHING });
-    const problem = store.view((read) => users.flatMap((task) => stopProblem(read, restore, task, nowMs) ?? [])[0]);
+    const problem = store.view((read) => stopProblem(read, restore, users, nowMs));
     if (problem !== undefined) return this.#fail(restore, problem);
     // A lost node has returned with its task.
     if (users.some(isWanted)) {
@@ -196,13 +193,16 @@ function awaitsNode({ phase, nodeId, fromNodeId }: VolumeRestore): boolean {
   return phase === Phase.SWITCHING && nodeId === fromNodeId;
 }
 
-function stopProblem(read: StoreReader, { since }: VolumeRestore, task: Task, nowMs: number): string | undefined {
-  if (read.get("node", task.nodeId)?.status?.state === NodeState.DOWN) {
-    return `node ${nodeNameOf(read, task.nodeId)} went down, and task ${taskName(task)} may still run there: make sure that the host is off, then restore again`;
+function stopProblem(
+  read: StoreReader,
+  { since }: VolumeRestore,
+  users: readonly Task[],
+  nowMs: number,
+): string | undefined {
+  const lost = users.find(({ nodeId }) => read.get("node", nodeId)?.status?.state === NodeState.DOWN);
+  if (lost) {
+    return `node ${nodeNameOf(read, lost.nodeId)} went down, and task ${taskName(lost)} may still run there: make sure that the host is off, then restore again`;
   }
-  const service = read.get("service", task.serviceId);
-  const stopMs = drainAllowanceMs(task, drainTimeoutMs(service?.spec)) + stopGraceMs(task.spec);
-  return nowMs > timestampMs(since) + stopMs + STOP_REPORT_MS
-    ? `task ${taskName(task)} did not stop in time`
-    : undefined;
+  const late = lateUser(read, users, timestampMs(since), nowMs);
+  return late && `task ${taskName(late)} did not stop in time`;
 }

@@ -26,6 +26,7 @@ import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
 import { writing } from "../write-error.js";
 import { listSnapshots, nodeError } from "./node-steps.js";
+import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
 import { chooseBackup } from "./restore-choice.js";
 import { isReady, planRestore, type RestoreWish } from "./restore-plan.js";
@@ -130,7 +131,9 @@ export class LeaderRestores {
     });
     // A repository in a folder is not on every node.
     const readerId = store.view((read) => (isReady(read.get("node", nodeId)) ? nodeId : undefined));
-    const snapshot = chooseBackup(request, target.name, await listSnapshots(this.#options, target, source, readerId));
+    const { last } = store.view((read) => recordOf(read, { volume: source, target: target.name }));
+    const snapshots = await listSnapshots(this.#options, target, source, readerId);
+    const snapshot = chooseBackup(request, target.name, snapshots, last);
     const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
     return { source, volume, target: target.name, snapshot, nodeId, survey, nowMs: store.clock.now() };
   }

@@ -32,6 +32,17 @@ for (const [title, wish, expected] of CASES) {
   });
 }
 
+test("an older backup is not taken for the last one, unless it is asked for", (t) => {
+  const choose = (wish: Partial<BackupWish>, listed: readonly Snapshot[], last: Snapshot | undefined) =>
+    chooseBackup({ ...LATEST, ...wish }, "s3", listed, last).id;
+  const [oldest, , newest] = SNAPSHOTS;
+  t.throws(() => choose({}, [oldest!], newest), { message: /bb000003 of .* is missing .*"--backup aa000001"$/ });
+  t.is(choose({ snapshotId: "aa" }, [oldest!], newest), "aa000001");
+  t.is(choose({ at: at(150) }, [oldest!], newest), "aa000001");
+  t.is(choose({}, SNAPSHOTS, newest), "bb000003");
+  t.is(choose({}, [newest!], oldest), "bb000003", "a restored cluster knows nothing of later backups");
+});
+
 test("an empty repository is named", (t) => {
   t.throws(() => chooseBackup(LATEST, "s3", []), { message: "target s3 has no backup of volume data" });
 });

@@ -261,6 +261,24 @@ test("the retention spares the backups of data that was lost, until one of them 
   t.deepEqual(emptied.keepsBefore, emptied.snapshot.time);
 });
 
+test("a volume that was emptied is noticed although its kind of backup has changed", async (t) => {
+  const world = await BackupWorld.of(t, { labels: labelled({ keep: "last=1" }) });
+  await world.start();
+  await world.deploy("db", { labels: labelled({ keep: "last=1", live: "true" }) });
+  world.bytes = 0;
+  const { snapshot } = (await world.start())();
+  const prune = world.done.findLast((one) => stepName(one) === "prune");
+  t.like(prune, { step: { value: { keepsBefore: snapshot!.time } } });
+});
+
+test("a run that its node does not end is logged, and changes no outcome", async (t) => {
+  const world = await BackupWorld.of(t);
+  world.fail("end");
+  await world.backups.listSnapshots({ volume: "data", target: "" });
+  t.like((await world.start())(), { phase: Phase.DONE, error: "", isClosed: true });
+  t.is(world.volumes.logged.filter((line) => /was not ended.*: node b: /.test(line)).length, 2);
+});
+
 test("a repository is created only for a first backup, and nothing is pruned without labels", async (t) => {
   const world = await BackupWorld.of(t);
   for (let round = 0; round < 2; round++) await world.start();
