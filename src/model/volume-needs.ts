@@ -3,10 +3,13 @@ import {
   type ListPinsResponse,
   VolumeMove_Phase as Phase,
   type VolumeMove,
+  type VolumePin,
 } from "../api/generated/tswarm/v1/volume_pins.js";
 
 /** How long the source of a move keeps the old copy. */
 export const OLD_COPY_KEPT_MS = 24 * 60 * 60 * 1000;
+/** What follows a volume's name in that of the copy which a restore has replaced, before the time. */
+export const BEFORE_RESTORE = ".before-restore-";
 /** How many services a reason names, which keeps it on one line. */
 const MAX_NAMED = 3;
 
@@ -14,9 +17,10 @@ const MAX_NAMED = 3;
  * Returns a function that says why a node's copy of a volume is needed: "service db names it". It gives undefined for a copy that may be removed.
  */
 export function volumeNeeds({
+  pins,
   uses,
   moves,
-}: Pick<ListPinsResponse, "uses" | "moves">): (name: string, nodeId: string) => string | undefined {
+}: Pick<ListPinsResponse, "pins" | "uses" | "moves">): (name: string, nodeId: string) => string | undefined {
   const services = servicesByVolume(uses);
   const ofMoves = new Map<string, string>();
   for (const { phase, volumes, fromNodeId, toNodeId, toNodeName } of moves) {
@@ -28,19 +32,38 @@ export function volumeNeeds({
       for (const nodeId of [fromNodeId, toNodeId]) ofMoves.set(`${nodeId}/${name}`, reason);
     }
   }
+  const isRestoring = restoringVolumes(pins);
   return (name, nodeId) =>
     ofMoves.get(`${nodeId}/${name}`) ??
-    (receivingMove(name, nodeId, moves) ? "it is receiving the data of a move" : namedBy(services.get(name) ?? []));
+    (receivingMove(name, nodeId, moves) && "it is receiving the data of a move") ??
+    namedBy(services.get(name) ?? []) ??
+    (isRestoring(name) ? "it is being restored" : undefined) ??
+    (isKeptByRestore(name) ? "it has the data from before a restore" : undefined);
 }
 
-/** Returns the move that is copying a volume into this one, which its target names NAME.incoming-KEY. A long NAME is cut. */
+/** Returns a function that tells whether a volume is being restored, or is being filled for that. */
+export function restoringVolumes(pins: readonly VolumePin[]): (name: string) => boolean {
+  const names = pins.filter(({ operation }) => operation === "restore").map(({ name }) => name);
+  return (name) => names.some((restored) => name === restored || isStagingOf(name, restored));
+}
+
+/** Tells whether a restore has replaced this copy. It may have writes that no backup has. */
+export function isKeptByRestore(name: string): boolean {
+  return name.replace(/\d{14}$/, "").endsWith(BEFORE_RESTORE);
+}
+
+/** Returns the move that is copying a volume into this one. */
 export function receivingMove(name: string, nodeId: string, moves: readonly VolumeMove[]): VolumeMove | undefined {
-  const stem = /^(.+)\.incoming-[0-9a-f]+$/.exec(name)?.[1];
-  if (stem === undefined) return undefined;
   return moves.find(
     ({ phase, toNodeId, volumes }) =>
-      phase < Phase.SWITCHED && toNodeId === nodeId && volumes.some((volume) => volume.name.startsWith(stem)),
+      phase < Phase.SWITCHED && toNodeId === nodeId && volumes.some((volume) => isStagingOf(name, volume.name)),
   );
+}
+
+/** A node fills NAME.incoming-KEY before it gives that the name NAME. A long NAME is cut. */
+function isStagingOf(name: string, volume: string): boolean {
+  const stem = /^(.+)\.incoming-[0-9a-f]+$/.exec(name)?.[1];
+  return stem !== undefined && volume.startsWith(stem);
 }
 
 /** Returns the names of the services that name each volume, in order. */

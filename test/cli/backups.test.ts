@@ -6,6 +6,7 @@ import {
   type BackupStatus,
   BackupRun_Phase as Phase,
 } from "../../src/api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../src/api/generated/tswarm/v1/restic.js";
 import { FAILED, overview, run, SNAPSHOT, status } from "../client/diagnosis/sample-backups.js";
 import { taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -58,6 +59,24 @@ volume data is backed up to s3 (3MiB)
 `,
   );
 });
+
+for (const [what, earlier, id] of [
+  ["is in its final pass", run(Phase.FINISHING), "1a2b3c4d"],
+  ["is pruning", run(Phase.PRUNING, { snapshot: SNAPSHOT }), "5e6f7a8b"],
+  ["is a live copy", run(Phase.COPYING, { consistency: Consistency.CONSISTENCY_LIVE }), "5e6f7a8b"],
+] as const) {
+  test(`the backup has all that was written before the command, while an earlier one ${what}`, async (t) => {
+    const { overrides } = t.context.peer;
+    let hasEnded = false;
+    overrides.set("startBackup", () => (hasEnded ? run(Phase.CHECKING, { id: "r2" }) : earlier));
+    overrides.set("getBackupRun", (asked: BackupRun) => {
+      hasEnded = true;
+      return { run: run(Phase.DONE, { snapshot: asked.id === "r2" ? { ...SNAPSHOT, id: "5e6f7a8b" } : SNAPSHOT }) };
+    });
+    t.is((await backUp(t, "--detach")).status, id === SNAPSHOT.id ? 0 : 1);
+    t.like(await backUp(t), { status: 0, stdout: `${id}\n` });
+  });
+}
 
 const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>> = {
   fails: [FAILED.run, /^tsctl: the backup of volume data failed: the repository is full\n$/],

@@ -9,8 +9,11 @@ import {
   type StartRestoreRequest,
   VolumeRestore,
 } from "../../src/api/generated/tswarm/v1/restores.js";
+import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
+import { HOST1, HOST2 } from "./fixtures.js";
+import { PIN, setPins } from "./pinned-shop.js";
 import { start, tsctl } from "./run.js";
-import { type Context, test } from "./shop.js";
+import { type Context, json, test } from "./shop.js";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 const RESTORE = VolumeRestore.fromPartial({
@@ -50,12 +53,29 @@ tsctl: warning: it replaces the data
 volume rows is restored on node host2
 host2 keeps the previous data as rows.old
   to go back: mount it in the services in place of rows
-  to remove it: tsctl volume rm --node host2 rows.old
+  to remove it: tsctl volume rm --force --node host2 rows.old
 the copy on host1 stays there, and no task uses it
   to go back: tsctl volume pin rows --node host1
   to remove it: tsctl volume rm --force --node host1 rows
 `,
   });
+});
+
+test("the volumes of a restore and the copy that one has kept are marked, and are not dangling", async (t) => {
+  const { peer } = t.context;
+  const kept = "rows.before-restore-20260101000000";
+  const volumes = (...names: string[]) => names.map((name) => NodeVolume.fromPartial({ name, driver: "local" }));
+  peer.volumes.clear();
+  peer.volumes.set(HOST1.id, volumes("free", "rows", kept)).set(HOST2.id, volumes("rows.incoming-0a"));
+  setPins(t, { pins: [{ ...PIN, moveId: "r", operation: "restore" }] });
+  const listed: readonly { name: string; state: string }[] = await json(t, "volume", "ls", "--format", "json");
+  t.deepEqual(
+    listed.map(({ name, state }) => `${name} ${state}`),
+    ["free unpinned", "rows restoring", `${kept} old-copy`, "rows.incoming-0a restoring"],
+  );
+  t.is((await tsctl(peer, "volume", "ls", "-q", "-f", "dangling=true")).stdout, "free\n");
+  const removal = await tsctl(peer, "volume", "rm", "--node", "host1", kept);
+  t.regex(removal.stderr, /it has the data from before a restore; use --force/);
 });
 
 test("a failure ends with status 1, and a dump with how it is loaded", async (t) => {

@@ -23,18 +23,21 @@ test("a volume is backed up by schedule and by hand, its service outlives a fail
     );
     const file = (name: string) => join(tsctl("volume", "inspect", "--format", "{{.Mountpoint}}", "data").trim(), name);
     const startsAgain = async (work: () => unknown) => {
-      await cluster.until("the task is ready to stop", () => textOf(file("last")) === "dirty\n");
-      const before = running(cluster, "db")[0]?.id;
+      const isReady = () => running(cluster, "db").length > 0 && textOf(file("last")) === "dirty\n";
+      await cluster.until("the task is ready to stop", isReady);
+      const before = running(cluster, "db")[0]!.id;
       await work();
       await cluster.until("another task runs", () => running(cluster, "db").some(({ id }) => id !== before));
     };
 
     writeFileSync(file("row"), "scheduled");
-    await startsAgain(() =>
-      tsctl("service", "update", "-d", "--label-add", "tswarm.backup.schedule=* * * * * *", "db"),
-    );
-    tsctl("service", "update", "-d", "--label-rm", "tswarm.backup.schedule", "db");
-    await cluster.until("the backup has ended", () => !/running/.test(tsctl("volume", "ls")));
+    const state = (): unknown => JSON.parse(tsctl("volume", "inspect", "--format", "json", "data"))[0].backup?.state;
+    await startsAgain(async () => {
+      tsctl("service", "update", "-d", "--label-add", "tswarm.backup.schedule=* * * * * *", "db");
+      await cluster.until("a backup has begun", () => state() !== "none");
+      tsctl("service", "update", "-d", "--label-rm", "tswarm.backup.schedule", "db");
+      await cluster.until("it has succeeded", () => state() === "ok");
+    });
 
     writeFileSync(file("row"), "by hand");
     let id = "";
@@ -44,7 +47,8 @@ test("a volume is backed up by schedule and by hand, its service outlives a fail
 
     writeFileSync(file("row"), "lost");
     writeFileSync(fault!, "");
-    await startsAgain(() => t.throws(() => tsctl("volume", "backup", "data"), { message: /repository/ }));
+    const failure = { message: /failed: node host1: repository .* does not exist/ };
+    await startsAgain(() => t.throws(() => tsctl("volume", "backup", "data"), failure));
     rmSync(fault!);
     renameSync(`${repository}.away`, repository);
     const [newest, ...earlier] = tsctl("volume", "backups", "--quiet", "data").trim().split("\n");

@@ -9,16 +9,16 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
 import { listServices, serviceName } from "../../client/objects.js";
-import { patientConnection } from "../../client/patient-connection.js";
 import type { PollOptions } from "../../client/poll.js";
-import { hasRunEnded, isFinalPass } from "../../model/backups/health.js";
+import { hasRunEnded, isFinalPass, missesNewWrites } from "../../model/backups/health.js";
 import { isJob } from "../../model/service-spec.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { formatRoughSize } from "../values/amount.js";
+import { followOperation, tell } from "../volume/follow-operation.js";
 import { RunDisplay } from "./run-display.js";
 import { snapshotJson } from "./snapshots.js";
 
@@ -30,13 +30,20 @@ export function addRunFlags(command: Command): Command {
     .option("-q, --quiet", "Suppress progress output");
 }
 
-/** Makes a backup, or joins the one that is under way. Without --detach it returns only when the backup exists. */
+/** Makes a backup of all that was written before, or joins one that will have it. Without --detach it returns only when the backup exists. */
 export async function runBackup(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
   const { flags, settings, terminal } = invocation;
   const connection = await invocation.connect();
   if (flags.cancel === true) return cancelBackup(invocation, connection, subject);
-  const call = connection.call(BackupsService.startBackup, subject, settings.longTimeoutMs);
-  const started = await requireBackups(`backing up ${subjectText(subject)}`, call);
+  const start = () => {
+    const call = connection.call(BackupsService.startBackup, subject, settings.longTimeoutMs);
+    return requireBackups(`backing up ${subjectText(subject)}`, call);
+  };
+  let started = await start();
+  if (missesNewWrites(started)) {
+    await waitForEarlier(invocation, connection, started);
+    started = await start();
+  }
   const what = `backing up ${subjectText(started)}${started.nodeName && ` on ${started.nodeName}`} to ${started.target}`;
   if (flags.detach === true) {
     tell(invocation, `${what}; ${runCommands(started)}`);
@@ -52,37 +59,48 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   return undefined;
 }
 
+/** @throws CommandError with --detach, and when the waiting ends first */
+async function waitForEarlier(invocation: Invocation, manager: Connection, earlier: BackupRun): Promise<void> {
+  const { terminal, flags } = invocation;
+  const what = `an earlier backup of ${subjectText(earlier)}`;
+  if (flags.detach === true) {
+    throw new CommandError(`${what} is in progress, and may lack the latest changes: omit --detach to wait for it`);
+  }
+  tell(invocation, `waiting for ${what}`);
+  const display = flags.quiet === true ? undefined : new RunDisplay(terminal);
+  await followOperation(
+    invocation,
+    manager,
+    () => `no new backup was started; ${what} continues`,
+    (connection, options) =>
+      followRun(connection, earlier, options, hasRunEnded, (now, progress) => display?.show(now, progress, "")),
+  );
+}
+
 /** Ctrl-C ends the waiting, not the backup. @throws CommandError unless the backup is known to exist */
 async function waitForBackup(invocation: Invocation, manager: Connection, started: BackupRun): Promise<Snapshot> {
-  const { terminal, settings, flags } = invocation;
-  const interrupt = new AbortController();
-  const restore = terminal.onInterrupt(() => interrupt.abort());
-  const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
-  const connection = patientConnection(manager, options);
+  const { terminal, flags } = invocation;
   const display = flags.quiet === true ? undefined : new RunDisplay(terminal);
   const what = `the backup of ${subjectText(started)}`;
-  let stop: Stop | undefined;
   let run = started;
-  try {
+  const outcome = () => (run.snapshot ? `${what} is complete` : `${what} continues; ${runCommands(started)}`);
+  await followOperation(invocation, manager, outcome, async (connection, options) => {
+    let stop: Stop | undefined;
     run = await followRun(connection, run, options, isDecided, async (now, progress) => {
       if (isFinalPass(now)) stop ??= await stopOf(connection, now, isFinalPass(started) ? undefined : terminal.now());
       display?.show(now, progress, stop?.names ?? "");
     });
-    if (run.phase !== Phase.FAILED) {
+    if (run.phase === Phase.FAILED) return;
+    try {
       if (run.hasStoppedTasks) stop ??= await stopOf(connection, run, undefined);
       if (stop) await waitForServices(invocation, connection, stop, options);
       run = await followRun(connection, run, options, hasRunEnded, (now) => display?.show(now, undefined, ""));
       if (run.error !== "") printWarnings(terminal, [`old backups were not removed: ${run.error}`]);
+    } catch (error) {
+      if (options.signal.aborted || !(error instanceof ClientError)) throw error;
+      printWarnings(terminal, [`${error.message}; ${outcome()}`]);
     }
-  } catch (error) {
-    const outcome = run.snapshot ? `${what} is complete` : `${what} continues; ${runCommands(started)}`;
-    if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome}`, ExitCode.interrupted);
-    if (!(error instanceof ClientError)) throw error;
-    if (!run.snapshot) throw new CommandError(`${error.message}; ${outcome}`);
-    printWarnings(terminal, [`${error.message}; ${outcome}`]);
-  } finally {
-    restore();
-  }
+  });
   if (run.phase === Phase.FAILED && run.isCanceled) throw new CommandError(`${what} was cancelled`);
   if (run.phase === Phase.FAILED || !run.snapshot) throw new CommandError(`${what} failed: ${run.error}`);
   return run.snapshot;
@@ -121,19 +139,14 @@ async function waitForServices(
 }
 
 async function cancelBackup(invocation: Invocation, manager: Connection, subject: BackupSubject): Promise<undefined> {
-  const { terminal, settings, flags } = invocation;
   const running = (await getBackups(manager)).statuses
     .flatMap(({ run }) => (run && !hasRunEnded(run) ? run : []))
     .find(({ volume, target }) => volume === subject.volume && [target, ""].includes(subject.target));
   if (!running) throw new CommandError(`${subjectText(subject)} is not being backed up`);
-  let run = await manager.call(BackupsService.cancelBackupRun, { id: running.id });
-  if (flags.detach !== true) {
-    const options = { now: terminal.now, signal: new AbortController().signal, waitTimeoutMs: settings.waitTimeoutMs };
-    run = await followRun(patientConnection(manager, options), run, options, isDecided);
-  }
+  const run = await manager.call(BackupsService.cancelBackupRun, { id: running.id });
   if (run.snapshot) throw new CommandError(`the backup of ${subjectText(subject)} is complete already`);
   tell(invocation, `the backup of ${subjectText(subject)} was cancelled; earlier backups are kept`);
-  if (settings.format === "json") printJson(invocation, []);
+  if (invocation.settings.format === "json") printJson(invocation, []);
   return undefined;
 }
 
@@ -141,8 +154,4 @@ async function cancelBackup(invocation: Invocation, manager: Connection, subject
 function runCommands(run: BackupRun): string {
   const list = run.volume === "" ? "tsctl backup-target ls" : "tsctl volume ls";
   return `see "${list}", or cancel it with "${backupCommand(run)} --cancel"`;
-}
-
-function tell({ terminal, flags }: Invocation, text: string): void {
-  if (flags.quiet !== true) terminal.writeError(`${visible(text)}\n`);
 }

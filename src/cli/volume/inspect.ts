@@ -20,7 +20,7 @@ import { knownVolumeJson } from "./volume-json.js";
 const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
-  const backups = volumeStatuses(await findBackups(connection));
+  const backups = volumeStatuses(await findBackups(connection, invocation.settings.timeoutMs));
   const nowMs = invocation.terminal.now();
   /** The copies on other nodes, by the volume's name. */
   const others = new Map<string, readonly KnownVolume[]>();

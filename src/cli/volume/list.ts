@@ -27,7 +27,7 @@ const listVolumes: Action = async (invocation) => {
   const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet };
   const [{ volumes, problems, nodes, pins }, overview] = await Promise.all([
     findKnownVolumes(connection, query),
-    isQuiet ? undefined : findBackups(connection),
+    isQuiet ? undefined : findBackups(connection, invocation.settings.timeoutMs),
   ]);
   const backups = volumeStatuses(overview);
   const backupOf = (volume: KnownVolume) => statusOfCopy(backups, volume);

@@ -7,7 +7,7 @@ import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
-import { visible } from "../render/table.js";
+import { tell } from "./follow-operation.js";
 import { volumeArgument } from "./volume-argument.js";
 import { moveCommands, moveText, waitForMove } from "./wait-for-move.js";
 
@@ -56,10 +56,6 @@ async function cancelMove(invocation: Invocation, name: string): Promise<undefin
     move.fromNodeName,
   );
   return undefined;
-}
-
-function tell({ terminal, flags }: Invocation, text: string): void {
-  if (flags.quiet !== true) terminal.writeError(`${visible(text)}\n`);
 }
 
 function printVolumes(

@@ -65,7 +65,7 @@ export const VOLUME_RM_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--node <node>", "Node to remove the volumes from, if several nodes have them")
-      .option("-f, --force", "Also remove volumes that a service or a move needs, and ignore missing ones");
+      .option("-f, --force", "Also remove volumes that a service, a move or a restore needs, and ignore missing ones");
   },
   run: removeVolumes,
 };

@@ -4,23 +4,11 @@ import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/gene
 import { timestampMs, utcText } from "../../api/time.js";
 import { hasRestoreFailed, untilRestoreDecided, untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
-import { patientConnection } from "../../client/patient-connection.js";
 import type { PollOptions } from "../../client/poll.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import { Redraw } from "../render/redraw.js";
-import { visible } from "../render/table.js";
-import type { Terminal } from "../terminal.js";
 import { formatRoughSize } from "../values/amount.js";
-
-/** How often a file or a pipe gets a line while a phase goes on. */
-const LOG_EVERY_MS = 10_000;
-
-/** Writes a line of progress. @param isNeeded whether it is written in spite of --quiet */
-export function tell({ terminal, flags }: Invocation, text: string, isNeeded = false): void {
-  if (isNeeded || flags.quiet !== true) terminal.writeError(`${visible(text)}\n`);
-}
+import { followOperation, StepLines, tell } from "./follow-operation.js";
 
 /** Says which backup goes where. */
 export function restoreText({ snapshot, volume, nodeName }: VolumeRestore): string {
@@ -29,14 +17,14 @@ export function restoreText({ snapshot, volume, nodeName }: VolumeRestore): stri
 
 /** Says how a restore that goes on is watched and ended. */
 export function restoreCommands({ volume }: VolumeRestore): string {
-  return `see "tsctl events --since 1h", or cancel it with "tsctl volume restore ${volume} --cancel"`;
+  return `see "tsctl volume ls", or cancel it with "tsctl volume restore ${volume} --cancel"`;
 }
 
 /** Says what has become of the previous data, and how it is removed or used again. */
 export function oldCopyLines({ phase, volume, nodeId: holder, oldCopies, oldCopyName }: VolumeRestore): string[] {
   return oldCopies.flatMap(({ nodeId, nodeName, isRenamed }) => {
     const name = isRenamed ? oldCopyName : volume;
-    const removal = `  to remove it: tsctl volume rm ${isRenamed ? "" : "--force "}--node ${nodeName} ${name}`;
+    const removal = `  to remove it: tsctl volume rm --force --node ${nodeName} ${name}`;
     if (!isRenamed) {
       const back = `  to go back: tsctl volume pin ${name} --node ${nodeName}`;
       return [`the copy on ${nodeName} stays there, and no task uses it`, back, removal];
@@ -57,51 +45,22 @@ export async function waitForRestore(
   manager: Connection,
   started: VolumeRestore,
 ): Promise<VolumeRestore> {
-  const { terminal, settings, flags } = invocation;
   const { id, volume, nodeName } = started;
-  const interrupt = new AbortController();
-  const endListening = terminal.onInterrupt(() => interrupt.abort());
-  const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
-  const connection = patientConnection(manager, options);
-  const show = flags.quiet === true ? () => {} : phaseLines(terminal);
+  const lines = invocation.flags.quiet === true ? undefined : new StepLines(invocation.terminal);
   let outcome = `the restore of volume ${volume} continues; ${restoreCommands(started)}`;
-  try {
-    const restore = await untilRestoreDecided(connection, id, options, show);
-    if (!restore) throw new ClientError(`not finished within ${settings.waitTimeoutMs! / 1000} s (--timeout)`);
-    const hasFailed = hasRestoreFailed(restore);
-    outcome = hasFailed
-      ? `volume ${volume} was not restored: ${restore.error}`
+  const wait = async (connection: Connection, options: PollOptions) => {
+    const decided = await untilRestoreDecided(connection, id, options, ({ phase }, progress) =>
+      lines?.show(phase, phaseText(phase, progress)),
+    );
+    outcome = hasRestoreFailed(decided)
+      ? `volume ${volume} was not restored: ${decided.error}`
       : `volume ${volume} is restored on node ${nodeName}`;
-    const ended = await untilRestoreEnded(connection, restore, options);
-    if (hasFailed) throw new CommandError(outcome);
-    tell(invocation, outcome);
-    return ended;
-  } catch (error) {
-    if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome}`, ExitCode.interrupted);
-
-    if (error instanceof CommandError || !(error instanceof ClientError)) throw error;
-    throw new CommandError(`${error.message}; ${outcome}`);
-  } finally {
-    endListening();
-  }
-}
-
-/** Returns a function that gives each phase a line, which a screen redraws while the phase lasts. */
-function phaseLines(terminal: Terminal): (restore: VolumeRestore, progress: ResticProgress | undefined) => void {
-  let shown: Phase | undefined;
-  let screen: Redraw | undefined;
-  let loggedAtMs = 0;
-  return ({ phase }, progress) => {
-    const isNew = phase !== shown;
-    shown = phase;
-    if (isNew && terminal.isScreen) screen = new Redraw(terminal);
-    const line = `  ${phaseText(phase, progress)}`;
-    if (screen) screen.draw([line]);
-    else if (isNew || terminal.now() - loggedAtMs >= LOG_EVERY_MS) {
-      terminal.writeError(`${line}\n`);
-      loggedAtMs = terminal.now();
-    }
+    return untilRestoreEnded(connection, decided, options);
   };
+  const ended = await followOperation(invocation, manager, () => outcome, wait);
+  if (hasRestoreFailed(ended)) throw new CommandError(outcome);
+  tell(invocation, outcome);
+  return ended;
 }
 
 function phaseText(phase: Phase, progress: ResticProgress | undefined): string {

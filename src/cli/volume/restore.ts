@@ -18,7 +18,8 @@ import type { Action, Invocation } from "../invocation.js";
 import { parseSince } from "../logs/since.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
-import { oldCopyLines, restoreCommands, restoreText, tell, waitForRestore } from "./restore-wait.js";
+import { tell } from "./follow-operation.js";
+import { oldCopyLines, restoreCommands, restoreText, waitForRestore } from "./restore-wait.js";
 import { volumeArgument } from "./volume-argument.js";
 
 /** The leader reads the repository before it answers, which may be far away. */

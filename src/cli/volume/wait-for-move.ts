@@ -3,14 +3,13 @@ import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listServices, serviceName } from "../../client/objects.js";
-import { patientConnection } from "../../client/patient-connection.js";
 import type { PollOptions } from "../../client/poll.js";
 import { hasFailed, movedText, untilCleanedUp, untilDecided } from "../../client/volumes/follow-move.js";
 import { isJob } from "../../model/service-spec.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
 import { readWaitFlags, waitForService } from "../service/progress/wait.js";
+import { followOperation, tell } from "./follow-operation.js";
 import { MoveDisplay } from "./move-display.js";
 
 /** Says which volumes move where. */
@@ -29,24 +28,12 @@ export function moveCommands({ volumes }: VolumeMove): string {
  * @returns the move at its end
  * @throws CommandError when the move failed, a service does not run, or the waiting ended before that was known
  */
-export async function waitForMove(
-  invocation: Invocation,
-  manager: Connection,
-  started: VolumeMove,
-): Promise<VolumeMove> {
-  const { terminal, settings } = invocation;
-  const isQuiet = invocation.flags.quiet === true;
-  const tell = (text: string) => isQuiet || terminal.writeError(`${visible(text)}\n`);
-  const interrupt = new AbortController();
-  const restore = terminal.onInterrupt(() => interrupt.abort());
-  const options: PollOptions = { now: terminal.now, signal: interrupt.signal, waitTimeoutMs: settings.waitTimeoutMs };
-  const connection = patientConnection(manager, options);
-  const display = isQuiet ? undefined : new MoveDisplay(terminal);
+export function waitForMove(invocation: Invocation, manager: Connection, started: VolumeMove): Promise<VolumeMove> {
+  const display = invocation.flags.quiet === true ? undefined : new MoveDisplay(invocation.terminal);
   let outcome = `the move of ${movedText(started)} continues; ${moveCommands(started)}`;
-  try {
-    tell(moveText(started));
+  const wait = async (connection: Connection, options: PollOptions) => {
+    tell(invocation, moveText(started));
     const move = await untilDecided(connection, started.id, options, (now, sent) => display?.show(now, sent));
-    if (!move) throw new ClientError(`not finished within ${settings.waitTimeoutMs! / 1000} s (--timeout)`);
     const [is, stays] = move.volumes.length === 1 ? ["is", "stays"] : ["are", "stay"];
     if (hasFailed(move)) {
       outcome = `${movedText(move)} ${stays} on node ${move.fromNodeName}`;
@@ -55,16 +42,12 @@ export async function waitForMove(
     }
     outcome = `${movedText(move)} ${is} now on node ${move.toNodeName}`;
     await waitForServices(invocation, connection, move);
-    interrupt.signal.throwIfAborted();
+    options.signal.throwIfAborted();
     const ended = await untilCleanedUp(connection, move, options);
-    for (const line of [outcome, ...oldCopyLines(ended)]) tell(line);
+    for (const line of [outcome, ...oldCopyLines(ended)]) tell(invocation, line);
     return ended;
-  } catch (error) {
-    if (interrupt.signal.aborted) throw new CommandError(`stopped waiting: ${outcome}`, ExitCode.interrupted);
-    throw error instanceof ClientError ? new CommandError(`${error.message}; ${outcome}`) : error;
-  } finally {
-    restore();
-  }
+  };
+  return followOperation(invocation, manager, () => outcome, wait);
 }
 
 /** Waits for the services that the move has stopped, until Ctrl-C. A job is not waited for, because it may run for any time. */

@@ -24,9 +24,12 @@ export function getBackups(connection: Connection): Promise<BackupOverview> {
 }
 
 /** Reads the same for a view that works without it; undefined when no leader that knows backups answers. */
-export async function findBackups(connection: Connection): Promise<BackupOverview | undefined> {
+export async function findBackups(
+  connection: Connection,
+  timeoutMs = OPTIONAL_TIMEOUT_MS,
+): Promise<BackupOverview | undefined> {
   try {
-    return await connection.call(BackupsService.getBackups, {}, OPTIONAL_TIMEOUT_MS);
+    return await connection.call(BackupsService.getBackups, {}, timeoutMs);
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;

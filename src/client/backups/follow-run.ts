@@ -3,33 +3,28 @@ import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.j
 import { type BackupRun, BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
 import type { Connection } from "../connection.js";
-import { ClientError } from "../failure.js";
 import { type PollOptions, poll } from "../poll.js";
+import { pollOperation } from "../volumes/operation-polls.js";
 
 /** How long the services are given to run again. One that did not run before the backup may never do so. */
 const RESTART_MS = 60_000;
 
-/**
- * Waits until a run is as far as `isFarEnough` wants it.
- * @throws ClientError when the cluster does not answer or it took too long; the signal's reason when it was aborted
- */
+/** Waits until a run is as far as `isFarEnough` wants it. @throws as {@link pollOperation} */
 export async function followRun(
   connection: Connection,
   from: BackupRun,
   options: PollOptions,
   isFarEnough: (run: BackupRun) => boolean,
-  onProgress?: (run: BackupRun, progress: ResticProgress | undefined) => void | Promise<void>,
+  onProgress: (run: BackupRun, progress: ResticProgress | undefined) => void | Promise<void>,
 ): Promise<BackupRun> {
   if (isFarEnough(from)) return from;
-  const reached = await poll(options, async () => {
-    const { run, progress } = await connection.call(BackupsService.getBackupRun, { id: from.id });
-    if (!run) throw new ClientError(`backup run ${from.id} no longer exists`);
-    if (isFarEnough(run)) return run;
-    if (!options.signal.aborted) await onProgress?.(run, progress);
-    return undefined;
-  });
-  if (!reached) throw new ClientError(`not finished within ${(options.waitTimeoutMs ?? 0) / 1000} s (--timeout)`);
-  return reached;
+  const reached = await pollOperation(
+    options,
+    () => connection.call(BackupsService.getBackupRun, { id: from.id }),
+    ({ run }) => isFarEnough(run!),
+    ({ run, progress }) => onProgress(run!, progress),
+  );
+  return reached.run!;
 }
 
 /** Waits for a while until services have all their tasks running. @returns whether they have */

@@ -6,10 +6,8 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
-import { type PollOptions, poll } from "../poll.js";
-
-/** How long the nodes are given to rename the old copies or remove partial ones. A node that is down does so when it is back. */
-const CLEAN_UP_MS = 15_000;
+import type { PollOptions } from "../poll.js";
+import { pollCleanUp, pollOperation } from "./operation-polls.js";
 
 /** Tells whether the pins name the target. */
 export function isSwitched({ phase }: VolumeMove): boolean {
@@ -30,43 +28,26 @@ export function movedText({ volumes }: VolumeMove): string {
   return `${volumes.length === 1 ? "volume" : "volumes"} ${volumes.map(({ name }) => name).join(", ")}`;
 }
 
-/**
- * Waits until a move has switched the pins or has failed.
- * @returns undefined when it took too long
- * @throws ClientError when the cluster does not answer; the signal's reason when it was aborted
- */
-export function untilDecided(
+/** Waits until a move has switched the pins or has failed. @throws as {@link pollOperation} */
+export async function untilDecided(
   connection: Connection,
   id: string,
   options: PollOptions,
   onProgress: (move: VolumeMove, sentBytes: number) => void,
-): Promise<VolumeMove | undefined> {
-  return poll(options, async () => {
-    const { move, sentBytes } = await getMove(connection, id);
-    if (!isUnderWay(move)) return move;
-    if (!options.signal.aborted) onProgress(move, sentBytes);
-    return undefined;
-  });
+): Promise<VolumeMove> {
+  const decided = await pollOperation(
+    options,
+    () => getMove(connection, id),
+    ({ move }) => !isUnderWay(move),
+    ({ move, sentBytes }) => onProgress(move, sentBytes),
+  );
+  return decided.move;
 }
 
 /** Waits for a while until the nodes have cleaned up after a move that is decided. @returns the move as it is then */
-export async function untilCleanedUp(
-  connection: Connection,
-  decided: VolumeMove,
-  options: PollOptions,
-): Promise<VolumeMove> {
-  const isClean = ({ phase }: VolumeMove) => phase === Phase.DONE || phase === Phase.ABANDONED;
-  if (isClean(decided)) return decided;
-  const waitTimeoutMs = Math.min(options.waitTimeoutMs ?? CLEAN_UP_MS, CLEAN_UP_MS);
-  const clean = await poll({ ...options, waitTimeoutMs }, async () => {
-    const { move } = await getMove(connection, decided.id);
-    return isClean(move) ? move : undefined;
-  }).catch((error: unknown) => {
-    // The outcome is known already, and matters more.
-    if (!(error instanceof ClientError)) throw error;
-    return undefined;
-  });
-  return clean ?? decided;
+export function untilCleanedUp(connection: Connection, decided: VolumeMove, options: PollOptions): Promise<VolumeMove> {
+  const read = async () => (await getMove(connection, decided.id)).move;
+  return pollCleanUp(options, decided, read, ({ phase }) => phase === Phase.DONE || phase === Phase.ABANDONED);
 }
 
 async function getMove(connection: Connection, id: string): Promise<{ move: VolumeMove; sentBytes: number }> {

@@ -8,7 +8,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
-import { receivingMove, servicesByVolume } from "../../model/volume-needs.js";
+import { isKeptByRestore, receivingMove, restoringVolumes, servicesByVolume } from "../../model/volume-needs.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { byName, nodeName } from "../objects.js";
 import { isUnderWay } from "./follow-move.js";
@@ -27,6 +27,7 @@ export type VolumeState =
   | "per-node"
   | "pinned"
   | "moving"
+  | "restoring"
   | "stray"
   | "undecided"
   | "released"
@@ -70,12 +71,14 @@ export function knownVolumes(answers: NodeAnswers, { pins, uses, moves }: Pins):
   const choices = new Map(pins.filter(({ name }) => tied.has(name)).map((pin) => [pin.name, undecidedCopies(pin)]));
   const moving = new Map(moves.filter(isUnderWay).map((move) => [move.id, move]));
   const oldCopies = oldCopiesOf(moves);
+  const isRestoring = restoringVolumes(pins);
   const names = new Map(answers.nodes.map((node) => [node.id, nodeName(node)]));
   const know = (volume: LocatedVolume, absent?: VolumeState): KnownVolume => {
     const pin = pinOf.get(volume.name);
     const leftBy = oldCopies.get(keyOf(volume));
     const move = leftBy ?? moving.get(pin?.moveId ?? "") ?? receivingMove(volume.name, volume.nodeId, moves);
-    const state = absent ?? (leftBy ? "old-copy" : stateOf(volume, pin, move, choices.get(volume.name) ?? []));
+    const usual = absent ?? (leftBy ? "old-copy" : stateOf(volume, pin, move, choices.get(volume.name) ?? []));
+    const state = usual !== "stray" && isRestoring(volume.name) ? "restoring" : usual;
     const holder = pin?.nodeId ? names.get(pin.nodeId) || pin.nodeName : "";
     const isHolder = pin?.nodeId === volume.nodeId;
     return { ...volume, state, holder, isHolder, services: services.get(volume.name) ?? [], move, isListed: !absent };
@@ -146,7 +149,7 @@ function stateOf(
   if (pin?.nodeId === volume.nodeId) return "pinned";
   const kind = volumeKind(volume);
   if (kind !== "local") return kind;
-  if (!pin) return "unpinned";
+  if (!pin) return isKeptByRestore(volume.name) ? "old-copy" : "unpinned";
   if (pin.nodeId !== "") return "stray";
   if (pin.isReleased) return "released";
   return choices.length > 0 ? "undecided" : "unpinned";

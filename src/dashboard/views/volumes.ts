@@ -53,6 +53,7 @@ const NO_ANSWERS: Answers = { volumes: [], problems: [], silentNodeIds: new Set(
 const STATES: Readonly<Record<VolumeState, Status>> = {
   pinned: { tone: "ok", text: "Pinned" },
   moving: { tone: "busy", text: "Moving" },
+  restoring: { tone: "busy", text: "Restoring" },
   unpinned: { tone: "idle", text: "Not pinned" },
   remote: { tone: "idle", text: "Remote" },
   "per-node": { tone: "idle", text: "Per node" },

@@ -1,23 +1,26 @@
 /** Checks that a volume can be restored, chooses the node, and lists what the operator has to agree to. It reads the store and changes nothing. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { BEFORE_RESTORE } from "../../model/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { placementView } from "../scheduler/plan-placement.js";
 import { VolumePlacement } from "../scheduler/volume-placement.js";
+import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
 import { hostnameOf, nodeNameOf, PINS } from "../volumes/records.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
 import { serviceName } from "../volumes/task-demand.js";
-import { allSlots, isTiedTo, type SlotUses } from "../volumes/users.js";
+import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
@@ -66,12 +69,10 @@ export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
   const fromNodeId = current.length === 1 ? current[0]! : "";
   const neighbours = neighboursOf(volume, tied, read);
   const node = chooseNode(wish, { fromNodeId, slots: tied, neighbours }, read);
-  for (const nodeId of new Set([...current, node.id])) {
-    const problem = stayingUser(read, nodeId, [volume]);
-    if (problem !== undefined) throw failedPrecondition(problem);
-  }
+  const problem = whyNoSwitch(read, volume, node, current);
+  if (problem !== undefined) throw failedPrecondition(problem);
   const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
-  const suffix = `.before-restore-${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
+  const suffix = `${BEFORE_RESTORE}${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
   const restore = VolumeRestore.fromPartial({
     ...{ volume, source, target, snapshot, fromNodeId, lostNodeIds, nodeId: node.id, nodeName: hostnameOf(node) },
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
@@ -83,6 +84,23 @@ export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
     .filter(({ nodeId }) => nodeId !== node.id)
     .map((other) => splitWarning(other, node, read));
   return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, wish, read) ?? []), warnings };
+}
+
+/**
+ * Says why the users of a volume must not be stopped: they would not stay stopped, or would not start again.
+ * @param node gets the volume
+ * @param copyNodeIds the nodes that have copies of it
+ */
+export function whyNoSwitch(
+  read: StoreReader,
+  volume: string,
+  node: Node,
+  copyNodeIds: readonly string[],
+): string | undefined {
+  if (node.spec?.availability === Availability.PAUSE && liveUsers(read, node.id, [volume]).some(isWanted)) {
+    return `node ${hostnameOf(node)} is paused, so stopped tasks would not start again: make it active, or choose another node with --to`;
+  }
+  return [...copyNodeIds, node.id].map((nodeId) => stayingUser(read, nodeId, [volume])).find(Boolean);
 }
 
 /** Lists the nodes whose copy is the volume, or may be. */

@@ -8,13 +8,12 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { addExtension } from "../resource-records.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
-import { stayingUser } from "../volumes/move-start.js";
 import { giveUpUnreachable } from "../volumes/pin-changes.js";
 import { heldBy, newPin, nodeNameOf, PINS } from "../volumes/records.js";
 import { liveUsers, restartElsewhere } from "../volumes/users.js";
 import { locked, unlocked } from "../volumes/volume-lock.js";
 import { noteRestored } from "./lineage.js";
-import { isReady } from "./restore-plan.js";
+import { isReady, whyNoSwitch } from "./restore-plan.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 export interface Moment {
@@ -105,7 +104,5 @@ function obstacle(read: StoreReader, restore: VolumeRestore, phase: Phase): stri
   if (!node) return `node ${nodeName} was removed`;
   if (phase === Phase.SWITCHED) return undefined;
   if (nodeId !== fromNodeId && !acceptsTasks(node)) return `node ${nodeName} no longer accepts tasks`;
-  return copyNodeIds(read, restore)
-    .map((one) => stayingUser(read, one, [volume]))
-    .find((problem) => problem !== undefined);
+  return whyNoSwitch(read, volume, node, copyNodeIds(read, restore));
 }

@@ -1,5 +1,6 @@
 /** Judges the backups of a volume or of the cluster's state, alike for commands, diagnoses and metrics. This module is pure. */
 import { type BackupRun, type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 
 /** The words are documented and must not change. */
 export type BackupState = "ok" | "none" | "running" | "failed" | "overdue" | "invalid";
@@ -20,6 +21,11 @@ export function hasBackupFailed({ run }: BackupStatus): boolean {
 
 export function hasRunEnded({ phase }: BackupRun): boolean {
   return phase === Phase.DONE || phase === Phase.FAILED;
+}
+
+/** Tells whether the run's backup may lack something that has been written by now. */
+export function missesNewWrites({ phase, consistency }: BackupRun): boolean {
+  return phase > (consistency === Consistency.CONSISTENCY_STOPPED ? Phase.FINISHING : Phase.CHECKING);
 }
 
 /** Tells whether the run keeps the volume's tasks stopped. */

@@ -121,6 +121,10 @@ interface PlanCase {
 const PLANS: Readonly<Record<string, PlanCase>> = {
   "goes to the holder, with consent": { node: "a", risk: REPLACES },
   "goes to a drained holder": { before: (world) => world.setNode("a", "drained"), node: "a", risk: REPLACES },
+  "is refused on a paused holder, whose task would stay stopped": {
+    before: (world) => world.setNode("a", "paused"),
+    refusal: /^node a is paused, so stopped tasks would not start again/,
+  },
   "leaves a holder that is down, with consent": {
     before: (world) => world.setNode("a", "down"),
     ...{ node: "b", risk: MAY_WRITE },
@@ -217,6 +221,20 @@ test("a holder that goes down meanwhile fails the restore, since nobody has said
   await restores.world.pass(1000);
   t.regex(record().error, /^node a went down, and task .* may still run there/);
   t.deepEqual(restores.copies(), ["a data old"]);
+});
+
+test("a holder that is paused meanwhile keeps its task", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { world } = restores;
+  const ids = () => world.running("db").map(({ id }) => id);
+  const before = ids();
+  restores.failing.set("fill", status.UNAVAILABLE);
+  const record = await restores.start();
+  await world.setNode("a", "paused");
+  restores.failing.clear();
+  await world.pass(1000);
+  t.regex(record().error, /^node a is paused/);
+  t.deepEqual([ids(), restores.copies()], [before, ["a data old"]]);
 });
 
 test("the second volume of a service follows the first", async (t) => {
