@@ -10,6 +10,7 @@ export class LeaderWait {
   #leaderSeenAt = performance.now();
   /** The time after which nobody waits for the successor of an unreachable leader; every change renews it. */
   #giveUpAt: number | undefined;
+  #hadLeader: boolean;
 
   /**
    * Creates a wait whose timeout counts from the last time that a leader was seen.
@@ -19,12 +20,15 @@ export class LeaderWait {
   constructor(hasLeader: () => boolean, timeoutMs: number) {
     this.#hasLeader = hasLeader;
     this.#timeoutMs = timeoutMs;
+    this.#hadLeader = hasLeader();
     this.#renew();
   }
 
   /** Checks for a leader again; it must be called whenever the result of hasLeader may have changed. */
   resync(): void {
-    if (this.#hasLeader()) this.#leaderSeenAt = performance.now();
+    // A leader that is lost was known until now, however long ago the last call came.
+    if (this.#hadLeader) this.#leaderSeenAt = performance.now();
+    this.#hadLeader = this.#hasLeader();
     this.#giveUpAt = undefined;
     this.#changed();
     this.#renew();
@@ -55,6 +59,7 @@ export class LeaderWait {
 
   /** Ends all waiting. */
   stop(): void {
+    this.#hadLeader = false;
     this.#leaderSeenAt = Number.NEGATIVE_INFINITY;
     this.#giveUpAt = Number.NEGATIVE_INFINITY;
     this.#changed();

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Metadata, status } from "@grpc/grpc-js";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { HealthService } from "../../../src/api/generated/docker/swarmkit/v1/health.js";
 import { LeaderWait } from "../../../src/manager/leadership/leader-wait.js";
 import { withLeaderRetry } from "../../../src/manager/serving/leader-retry.js";
@@ -52,3 +53,22 @@ test("a call that may have reached the leader is never made again", async (t) =>
   t.deepEqual(await answered, [broken, undefined]);
   t.is(calls(), 1);
 });
+
+test("calls wait for an election from the loss of the leader, also after a time without calls", async (t) => {
+  const timeoutMs = 50;
+  let hasLeader = true;
+  const wait = new LeaderWait(() => hasLeader, timeoutMs);
+  await until("the timeout has passed", hasPassed(timeoutMs));
+  const isLate = hasPassed(timeoutMs);
+  hasLeader = false;
+  wait.resync();
+  await wait.wait();
+  t.true(isLate());
+  wait.resync();
+  t.is(wait.wait(), undefined, "an election without a result does not begin the wait anew");
+});
+
+function hasPassed(ms: number): () => boolean {
+  const endMs = performance.now() + ms;
+  return () => performance.now() >= endMs;
+}
