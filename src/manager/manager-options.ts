@@ -39,6 +39,8 @@ export interface ManagerOptions {
   readonly certificates?: CertificateStore;
   /** The clock for services and tasks; the log and connections use the system's. */
   readonly clock?: Clock;
+  /** Replaces the system's clock for the log and the connections between its members. */
+  readonly raftClock?: Clock;
   readonly random?: RandomBytes;
   /** Returns a number in [0, 1) for each certificate, which says where in its renewal window it is renewed; when absent, the number is random. */
   readonly renewalPoint?: () => number;

@@ -19,22 +19,19 @@ import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-c
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import { ownLoopbackAddress } from "../loopback-address.js";
 import { MemoryDisk } from "../raft/disk/memory-disk.js";
+import { unstalledClock } from "../unstalled-clock.js";
 import { admit, agentIdentity, LONG_LIVED, sign } from "./admitted-nodes.js";
 import { FakeAgent } from "./fake-agent.js";
 import { nodeId } from "./test-cluster.js";
 
 /** This limit only catches calls that hang: several groups may share one thread on a busy machine. */
 const CALL_TIMEOUT_MS = 240_000;
-// The election timeout is long enough that a busy machine does not trigger elections.
 const RAFT = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
 /** The settings for a test whose agents send no heartbeats, so that they are not declared down however long it takes. */
 export const WITHOUT_HEARTBEATS = { heartbeatPeriodMs: 3_600_000 };
 
-/**
- * The tests of a file share one thread. With a dozen groups in it on a busy machine, no connection between two managers is ready within Raft's
- * two seconds, so only a few tests run at once.
- */
+/** The tests of a file share one thread. With a dozen groups in it, calls between managers would run out of time, so only a few tests run at once. */
 const turns = new Semaphore(3);
 const testsInTurn = new WeakMap<ExecutionContext, Promise<void>>();
 
@@ -177,10 +174,12 @@ export class ManagerGroup {
     settings: Partial<ManagerOptions> = {},
   ): Promise<ManagerGroup> {
     await takeTurn(t);
-    const group = new ManagerGroup(settings);
+    // By this clock, a busy machine causes no election and breaks no connection between managers.
+    const group = new ManagerGroup({ raftClock: unstalledClock(t), ...settings });
     t.teardown(() => group.#end());
     await group.add().start();
     for (let i = 1; i < count; i++) await group.join();
+    await group.leader();
     return group;
   }
 
@@ -216,17 +215,20 @@ export class ManagerGroup {
     return this.hosts.filter(({ isRunning }) => isRunning);
   }
 
-  /** Waits for a manager that is the leader and has started its leader loops. */
+  /** Waits for a leader that has started its loops, and until every member that runs knows it and serves agents. */
   async leader(): Promise<ManagerHost> {
-    await this.until("somebody leads", () => this.running.some(({ manager }) => manager.isLeading));
-    return this.running.find(({ manager }) => manager.isLeading)!;
+    const find = () => this.running.find(({ manager }) => manager.isLeading);
+    await this.until("all know who leads", () => {
+      const id = find()?.manager.raft?.id;
+      const follows = ({ phase, raft, member }: Manager) =>
+        phase !== "running" || (raft?.leadership.leader === id && member?.dispatcher.isServing);
+      return id !== undefined && this.running.every(({ manager }) => follows(manager));
+    });
+    return find()!;
   }
 
   async followers(): Promise<readonly ManagerHost[]> {
     const leader = await this.leader();
-    await this.until("all know who leads", () =>
-      this.running.every(({ manager }) => manager.raft?.leadership.leader === leader.manager.raft?.id),
-    );
     return this.running.filter((host) => host !== leader);
   }
 

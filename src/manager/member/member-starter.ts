@@ -7,7 +7,7 @@ import {
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../api/generated/docker/swarmkit/v1/health.js";
 import { FolderDisk } from "../../raft/disk/folder-disk.js";
-import { systemClock } from "../../raft/node/clock.js";
+import { type Clock as RaftClock, systemClock } from "../../raft/node/clock.js";
 import type { StartMode } from "../../raft/node/options.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { RaftNode } from "../../raft/node/raft-node.js";
@@ -35,7 +35,10 @@ import { isRestored, unmarkRestored } from "./restored-mark.js";
 import { RunningMember } from "./running-member.js";
 
 export interface MemberStarterOptions
-  extends Pick<ManagerOptions, "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "disk" | "log"> {
+  extends Pick<
+    ManagerOptions,
+    "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "raftClock" | "disk" | "log"
+  > {
   readonly clock: Clock;
   /** The monotonic clock, for sessions and timeouts. */
   readonly steadyClock: Clock;
@@ -61,12 +64,16 @@ const PROBE_TIMEOUT_MS = 5000;
 export class MemberStarter {
   readonly #options: MemberStarterOptions;
   readonly #received: RaftServices;
+  readonly #raftClock: RaftClock;
   #raft: Raft<Proposal> | undefined;
   #transport: GrpcTransport | undefined;
 
   constructor(options: MemberStarterOptions) {
     this.#options = options;
+    const clock = options.raftClock ?? systemClock;
+    this.#raftClock = { ...systemClock, now: () => clock.now(), after: (ms, action) => clock.after(ms, action) };
     this.#received = new RaftServices({
+      clock: this.#raftClock,
       resolveAddress: (id) => this.#raft?.members().find(({ raftId }) => raftId === id)?.address,
       authorize: memberAuthorizer(
         options.identity,
@@ -108,6 +115,7 @@ export class MemberStarter {
     const connections = {
       credentials: () => tls.channelCredentials(),
       metadata: () => new Metadata(),
+      clock: this.#raftClock,
       hostnameOf: (id: string) => {
         const member = this.#raft?.members().find(({ raftId }) => raftId === id);
         return member && hostnameOf(member.nodeId);
@@ -125,7 +133,7 @@ export class MemberStarter {
         this.#received.setHandler(handler);
         return transport;
       },
-      clock: systemClock,
+      clock: this.#raftClock,
       random: { bytes: (count) => randomBytes(count), next: Math.random },
       settings: this.#options.raft ?? {},
       start: isRestored(stateDir) ? { kind: "force-new-cluster" } : this.#mode(),

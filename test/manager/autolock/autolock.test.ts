@@ -76,6 +76,7 @@ test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disab
   t.is(wrong?.code, status.PERMISSION_DENIED);
   t.is(host.manager.phase, "locked", "and may be tried again");
   await unlock(host, key);
+  await group.leader();
   t.truthy(host.manager.remotePort);
   t.is(await services(host), 1);
   t.like(await t.throwsAsync(unlock(host, key)), { code: status.FAILED_PRECONDITION });
@@ -89,6 +90,7 @@ test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disab
   await host.start();
   t.like(await t.throwsAsync(unlock(host, key)), { code: status.PERMISSION_DENIED });
   await unlock(host, another);
+  await group.leader();
   t.is(await services(host), 1);
 
   await autolock(host, false);
@@ -96,6 +98,7 @@ test("autolock lifecycle: enable, lock on restart, unlock, rotate the key, disab
   await host.stop();
   await host.start();
   t.is(host.manager.phase, "running");
+  await group.leader();
   t.is(await services(host), 1);
   t.false(host.logged.some((line) => line.includes(key.slice(9)) || line.includes(another.slice(9))));
 });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test from "ava";
-import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { CAService, NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import {
@@ -19,7 +19,8 @@ import { tlsInfoOf } from "../../../src/security/node-certificate/node-certifica
 import { makeCsr } from "../../../src/security/pki/csr.js";
 import { parseCertificatePem } from "../../../src/security/pki/parse-certificate.js";
 import { TlsIdentity, verifyingCredentials } from "../../../src/security/tls/tls-identity.js";
-import { ManagerGroup, type ManagerHost } from "../manager-group.js";
+import { unstalledClock } from "../../unstalled-clock.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager-group.js";
 import { RotatingAgent } from "./rotation/rotating-agent.js";
 
 const { WORKER, MANAGER } = NodeRole;
@@ -127,7 +128,8 @@ test("any manager forwards certificate requests to the leader with the caller's 
 });
 
 test("three managers and their nodes complete a root rotation across a leader change", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const clock = unstalledClock(t);
+  const group = await ManagerGroup.start(t, 3, { clock, ...WITHOUT_HEARTBEATS });
   const agents = await Promise.all(group.hosts.map(ownAgent));
   t.teardown(() => {
     for (const agent of agents) agent.stop();
@@ -147,30 +149,17 @@ test("three managers and their nodes complete a root rotation across a leader ch
     tlsInfoOf(shown).certIssuerPublicKey.equals(publicKeyDer);
   await group.until("all managers have turned", () => group.hosts.every((host) => hasTurned(shownBy(host))));
   await group.transferLeadership((await group.followers())[0]!);
-  const nobodyFails = async () => {
+  const cluster = () => group.running.map((host) => host.cluster!.rootCa!);
+  await until("the rotation is over", async () => {
+    // The leader looks at the nodes only every few seconds.
+    clock.advance(500);
     for (const agent of agents) {
       await agent.settled();
-      if (agent.failure) await again(agent);
-      else await agent.describe();
-      if (!agent.failure) await agent.request();
+      await agent.describe();
+      await agent.request();
     }
-  };
-  // Sessions that ended with the leader are re-established, which may take more than one attempt.
-  const again = async (agent: RotatingAgent) => {
-    agent.failure = undefined;
-    await agent.begin().catch((error: Error) => {
-      agent.failure = error;
-    });
-  };
-  await group.leader();
-  await group.followers();
-  const deadline = new LoadAwareDeadline(60_000);
-  const cluster = () => group.running.map((host) => host.cluster!.rootCa!);
-  while (cluster().some(({ rootRotation }) => rootRotation !== undefined)) {
-    if (deadline.isOver) throw new Error(group.hosts.flatMap(({ logged }) => logged).join("\n"));
-    await nobodyFails();
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+    return cluster().every(({ rootRotation }) => rootRotation === undefined);
+  });
   for (const { caCert, joinTokens } of cluster()) {
     t.deepEqual(caCert, next);
     t.notDeepEqual(joinTokens, before.joinTokens);
@@ -178,7 +167,10 @@ test("three managers and their nodes complete a root rotation across a leader ch
   await group.until("all trust the next root alone", () =>
     group.hosts.every((host) => shownBy(host).rootPem === next.toString()),
   );
-  for (const agent of agents) t.true(hasTurned(agent.identity.current!));
+  for (const agent of agents) {
+    t.true(hasTurned(agent.identity.current!));
+    t.is(agent.failure, undefined);
+  }
   await group.updateNode(await group.leader(), group.hosts[0]!.nodeId, (nodeSpec) => ({
     ...nodeSpec,
     annotations: { name: "", labels: { turned: "yes" }, indices: [] },

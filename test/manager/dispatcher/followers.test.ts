@@ -6,8 +6,10 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { NOBODY } from "../../../src/raft/core/member-id.js";
+import { unstalledClock } from "../../unstalled-clock.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
-import { ManagerGroup, type ManagerHost } from "../manager-group.js";
+import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
 import { StreamAgent } from "./stream-agent.js";
 
@@ -42,12 +44,12 @@ function beating(agents: readonly StreamAgent[], t: { teardown(action: () => voi
 }
 
 test("a follower serves sessions from its own store, and relays their reports to the leader", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const clock = unstalledClock(t);
+  const group = await ManagerGroup.start(t, 3, { clock });
   const [one] = await group.followers();
   const leader = await group.leader();
   const agent = await agentOf(group, 9);
   beating([agent], t);
-  await group.until("the follower serves", () => one!.manager.member!.dispatcher.isServing);
   await agent.start(one!.address);
   t.is(sessions(one!), 1);
   t.is(sessions(leader), 0);
@@ -66,18 +68,16 @@ test("a follower serves sessions from its own store, and relays their reports to
   t.is(leader.manager.store.view((read) => read.get("task", task!.id))?.status?.state, TaskState.RUNNING);
   agent.stop();
   await group.until("the leader knows that it has gone", () => stateOf(leader, 9) !== NodeState.READY);
-  // If leadership has changed meanwhile, the new leader has not heard from the node and marks it UNKNOWN.
-  t.is(stateOf(leader, 9), leader.manager.isLeading ? NodeState.DISCONNECTED : NodeState.UNKNOWN);
+  t.is(stateOf(leader, 9), NodeState.DISCONNECTED);
+  clock.advance(15_000);
   await group.until("and then that it is down", () => stateOf(leader, 9) === NodeState.DOWN);
 });
 
 test("leadership moves: no session ends, and what is asked for then runs", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
-  await group.followers();
+  const group = await ManagerGroup.start(t, 3, { clock: unstalledClock(t) });
   const agents: StreamAgent[] = [];
   beating(agents, t);
   for (const [i, host] of group.hosts.entries()) {
-    await group.until("it serves", () => host.manager.member!.dispatcher.isServing);
     const agent = await agentOf(group, 10 + i);
     agents.push(agent);
     await agent.start(host.address);
@@ -108,13 +108,11 @@ test("leadership moves: no session ends, and what is asked for then runs", async
 });
 
 test("a manager dies: its nodes go elsewhere and keep their tasks; a session that moves ends where it was", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, { clock: unstalledClock(t) });
   const [one, two] = await group.followers();
   const leader = await group.leader();
   const agent = await agentOf(group, 9);
   beating([agent], t);
-  await group.until("it serves", () => one!.manager.member!.dispatcher.isServing);
-  await group.until("it serves", () => two!.manager.member!.dispatcher.isServing);
   await agent.start(one!.address);
   const web = await create(leader, "web", 2);
   await group.until("two run", () => running(leader, web).length === 2);
@@ -143,16 +141,18 @@ test("a manager dies: its nodes go elsewhere and keep their tasks; a session tha
 });
 
 test("a manager without a leader ends its sessions and accepts no new ones", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const clock = unstalledClock(t);
+  const group = await ManagerGroup.start(t, 3, { clock, ...WITHOUT_HEARTBEATS });
   const [one, two] = await group.followers();
   const leader = await group.leader();
   const agent = await agentOf(group, 9);
   const late = await agentOf(group, 8);
   beating([agent, late], t);
-  await group.until("it serves", () => one!.manager.member!.dispatcher.isServing);
   await agent.start(one!.address);
   await Promise.all([leader.stop(), two!.stop()]);
   t.is(agent.ended, undefined, "not at once: a leader may be found");
+  await group.until("it knows of no leader", () => one!.manager.raft?.leadership.leader === NOBODY);
+  clock.advance(10_000);
   await group.until("it is sent away", () => agent.ended !== undefined);
   t.is(agent.ended?.code, status.UNAVAILABLE);
   const refusal = await t.throwsAsync(late.start(one!.address));

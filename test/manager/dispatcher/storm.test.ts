@@ -5,6 +5,7 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { unstalledClock } from "../../unstalled-clock.js";
 import { admit, agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
@@ -14,11 +15,8 @@ const AGENTS = 40;
 const RETRY_MS = 100;
 
 test("the leader goes with a third of all nodes: all come again at once, none is lost, nothing is restarted", async (t) => {
-  const group = await ManagerGroup.start(t, 3);
+  const group = await ManagerGroup.start(t, 3, { clock: unstalledClock(t) });
   const leader = await group.leader();
-  for (const host of group.hosts) {
-    await group.until("each manager serves", () => host.manager.member!.dispatcher.isServing);
-  }
   const { store } = leader.manager;
   const agents: StreamAgent[] = [];
   for (let i = 0; i < AGENTS; i++) {

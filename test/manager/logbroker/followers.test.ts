@@ -4,6 +4,7 @@ import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/co
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../../src/security/transport.js";
+import { unstalledClock } from "../../unstalled-clock.js";
 import { agentIdentity } from "../admitted-nodes.js";
 import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "../manager-group.js";
 import { nodeId, processService } from "../test-cluster.js";
@@ -17,7 +18,7 @@ function reader(t: ExecutionContext, host: ManagerHost, serviceId: string): Read
 }
 
 test("log streams are forwarded to the leader by any manager, and end when the leader is lost", async (t) => {
-  const group = await ManagerGroup.start(t, 3, WITHOUT_HEARTBEATS);
+  const group = await ManagerGroup.start(t, 3, { clock: unstalledClock(t), ...WITHOUT_HEARTBEATS });
   const leader = await group.leader();
   const [one, other] = await group.followers();
   await group.agent(9, leader);

@@ -71,6 +71,7 @@ test("an unreachable peer is reported, and gets messages once it returns at the 
   await until(() => b.told.received.length > 0, say);
 
   b.stopServer();
+  await until(() => !isConnected(a, "2"), say);
   const moved = await startMember(t, "2");
   a.transport.setPeer("2", moved.address);
   await until(() => moved.told.received.length > 0, say);
@@ -208,16 +209,16 @@ test("a host that takes the connection and never answers is tried again", async 
 });
 
 test("a peer that always needs longer for its handshake than the first limit is connected in the end", async (t) => {
+  const a = await startMember(t, "1", { limits: { connectTimeoutMs: 250 } });
   const address = await serve(t, {
     definition: RaftTransportService,
     implementation: {
       messages(call: ServerDuplexStream<RaftBatch, RaftBatchReceipt>) {
-        const greeting = setTimeout(() => call.write({ batches: 0 }), 300);
-        call.on("error", () => undefined).on("cancelled", () => clearTimeout(greeting));
+        const cancel = a.clock.after(300, () => call.write({ batches: 0 }));
+        call.on("error", () => undefined).on("cancelled", cancel);
       },
     },
   });
-  const a = await startMember(t, "1", { limits: { connectTimeoutMs: 250 } });
   a.transport.setPeer("2", address);
   await until(() => isConnected(a, "2"));
   t.true(a.logged.some((line) => line.includes("no handshake within 250 ms")));

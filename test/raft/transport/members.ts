@@ -17,6 +17,8 @@ import { RaftServices } from "../../../src/raft/transport/raft-services.js";
 import type { TransportHandler } from "../../../src/raft/transport/transport.js";
 import { SERVER_OPTIONS, widenWindows } from "../../../src/rpc/transport-options.js";
 import { ownLoopbackAddress } from "../../loopback-address.js";
+import type { ManualClock } from "../../manager/manual-clock.js";
+import { unstalledClock } from "../../unstalled-clock.js";
 
 export interface HandlerCalls {
   readonly received: Message[];
@@ -34,6 +36,8 @@ export interface TestMember {
   readonly handler: TransportHandler;
   readonly told: HandlerCalls;
   readonly logged: string[];
+  /** The clock of its timeouts. */
+  readonly clock: ManualClock;
   /** Stops the server, which breaks its connections. */
   stopServer(): void;
   /** Restarts the server at the same address. */
@@ -70,7 +74,9 @@ export async function startMember(t: ExecutionContext, id: string, options: Memb
   };
   const logged: string[] = [];
   const log = (line: string) => void logged.push(line);
+  const clock = unstalledClock(t);
   const services = new RaftServices({
+    clock,
     resolveAddress: (member) => (member === id ? "10.0.0.1:4242" : undefined),
     log,
   });
@@ -91,7 +97,9 @@ export async function startMember(t: ExecutionContext, id: string, options: Memb
   const transport = new GrpcTransport({ id, address }, handler, {
     credentials: () => options.credentials?.channel ?? ChannelCredentials.createInsecure(),
     log,
-    limits: { lastPauseMs: 100, ...options.limits },
+    clock,
+    // The timeout of a call is gRPC's, which knows only the system's clock.
+    limits: { lastPauseMs: 100, callTimeoutMs: 60_000, ...options.limits },
   });
   t.teardown(async () => {
     await transport.stop();
@@ -105,6 +113,7 @@ export async function startMember(t: ExecutionContext, id: string, options: Memb
     handler,
     told,
     logged,
+    clock,
     stopServer: () => server.forceShutdown(),
     async startServer() {
       ({ server, port } = await start(port));
