@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { NodeRole, TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Manager } from "../../src/manager/manager.js";
 import { admit, agentIdentity, LONG_LIVED } from "../manager/admitted-nodes.js";
@@ -36,6 +37,7 @@ async function startCluster(t: ExecutionContext): Promise<Cluster> {
   });
   await manager.start();
   t.teardown(() => manager.stop());
+  await until("the manager leads", () => manager.isLeading);
   await admit(manager.store, id("n2"), NodeRole.WORKER);
   const credentials = agentIdentity(manager.store, id("n2")).channelCredentials();
   const agents = [

@@ -90,7 +90,8 @@ class Place {
       ...["--listen-control-api", this.socket],
       ...this.seat.flags,
       ...["--listen-remote-api", "127.0.0.1:0"],
-      ...["--tick-ms", "30"],
+      // The election timeout of six seconds outlasts a process that a busy machine holds up.
+      ...["--tick-ms", "30", "--election-ticks", "200"],
       ...more,
     ]);
   }
@@ -130,8 +131,11 @@ test("a manager joins with --join, restarts without it, and exits with status 3 
   await joined.stop("SIGKILL");
   const again = second.run();
   await again.ready;
-  const { services } = await second.call(ControlService.listServices, { filters: undefined });
-  t.is(services.length, 1);
+  // A killed member may learn only from the leader that its last entry was committed.
+  await until("the service is listed", async () => {
+    const { services } = await second.call(ControlService.listServices, { filters: undefined });
+    return services.length === 1;
+  });
   t.is(statSync(join(second.dir, "state", "raft")).mode & 0o777, 0o700);
   await first.update(async () => {
     const { node } = await first.call(ControlService.getNode, { nodeId: second.seat.nodeId });

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Client } from "@grpc/grpc-js";
+import type { Client, ServiceError } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Network, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -69,7 +69,11 @@ export class TestCluster {
     const cluster = new TestCluster(options);
     t.teardown(() => cluster.stop());
     await cluster.manager.start();
+    // On a busy machine the start stops waiting for the first term, which creates the cluster.
+    await cluster.until("the manager leads", () => cluster.manager.isLeading);
     for (let i = 1; i <= nodes; i++) await cluster.join(i);
+    // The first writes of the reconcilers change the versions of the cluster and its nodes.
+    await cluster.manager.idle();
     return cluster;
   }
 
@@ -110,16 +114,18 @@ export class TestCluster {
   }
 
   async updateService(id: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<Service> {
-    // Wait for the reconcilers, because their writes change the service's version too.
-    await this.manager.idle();
-    const { service } = await this.call(ControlService.getService, { serviceId: id, insertDefaults: false });
-    const request = {
-      serviceId: id,
-      serviceVersion: service!.meta?.version,
-      spec: change(service!.spec!),
-      rollback: 0,
-    };
-    return (await this.call(ControlService.updateService, request)).service!;
+    // The writes of the reconcilers change the service's version too, and a report of an agent can cause one at any moment.
+    for (;;) {
+      await this.manager.idle();
+      const { service } = await this.call(ControlService.getService, { serviceId: id, insertDefaults: false });
+      const serviceVersion = service!.meta?.version;
+      const request = { serviceId: id, serviceVersion, spec: change(service!.spec!), rollback: 0 };
+      try {
+        return (await this.call(ControlService.updateService, request)).service!;
+      } catch (error) {
+        if ((error as ServiceError).details !== "update out of sequence") throw error;
+      }
+    }
   }
 
   service(id: string): Service | undefined {

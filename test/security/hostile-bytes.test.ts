@@ -1,5 +1,7 @@
 /** Tests connections that are slow, stall, or send no valid call: each is ended, and does not delay others. */
-import { connect as connectHttp2, constants } from "node:http2";
+
+import { once } from "node:events";
+import { type ClientHttp2Session, connect as connectHttp2, constants } from "node:http2";
 import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { Metadata } from "@grpc/grpc-js";
@@ -141,33 +143,37 @@ test("a connection without a certificate and without calls is closed before its 
   t.true(await serves(bed));
 });
 
-test("stalled streams are limited in number, and end with the connection's time limit", async (t) => {
-  const limits = { times: { anonymousMs: 1000 }, visitors: { anonymous: { streams: 4 } } };
-  const bed = await RemoteBed.start(t, limits);
+/** Opens a connection without a certificate, with four calls whose requests never end. */
+function stalledStreams(bed: RemoteBed): ClientHttp2Session {
   const session = connectHttp2(`https://127.0.0.1:${bed.port}`, { rejectUnauthorized: false });
   session.on("error", () => session.destroy());
-  // On a busy machine the time limit ends the session before the other client is served.
-  const closed = new Promise((resolve) => session.once("close", resolve));
-  const settings = await new Promise<{ maxConcurrentStreams?: number }>((resolve) =>
-    session.once("remoteSettings", resolve),
-  );
-  t.is(settings.maxConcurrentStreams, 4);
   const headers = {
     ":method": "POST",
     ":path": CAService.getRootCaCertificate.path,
     "content-type": "application/grpc",
     te: "trailers",
   };
-  const codes: number[] = [];
-  const open = () => {
+  for (let i = 0; i < 4; i++) {
     const stream = session.request(headers);
     stream.on("error", () => stream.close());
-    stream.once("close", () => codes.push(stream.rstCode ?? 0));
-    stream.write(Buffer.from([0, 0, 0, 0, 9, 1]));
-  };
-  for (let i = 0; i < 4; i++) open();
+    stream.resume().write(Buffer.from([0, 0, 0, 0, 9, 1]));
+  }
+  return session;
+}
+
+test("stalled streams are limited in number, and hold up no other client", async (t) => {
+  const bed = await RemoteBed.start(t, { visitors: { anonymous: { streams: 4 } } });
+  const session = stalledStreams(bed);
+  t.teardown(() => session.destroy());
+  const [settings] = await once(session, "remoteSettings");
+  t.is(settings.maxConcurrentStreams, 4);
   t.true(await serves(bed));
-  await closed;
+  t.deepEqual(bed.seen, []);
+});
+
+test("stalled streams end with the connection's time limit", async (t) => {
+  const bed = await RemoteBed.start(t, { times: { anonymousMs: 400 } });
+  await new Promise((resolve) => stalledStreams(bed).once("close", resolve));
   t.deepEqual(bed.seen, []);
   t.true(await serves(bed));
 });

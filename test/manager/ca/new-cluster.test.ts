@@ -8,10 +8,10 @@ import { firstManagerCertificate, newCluster } from "../../../src/manager/ca/new
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { parseJoinToken, rootDigest } from "../../../src/security/pki/join-token.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
-import { foreignRoot, OpenSsl, RSA } from "../../security/pki/openssl.js";
+import { AFTER_RUN_MS, foreignRoot, OpenSsl, RSA } from "../../security/pki/openssl.js";
 import { seededBytes } from "../manual-clock.js";
 
-const NOW_MS = Date.now() + 60_000;
+const NOW_MS = AFTER_RUN_MS;
 const DAY_MS = 86_400_000;
 const NODE_ID = "n".repeat(25);
 

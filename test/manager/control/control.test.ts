@@ -8,6 +8,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ownLoopbackAddress } from "../../loopback-address.js";
 import { nodeId, type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
@@ -206,7 +207,7 @@ test("services that are refused, each with its reason, and nothing is changed", 
 });
 
 test("the port that managers really listen on cannot be published", async (t) => {
-  const cluster = await TestCluster.start(t, 0, { remoteAddress: "127.0.0.1:24242", dataPathPort: 5789 });
+  const cluster = await TestCluster.start(t, 0, { remoteAddress: `${ownLoopbackAddress()}:24242`, dataPathPort: 5789 });
   const create = (...ports: object[]) => cluster.createService(processService("bad", 1, { endpoint: { ports } }));
   await refusedAs(t, create(port(24_242)), INVALID_ARGUMENT, /^port 24242\/tcp is used by the cluster itself/);
   await refusedAs(t, create(port(5789, UDP)), INVALID_ARGUMENT, /^port 5789\/udp is used by the cluster itself/);

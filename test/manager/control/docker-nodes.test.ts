@@ -107,6 +107,7 @@ test("a manager's identity that never registers stands in no feature's way, and 
   const [task] = await cluster.untilRunning(id, 1);
   cluster.agents[0]!.stop();
   await cluster.call(ControlService.removeTask, { taskId: task!.id });
+  await cluster.manager.idle();
   const desired = cluster.tasks(id).map(({ desiredState }) => desiredState);
   t.deepEqual(new Set(desired), new Set([TaskState.SHUTDOWN, TaskState.READY]));
 });

@@ -69,8 +69,9 @@ test("agents that know no assignments are told all tasks of their node, over aga
       .map(({ id }) => id)
       .sort();
   await cluster.until("it is told of its two", () => told.at(-1)?.length === 2);
-  t.deepEqual(told.at(-1), own());
+  const [before, ids] = [told.length, own()];
+  t.deepEqual(told.at(-1), ids);
   await cluster.call(ControlService.removeService, { serviceId: web.id });
-  await cluster.until("they are to end, and they are told of still", () => told.length >= 3);
-  t.deepEqual(told.at(-1), own());
+  await cluster.until("they are to end, and they are told of still", () => told.length > before);
+  t.deepEqual(told[before], ids);
 });

@@ -30,6 +30,7 @@ class TestLink {
   answer: (() => Partial<ObserveResult>) | undefined;
   /** The number of questions about traffic that it has got. */
   trafficQueries = 0;
+  observeQueries = 0;
   readonly #traffic: Partial<TrafficReport> | undefined;
 
   /** @param traffic its answer about traffic; without one it is the agent of an earlier release */
@@ -96,7 +97,9 @@ class TestLink {
         $case: "traffic",
         value: TrafficReport.fromPartial({ requestId: message.value.requestId, ...this.#traffic }),
       });
-    } else if (message?.$case === "observe" && this.answer) {
+    } else if (message?.$case === "observe") {
+      this.observeQueries++;
+      if (!this.answer) return;
       const { requestId } = message.value;
       this.send({ $case: "observed", value: ObserveResult.fromPartial({ requestId, ...this.answer() }) });
     }
@@ -184,14 +187,28 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
   const links = [1, 2, 3].map((number) => new TestLink(t, cluster, number));
   links[0]!.answer = () => ({ loadBalancer: "ipvs", items: [{ kind: "link", key: "vxlan0" } as never] });
   links[1]!.answer = () => ({ error: "no permission" });
-  links[2]!.subscribe(net.id);
-  const probe = rowOf(tasks.get(nodeId(3))!, net.id);
-  links[2]!.publish(probe);
-  await cluster.until("the third link stands", () => links[2]!.applied.has(`${probe.id}@1`));
-  const asked = cluster.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" });
-  // The third node never answers, so advance the clock until its request times out.
-  const passing = setInterval(() => cluster.clock.advance(1000), 20);
-  const { nodes } = await asked.finally(() => clearInterval(passing));
+  let revision = 0;
+  /** The acknowledgement of a row shows that the manager has read what the link sent before it. */
+  const allAreRead = async () => {
+    revision++;
+    for (const link of links) {
+      const row = rowOf(tasks.get(link.nodeId)!, net.id, { revision });
+      link.publish(row);
+      await cluster.until("its row is acknowledged", () => link.applied.has(`${row.id}@${revision}`));
+    }
+  };
+  /** The third node never answers, so the clock advances once the others have. */
+  const observe = async (passingMs: number, more: object = {}) => {
+    const before = links[0]!.observeQueries;
+    const asked = cluster.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "", ...more });
+    await cluster.until("all are asked", () => links.every(({ observeQueries }) => observeQueries > before));
+    await allAreRead();
+    cluster.clock.advance(passingMs);
+    return (await asked).nodes;
+  };
+  for (const link of links) link.subscribe(net.id);
+  await allAreRead();
+  const nodes = await observe(5000);
   t.deepEqual(
     nodes.map(({ hostname, error, result }) => [hostname, error, result?.loadBalancer]),
     [
@@ -202,16 +219,7 @@ test("the inspector returns each node's kernel state, or the reason why it is mi
     ],
   );
   t.is(nodes[0]?.result?.items[0]?.key, "vxlan0");
-
-  const limited = cluster.call(InspectorService.observe, {
-    requestId: 0,
-    networkId: "",
-    serviceId: "",
-    timeoutMs: 700,
-  });
-  const passingAgain = setInterval(() => cluster.clock.advance(100), 20);
-  const again = await limited.finally(() => clearInterval(passingAgain));
-  t.is(again.nodes[2]?.error, "no response within 700 ms");
+  t.is((await observe(700, { timeoutMs: 700 }))[2]?.error, "no response within 700 ms");
 });
 
 test("the inspector sums the traffic of nodes, names those that report none, and reuses its answer", async (t) => {

@@ -228,7 +228,7 @@ test("a following reader gets new tasks and node outages, and disconnecting ends
   await cluster.until("it is told", () => reading.notices.some((text) => /host1 .* went down: logs of web/.test(text)));
   third.listen();
   await cluster.until("it is asked again", () => third.heard.filter(({ close }) => !close).length === 2);
-  t.regex(reading.notices.at(-1)!, /host1 .* is available again/);
+  await cluster.until("it is told again", () => /host1 .* is available again/.test(reading.notices.at(-1)!));
 
   reading.call.cancel();
   await cluster.until("the nodes are told to stop", () => agents.every((agent) => agent.open.length === 0));

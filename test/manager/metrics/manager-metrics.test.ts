@@ -1,5 +1,6 @@
 /** The metrics of a manager with its orchestrator, allocator and reaper. */
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import {
   RestartPolicy_RestartCondition as RestartCondition,
@@ -87,7 +88,7 @@ test("a node's series follow its state, and end with it", async (t) => {
   const ready = `tswarm_node_ready{node="host2",node_id="${nodeId(2)}"}`;
   t.is((await scrape(cluster)).get(ready), 1);
   await cluster.pass(60_000, cluster.agents.slice(0, 1));
-  t.is((await scrape(cluster)).get(ready), 0);
+  await until("the node is not ready", async () => (await scrape(cluster)).get(ready) === 0);
   await cluster.call(ControlService.removeNode, { nodeId: nodeId(2), force: true });
   t.deepEqual(
     [...(await scrape(cluster)).keys()].filter((series) => series.includes("host2")),

@@ -4,10 +4,9 @@ import { CertificateError, type CertificateFault } from "../../../src/security/p
 import { checkNewRoot, haveSameKey } from "../../../src/security/pki/new-root.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
-import { type ForeignRootOptions, foreignRoot, OpenSsl, P256, P384, P521, RSA } from "./openssl.js";
+import { AFTER_RUN_MS, type ForeignRootOptions, foreignRoot, OpenSsl, P256, P384, P521, RSA } from "./openssl.js";
 
-/** A time slightly in the future, because openssl's certificates are valid only from the moment of their creation. */
-const NOW = Date.now() + 600_000;
+const NOW = AFTER_RUN_MS;
 const DAY_MS = 86_400_000;
 
 for (const [name, key] of Object.entries({ P256, P384, P521, RSA })) {

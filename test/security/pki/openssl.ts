@@ -7,6 +7,12 @@ import type { ExecutionContext } from "ava";
 
 const TIMEOUT_MS = 60_000;
 
+/**
+ * A time at which the certificates that openssl makes during the run are valid, however long a test waits for its turn. Our own begin an hour before
+ * the time that they are made for, so openssl accepts them.
+ */
+export const AFTER_RUN_MS = Date.now() + 50 * 60_000;
+
 export class OpenSsl {
   readonly folder = mkdtempSync(join(tmpdir(), "tswarm-openssl-"));
 

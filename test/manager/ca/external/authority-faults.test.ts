@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../../../src/collections/get-or-add.js";
 import { freshRoot, type SigningResult } from "../../../../src/manager/ca/cluster-root.js";
 import { ExternalAuthority } from "../../../../src/manager/ca/external/external-authority.js";
 import { checkChain } from "../../../../src/security/pki/chain.js";
@@ -50,6 +51,9 @@ function signed(asked: Asked, more: Partial<Parameters<typeof issueCertificate>[
 
 const good: Behaviour = (asked, response) => answer(response, signed(asked));
 
+/** The servers' certificate for each root, which takes four runs of openssl. */
+const serverCertificates = new Map<typeof root, typeof root>();
+
 /** A fixture with scripted external CAs for the root, which are asked in order. */
 class Bed {
   readonly clock = new ManualClock(Date.now());
@@ -61,7 +65,8 @@ class Bed {
   static async start(t: ExecutionContext, behaviours: readonly Behaviour[], serverRoot = root): Promise<Bed> {
     const bed = new Bed();
     t.teardown(() => bed.#stop());
-    const { certificatePem: cert, keyPem: key } = serverCertificate(new OpenSsl(t), serverRoot, "stub");
+    const make = () => serverCertificate(new OpenSsl(t), serverRoot, "stub");
+    const { certificatePem: cert, keyPem: key } = getOrAdd(serverCertificates, serverRoot, make);
     for (const behaviour of behaviours) {
       const server = createServer({ cert, key }, (call, response) => bed.#answer(behaviour, call, response));
       bed.#servers.push(server);

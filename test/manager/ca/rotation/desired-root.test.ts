@@ -10,10 +10,9 @@ import { hasSigned } from "../../../../src/security/pki/chain.js";
 import { parseCertificatePem } from "../../../../src/security/pki/parse-certificate.js";
 import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../../src/security/pki/root-ca.js";
-import { foreignRoot, OpenSsl } from "../../../security/pki/openssl.js";
+import { AFTER_RUN_MS, foreignRoot, OpenSsl } from "../../../security/pki/openssl.js";
 
-// Ahead of the real time, because roots that openssl creates during the test are valid only from their creation.
-const NOW_MS = Date.now() + 60_000;
+const NOW_MS = AFTER_RUN_MS;
 const DAY_MS = 86_400_000;
 const NONE = Buffer.alloc(0);
 const present = makeRootCa(NOW_MS);
