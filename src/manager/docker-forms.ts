@@ -10,6 +10,7 @@ import type { Store } from "../store/store.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Selector } from "../store/watch-hub.js";
 import { dockerManagers, isDockerManager } from "./docker-support.js";
+import { replacesForRoutes } from "./ingress/route-claims.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import { DirtyCheck } from "./orchestrator/dirty.js";
 import { isJob, specOf } from "./orchestrator/new-task.js";
@@ -60,7 +61,7 @@ export class DockerForms implements Reconciler {
   async #rewrite(serviceId: string): Promise<void> {
     const service = this.#store.view((read) => read.get("service", serviceId));
     if (!service || isJob(service)) return;
-    const check = new DirtyCheck(service);
+    const check = this.#store.view((read) => new DirtyCheck(service, replacesForRoutes(read, service)));
     const tasks = this.#store.view((read) => read.find("task", "service", serviceId));
     await this.#store.batch(
       tasks.filter((task) => inFormOf(service, task) !== task),

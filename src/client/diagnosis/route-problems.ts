@@ -9,7 +9,7 @@ import {
   MAX_WEIGHT,
   parseHttpRouting,
 } from "../../model/http-routes.js";
-import { askedTarget } from "../../model/http-targets.js";
+import { taskTarget } from "../../model/http-targets.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
@@ -103,7 +103,7 @@ function inactiveCause(
     return { cause: summary, command: isScalable ? tsctl("service scale", `${name}=1`) : tsctl("service ps", name) };
   }
   // The leader's count may be a moment older than the tasks, and an update a moment away.
-  if (running.some(askedTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;
+  if (running.some(taskTarget) || nowMs - timestampMs(service.meta?.updatedAt) < UPDATE_GRACE_MS) return undefined;
   return { cause: "its tasks were started before it had a route", command: tsctl("service update --force", name) };
 }
 

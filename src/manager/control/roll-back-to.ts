@@ -13,7 +13,7 @@ import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkServiceUnderDocker } from "../docker-support.js";
 import { checkRoutes } from "../ingress/route-checks.js";
-import { queueClaims } from "../ingress/route-claims.js";
+import { queueClaims, replacesForRoutes } from "../ingress/route-claims.js";
 import { checkReadOnlySocket } from "../manager-support.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { nextJobStatus } from "../orchestrator/new-task.js";
@@ -78,7 +78,8 @@ function restoredSpec(read: StoreReader, service: Service, kept: ServiceSpec): S
 }
 
 function keptTasks(read: StoreReader, service: Service, spec: ServiceSpec): number {
-  const check = new DirtyCheck({ ...service, spec, specVersion: undefined });
+  const changed = { ...service, spec, specVersion: undefined };
+  const check = new DirtyCheck(changed, replacesForRoutes(read, changed));
   return read
     .find("task", "service", service.id)
     .filter((task) => task.desiredState <= TaskState.RUNNING && !check.isDirty(task, undefined)).length;

@@ -14,6 +14,7 @@ import { runtimeName } from "../../model/workload.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { taskRemoval } from "../history/task-events.js";
+import { replacesForRoutes } from "../ingress/route-claims.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { redactTask } from "../registry-credentials.js";
@@ -81,7 +82,7 @@ function upToDateCheck(read: StoreReader): (task: Task) => boolean {
     if (!service) return false;
     const iteration = iterationOf(service);
     if (iteration !== undefined) return (task.jobIteration?.index ?? 0) === iteration;
-    const check = getOrAdd(checks, service, () => new DirtyCheck(service));
+    const check = getOrAdd(checks, service, () => new DirtyCheck(service, replacesForRoutes(read, service)));
     return !check.isDirty(task, read.get("node", task.nodeId));
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Records in which order services came to a route or a host that several of them claim. A rollback is never refused, so it can claim a route that another
- * service has taken meanwhile, and the versions of the two do not tell which came first.
+ * service has taken meanwhile, and the versions of the two do not tell which came first. It also records which services were given their port by this release.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
@@ -10,6 +10,7 @@ import {
   hasSameHttpLabels,
   serviceRouting,
 } from "../../model/http-routes.js";
+import { isSameTarget } from "../../model/http-targets.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
 
@@ -17,6 +18,7 @@ interface LaterClaims {
   readonly serviceId: string;
   /** The service's place in the queue of each claim in which it was not the first, from 1. */
   readonly places: readonly (readonly [claim: string, place: number])[];
+  readonly isRetargeted: boolean;
 }
 
 const AS_JSON: Codec<LaterClaims> = {
@@ -81,12 +83,26 @@ export function queueClaims(
       places.set(claim, Math.max(places.get(claim) ?? 0, other.placeOf(claim) + 1));
     }
   }
-  if (places.size === 0) {
+  const isRetargeted = routing !== undefined && replacesForRoutes(tx, service, before);
+  if (places.size === 0 && !isRetargeted) {
     forgetClaims(tx, service.id);
     return;
   }
   addExtension(tx, LATER_CLAIMS.kind);
-  LATER_CLAIMS.put(tx, { serviceId: service.id, places: [...places] });
+  LATER_CLAIMS.put(tx, { serviceId: service.id, places: [...places], isRetargeted });
+}
+
+/**
+ * Whether the tasks of a service are replaced when they lack its HTTP port. That takes a change of the port or the protocol which this release has written,
+ * or is about to write: labels that an earlier release has stored must not make the upgrade restart tasks.
+ */
+export function replacesForRoutes(
+  read: StoreReader,
+  { id, spec }: Pick<Service, "id" | "spec">,
+  stored = read.get("service", id),
+): boolean {
+  if (stored && !isSameTarget(serviceRouting(spec)?.target, serviceRouting(stored.spec)?.target)) return true;
+  return LATER_CLAIMS.get(read, id)?.isRetargeted === true;
 }
 
 export function forgetClaims(tx: RecordWriter, serviceId: string): void {

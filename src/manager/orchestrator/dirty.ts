@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/http-routes.js";
@@ -22,10 +23,13 @@ export class DirtyCheck {
   readonly #service: Service;
   readonly #spec: TaskSpec;
   readonly #constraints: readonly Constraint[];
+  readonly #target: HttpTarget | undefined;
   readonly #specs = new Map<TaskSpec | undefined, Difference>();
   readonly #endpoints = new Map<EndpointSpec | undefined, boolean>();
 
-  constructor(service: Service) {
+  /** @param replacesForRoutes whether a task that lacks the service's HTTP port differs: see ingress/route-claims.ts */
+  constructor(service: Service, replacesForRoutes = false) {
+    this.#target = replacesForRoutes ? serviceRouting(service.spec)?.target : undefined;
     this.#service = service;
     this.#spec = specOf(service);
     this.#constraints = parseConstraints(this.#spec.placement?.constraints ?? []);
@@ -39,7 +43,7 @@ export class DirtyCheck {
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
-    if (lacksTarget(task, serviceRouting(this.#service.spec)?.target)) return true;
+    if (lacksTarget(task, this.#target)) return true;
     if (!publishesAlike(publishingOf(task), this.#service.spec)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.

@@ -161,7 +161,8 @@ export class ServiceReconciler {
       drainTimeoutMs: drainTimeoutMs(service.spec),
       volumes: cluster.volumesOf?.(service),
     };
-    const rules = new ServiceRules(service, (id) => view.node(id), this.#rules, view.network);
+    const forRoutes = cluster.replacesForRoutes?.(service);
+    const rules = new ServiceRules(service, (id) => view.node(id), this.#rules, view.network, forRoutes);
     this.#rules = rules;
     const timers: ServiceTimer[] = [];
     yield* this.#updateTallies(keys, rules, view, timers);

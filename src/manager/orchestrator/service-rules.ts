@@ -39,6 +39,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
     nodeOf: (id: string) => Node | undefined,
     before?: ServiceRules,
     networkOf: (id: string) => Network | undefined = () => undefined,
+    replacesForRoutes = false,
   ) {
     this.#networkOf = networkOf;
     this.service = service;
@@ -48,7 +49,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
     this.iteration = iterationOf(service);
     this.goal = this.iteration === undefined ? TaskState.RUNNING : TaskState.COMPLETE;
     const isSame = before?.service.spec === service.spec && before?.service.specVersion === service.specVersion;
-    this.#check = before && isSame ? before.#check : new DirtyCheck(service);
+    this.#check = before && isSame ? before.#check : new DirtyCheck(service, replacesForRoutes);
     this.#constraints = before && isSame ? before.#constraints : parse(service);
     this.#nodeOf = nodeOf;
   }

@@ -3,6 +3,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isDockerManager } from "../docker-support.js";
+import { replacesForRoutes } from "../ingress/route-claims.js";
 import { isHeldBack } from "../pre-start/task-source.js";
 import { specDependencies } from "../task-references.js";
 import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
@@ -19,6 +20,7 @@ export interface ServiceStoreView extends ClusterContext {
   volumesOf?(service: Service): SlotVolumes | undefined;
   /** Whether the service's specification waits for its pre-start steps. */
   isHeldBack?(service: Service): boolean;
+  replacesForRoutes?(service: Service): boolean;
 }
 
 /** SwarmKit's default for the number of tasks that a slot keeps. */
@@ -39,6 +41,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number): Ser
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
     volumesOf: (service) => slotVolumes(service, view),
     isHeldBack: (service) => view((read) => isHeldBack(read, service)),
+    replacesForRoutes: (service) => view((read) => replacesForRoutes(read, service)),
   };
 }
 

@@ -27,6 +27,7 @@ import type { CauseOf } from "../history/authors.js";
 import { recordEvent } from "../history/recorder.js";
 import { serviceRebalance } from "../history/service-events.js";
 import { withKnownImages } from "../images/resolution-plan.js";
+import { replacesForRoutes } from "../ingress/route-claims.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
 import { withKnownCredentials } from "../registry-credentials.js";
@@ -167,10 +168,11 @@ export class Planner {
   /** The tasks that the new specification replaces. A job runs anew, so none of its tasks stays. */
   #outdated(service: Service, spec: ServiceSpec, tasks: readonly Task[]): readonly Task[] {
     if (isJob(service)) return tasks;
-    const check = new DirtyCheck({ ...service, spec, specVersion: undefined });
-    return this.#options.store.view((read) =>
-      tasks.filter((task) => check.isDirty(task, read.get("node", task.nodeId))),
-    );
+    const changed = { ...service, spec, specVersion: undefined };
+    return this.#options.store.view((read) => {
+      const check = new DirtyCheck(changed, replacesForRoutes(read, changed));
+      return tasks.filter((task) => check.isDirty(task, read.get("node", task.nodeId)));
+    });
   }
 }
 

@@ -190,6 +190,24 @@ test("the first route and another port replace the tasks; hosts, weights and the
   t.notRegex(Object.keys(job.annotations!.labels).join(), /tswarm.http/, "a pre-start step is not routed");
 });
 
+test("routes that an earlier release has stored replace no task, until they get another port", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const { id } = await cluster.createService(processService("web", 1, { update: { monitor: { seconds: 0 } } }));
+  await cluster.untilRunning(id, 1);
+  const taskIds = () => cluster.tasks(id).map((task) => task.id);
+  const before = taskIds();
+  await cluster.manager.store.update((tx) => {
+    const { spec, meta, ...rest } = tx.get("service", id)!;
+    const labelled = { ...spec!, annotations: { ...spec!.annotations!, labels: labelsOf({}) } };
+    tx.update("service", { ...rest, meta, spec: labelled, specVersion: meta!.version });
+  });
+  await relabel(cluster, id, { host: "b.test" });
+  await cluster.manager.idle();
+  t.deepEqual([taskIds(), cluster.service(id)!.updateStatus], [before, undefined]);
+  await relabel(cluster, id, { port: "81" });
+  await cluster.until("a task has the port", () => cluster.running(id).some((task) => taskTarget(task)?.port === 81));
+});
+
 test("a routed task waits for an address of the ingress network, and for a node that knows routes", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   await cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
