@@ -6,6 +6,7 @@ import type { KeyObject } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { createSecureContext } from "node:tls";
+import { CertificateError } from "../../../security/pki/certificate-error.js";
 import { requestForHost } from "../../../security/pki/csr.js";
 import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
 import type { Clock } from "../../../store/clock.js";
@@ -25,6 +26,8 @@ export interface AcmeClientOptions {
   readonly directory: string;
   /** The roots of the CA's own TLS, in PEM; empty for the system's. */
   readonly rootsPem: string;
+  /** That of tswarm, by which a CA tells faulty clients apart; empty when it is not known. */
+  readonly version: string;
   readonly lookUp: LookUp;
   readonly clock: Clock;
 }
@@ -168,10 +171,12 @@ export class AcmeClient {
   }
 
   async #exchange(url: string, request: Request): Promise<AcmeAnswer> {
-    const { directory, rootsPem, lookUp, clock } = this.options;
+    const { directory, rootsPem, version, lookUp, clock } = this.options;
     this.#agent ??= agentFor(rootsPem);
+    const product = /^[\w.+~-]{1,40}$/.test(version) ? `tswarm/${version}` : "tswarm";
+    const headers = { ...request.headers, "user-agent": `${product} Node.js/${process.versions.node}` };
     const limits = { timeoutMs: TIMEOUT_MS, maxBytes: MAX_ANSWER_BYTES };
-    const answer = await httpRequest({ ...request, ...limits, url: new URL(url), agent: this.#agent, lookUp });
+    const answer = await httpRequest({ ...request, ...limits, headers, url: new URL(url), agent: this.#agent, lookUp });
     return new AcmeAnswer(answer, new URL(directory).origin, clock.now());
   }
 }
@@ -180,10 +185,16 @@ type Request = Pick<HttpRequest, "method" | "headers" | "body" | "signal">;
 
 /** Returns the name of a certificate in RFC 9773 section 4.1; undefined for one that has none. */
 export function certificateId(chain: string): string | undefined {
-  const { authorityKeyId, serialNumber } = parseCertificatePem(chain);
-  // The serial number is the content of a DER INTEGER, which has a zero before a set top bit.
-  const serial = Buffer.from(serialNumber.replace(/^[89a-f]/, "00$&"), "hex");
-  return authorityKeyId && `${authorityKeyId.toString("base64url")}.${serial.toString("base64url")}`;
+  try {
+    const { authorityKeyId, serialNumber } = parseCertificatePem(chain);
+    // The serial number is the content of a DER INTEGER, which has a zero before a set top bit.
+    const serial = Buffer.from(serialNumber.replace(/^[89a-f]/, "00$&"), "hex");
+    return authorityKeyId && `${authorityKeyId.toString("base64url")}.${serial.toString("base64url")}`;
+  } catch (error) {
+    // This parser is stricter than OpenSSL's, which has accepted the chain. The certificate must be renewed all the same.
+    if (error instanceof CertificateError) return undefined;
+    throw error;
+  }
 }
 
 /** Without a bundle of the system, the roots are those of Node.js. */

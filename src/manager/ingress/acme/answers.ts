@@ -11,6 +11,9 @@ export interface AcmeErrorFacts {
   readonly isValidation?: boolean;
 }
 
+/** An error within an order or a challenge has a type, but no status. */
+const TEMPORARY_TYPES: readonly string[] = ["rateLimited", "badNonce", "serverInternal"];
+
 /** The CA has refused something, or has answered in a way that cannot be used. The message is the CA's text, as it came. */
 export class AcmeError extends Error {
   override readonly name = "AcmeError";
@@ -23,8 +26,8 @@ export class AcmeError extends Error {
 
   /** Whether the same request may succeed later. */
   get isTemporary(): boolean {
-    const { status = 0, type } = this.facts;
-    return status >= 500 || status === 429 || type === "rateLimited" || type === "badNonce";
+    const { status = 0, type = "" } = this.facts;
+    return status >= 500 || status === 429 || TEMPORARY_TYPES.includes(type);
   }
 }
 
@@ -141,7 +144,7 @@ export class AcmeAnswer {
   renewalWindow(): RenewalWindow {
     const { start, end } = fieldsOf(this.#fields.suggestedWindow);
     const [startMs, endMs] = [Date.parse(textOf(start)), Date.parse(textOf(end))];
-    if (!(startMs <= endMs)) throw new AcmeError("it suggests no valid time for the renewal");
+    if (!(startMs < endMs)) throw new AcmeError("it suggests no valid time for the renewal");
     return { startMs, endMs, retryAfterMs: this.retryAfterMs };
   }
 

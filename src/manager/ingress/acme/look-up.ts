@@ -24,20 +24,22 @@ export interface NameSources {
   readonly hostsFile?: string;
   /** By default those of /etc/resolv.conf. */
   readonly nameServers?: readonly string[];
+  /** How long a server has for its first answer. */
+  readonly timeoutMs?: number;
 }
 
-const QUERY_LIMITS = { timeout: 2000, tries: 2 };
+const QUERY_TIMEOUT_MS = 2000;
 const ABSENT: readonly string[] = ["ENOTFOUND", "ENODATA"];
 /** Debian gives a host's own name this address in /etc/hosts. It says nothing about where others find the name. */
 const OWN_NAME_ADDRESS = "127.0.1.1";
 
 /** Both files are read for each name, so that a correction takes effect at once. */
-export function lookUpIn({ hostsFile = "/etc/hosts", nameServers }: NameSources = {}): LookUp {
+export function lookUpIn({ hostsFile = "/etc/hosts", ...servers }: NameSources = {}): LookUp {
   return async (host, signal) => {
     const listed = addressesInHosts(await readFile(hostsFile, "utf8").catch(() => ""), host);
     if (listed.some((address) => address !== OWN_NAME_ADDRESS)) return listed;
     try {
-      return await query(host, nameServers, signal);
+      return await query(host, servers, signal);
     } catch (error) {
       if (listed.length > 0 && error instanceof LookUpError) return listed;
       throw error;
@@ -54,10 +56,11 @@ export function addressesInHosts(text: string, host: string): readonly string[] 
   return [...new Set(addresses)].sort((a, b) => isIP(a) - isIP(b));
 }
 
-async function query(host: string, servers: NameSources["nameServers"], signal: AbortSignal): Promise<string[]> {
+async function query(host: string, sources: NameSources, signal: AbortSignal): Promise<string[]> {
+  const { nameServers, timeoutMs = QUERY_TIMEOUT_MS } = sources;
   signal.throwIfAborted();
-  const resolver = new Resolver(QUERY_LIMITS);
-  if (servers) resolver.setServers(servers);
+  const resolver = new Resolver({ timeout: timeoutMs, tries: 2 });
+  if (nameServers) resolver.setServers(nameServers);
   const cancel = () => resolver.cancel();
   signal.addEventListener("abort", cancel);
   const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);

@@ -7,6 +7,9 @@ import { problemOf } from "./problems.js";
 
 type Explanation = readonly [cause: Cause, remedy: string];
 
+/** The type of the error for a certificate whose validity has not begun. */
+export const EARLY = "early";
+
 const OTHER_SOURCE = `set the label ${HTTP_CERTIFICATE_LABEL} to private or secret:NAME`;
 const ELSEWHERE: Explanation = [
   Cause.CERTIFICATE_POINTS_ELSEWHERE,
@@ -32,13 +35,15 @@ const REFUSALS: ReadonlyMap<string, Explanation> = new Map([
 export function refusalProblem(error: AcmeError): CertificateProblem {
   const { message, facts, isTemporary } = error;
   const { type = "", status, isValidation } = facts;
-  if (type === "rateLimited" || status === 429) {
+  // Let's Encrypt sheds load with the status 503 and the type of a rate limit.
+  if (status === 429 || (type === "rateLimited" && status !== 503)) {
     return problemOf(Cause.CERTIFICATE_RATE_LIMITED, `the CA's rate limit is reached: ${message}`);
   }
   if (type === "externalAccountRequired") {
     const text = "the CA needs an external account binding (EAB), which tswarm does not support";
     return problemOf(Cause.CERTIFICATE_REFUSED, text, `choose another CA with --acme-directory, or ${OTHER_SOURCE}`);
   }
+  if (type === EARLY) return problemOf(Cause.CERTIFICATE_OTHER, message, "correct the managers' clocks");
   if (isTemporary) return problemOf(Cause.CERTIFICATE_CA_UNREACHABLE, `the CA is not available: ${message}`);
   if (type === "") {
     const remedy = "check the URL that 'tsctl ingress enable --acme-directory' was given";

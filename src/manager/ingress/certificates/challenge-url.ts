@@ -21,6 +21,8 @@ export interface UrlTest {
   readonly isLenient: boolean;
   readonly lookUp: LookUp;
   readonly httpPort: number;
+  /** Of each request. */
+  readonly timeoutMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -30,7 +32,8 @@ export type Finding =
   | { readonly kind: "untested" }
   | { readonly kind: "closed" | "other"; readonly address: string; readonly detail: string };
 
-const LIMITS = { timeoutMs: 5000, maxBytes: 1024 };
+const TIMEOUT_MS = 5000;
+const MAX_ANSWER_BYTES = 1024;
 const MAX_ADDRESSES = 32;
 const MAX_REDIRECTS = 5;
 const MAX_NAMED_PROXIES = 3;
@@ -80,7 +83,9 @@ export function judge(
   return problemOf(Cause.CERTIFICATE_PORT_CLOSED, text, remedy);
 }
 
-async function fetchAt(address: string, { host, probe, lookUp, httpPort, signal }: UrlTest): Promise<Finding> {
+async function fetchAt(address: string, test: UrlTest): Promise<Finding> {
+  const { host, probe, lookUp, httpPort, timeoutMs = TIMEOUT_MS, signal } = test;
+  const limits = { timeoutMs, maxBytes: MAX_ANSWER_BYTES };
   const other = (detail: string): Finding => ({ kind: "other", address, detail: oneLine(detail, MAX_DETAIL_LENGTH) });
   const pinned: LookUp = async (name, ended) => (name === host ? [address] : lookUp(name, ended));
   let url = new URL(`http://${host}:${httpPort}/.well-known/acme-challenge/${probe.token}`);
@@ -88,7 +93,7 @@ async function fetchAt(address: string, { host, probe, lookUp, httpPort, signal 
     let answer: HttpAnswer;
     try {
       // A CA checks no certificate here either: the name may have none yet.
-      answer = await httpRequest({ ...LIMITS, url, lookUp: pinned, acceptsAnyCertificate: true, signal });
+      answer = await httpRequest({ ...limits, url, lookUp: pinned, acceptsAnyCertificate: true, signal });
     } catch (error) {
       if (!(error instanceof NoAnswerError)) throw error;
       if (redirects > 0) return other(`a redirect to ${url.origin}: ${error.message}`);

@@ -19,6 +19,7 @@ import { askAdvice } from "./renewal-advice.js";
 export interface HostJobsOptions extends Omit<Job, "signal"> {
   readonly directory: string;
   readonly rootsPem: string;
+  readonly version: string;
   readonly proxies: Proxies;
   readonly lookUp: LookUp;
   readonly httpPort: number;

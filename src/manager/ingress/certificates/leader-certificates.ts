@@ -49,6 +49,8 @@ export interface LeaderCertificatesOptions {
   readonly store: Store;
   /** The clock of this host, which decides the validity of certificates. */
   readonly clock: Clock;
+  /** The id of this manager's node. */
+  readonly nodeId: string;
   readonly proxies: Proxies;
   readonly log: Log;
   /** By default as this host resolves names. */
@@ -291,9 +293,10 @@ export class LeaderCertificates implements Certificates {
     const present = this.#jobs?.options;
     if (!settings.isEnabled || present?.directory !== directory || present.rootsPem !== rootsPem) this.#closeJobs();
     if (!settings.isEnabled) return undefined;
-    const { lookUp = lookUpIn(), httpPort = 80 } = this.#options;
+    const { store, nodeId, lookUp = lookUpIn(), httpPort = 80 } = this.#options;
+    const version = store.view((read) => read.get("node", nodeId))?.description?.engine?.engineVersion ?? "";
     const onProbe = () => this.#notify();
-    this.#jobs ??= new HostJobs({ ...this.#options, directory, rootsPem, lookUp, httpPort, onProbe });
+    this.#jobs ??= new HostJobs({ ...this.#options, directory, rootsPem, version, lookUp, httpPort, onProbe });
     return this.#jobs;
   }
 

@@ -3,6 +3,7 @@
  * is committed before the CA hears of it. So a leader that was deposed, and can commit nothing, starts no step that its successor does not know.
  */
 import type { CertificateOrder, CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
+import { utcText } from "../../../api/time.js";
 import { exponentialBackoffMs } from "../../../async/exponential-backoff.js";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
 import { newPrivateKey } from "../../../security/pki/new-key.js";
@@ -10,9 +11,9 @@ import { readServerBundle, type ServerBundle } from "../../../security/pki/serve
 import { BACKDATE_MS } from "../../../security/pki/sign-certificate.js";
 import type { Transaction } from "../../../store/transaction.js";
 import type { Account, AcmeClient } from "../acme/acme-client.js";
-import { AcmeError, type Order } from "../acme/answers.js";
+import { AcmeError, type Authorization, type Order } from "../acme/answers.js";
 import { keyAuthorization } from "../acme/signing.js";
-import { refusalProblem } from "./ca-problems.js";
+import { EARLY, refusalProblem } from "./ca-problems.js";
 import { failedEvent, obtainedEvent } from "./events.js";
 import { commit, type Job, pause } from "./job.js";
 import { DAY_MS, MINUTE_MS, nextFailure, withFinalization, withOrder } from "./limits.js";
@@ -34,12 +35,16 @@ const LAPSED = "lapsed";
 const POLLS = { firstMs: 100, maxMs: 5000 };
 /** After this time an order makes room for others, and is continued later. */
 const RUN_MS = 3 * MINUTE_MS;
+/** Let's Encrypt reads from replicas of its database, which may not have an order, an authorization or a certificate yet. */
+const NOT_FOUND_WAITS_MS: readonly number[] = [100, 1000, 3000];
 
 export class OrderRun {
   readonly #options: OrderOptions;
   readonly #job: Job;
   readonly #endMs: number;
   #polls = 0;
+  /** Whether the order is known to give no certificate. */
+  #isVoid = false;
   /** The requests that this run has made, and does not repeat while the CA is slow to show their effect. */
   readonly #done = new Set<"order" | "validate" | "finalize">();
 
@@ -77,8 +82,7 @@ export class OrderRun {
 
   /** @returns how long the CA wants to be left alone before the next step; undefined at the end */
   async #step(): Promise<number | undefined> {
-    const { client, account } = this.#options;
-    const order = await client.order(account, this.#order().url, this.#job.signal);
+    const order = await this.#readOrder();
     if (order.certificate !== undefined) {
       await this.#collect(order.certificate);
       return undefined;
@@ -86,15 +90,17 @@ export class OrderRun {
     if (order.status === "pending") return (await this.#authorize(order)) ?? order.retryAfterMs ?? 0;
     if (order.status === "ready") return (await this.#finalize(order)) ?? 0;
     if (order.status === "processing") return order.retryAfterMs ?? 0;
-    const { error } = await client.authorization(account, order.authorization, this.#job.signal);
+    this.#isVoid = true;
+    const { error } = await this.#readAuthorization(order);
     throw error ?? order.error ?? new AcmeError(`the order is ${order.status}`, { type: LAPSED });
   }
 
-  async #authorize({ authorization: url }: Order): Promise<number | undefined> {
+  async #authorize(order: Order): Promise<number | undefined> {
     const { client, account, untilReachable } = this.#options;
-    const { status, challenge, error, retryAfterMs } = await client.authorization(account, url, this.#job.signal);
+    const { status, challenge, error, retryAfterMs } = await this.#readAuthorization(order);
     if (status === "valid") return undefined;
     if (status !== "pending" && status !== "processing") {
+      this.#isVoid = true;
       throw error ?? new AcmeError(`the authorization is ${status}`, { type: LAPSED });
     }
     if (!challenge) throw new AcmeError("it offers no http-01 challenge", { type: "rejectedIdentifier" });
@@ -127,22 +133,46 @@ export class OrderRun {
     try {
       return await request();
     } catch (error) {
-      if (error instanceof AcmeError && !error.isTemporary && (await this.#hasHappened(step))) return undefined;
+      if (!(error instanceof AcmeError) || error.isTemporary) throw error;
+      // Let's Encrypt shows a challenge as pending while it validates it, and calls a second request a conflict.
+      if (error.facts.status === 409 || (await this.#hasHappened(step))) return undefined;
+      this.#isVoid = true;
       throw error;
     }
   }
 
   async #hasHappened(step: "validate" | "finalize"): Promise<boolean> {
+    const order = await this.#readOrder();
+    if (step === "finalize") return order.status === "processing" || order.status === "valid";
+    return (await this.#readAuthorization(order)).challenge?.status !== "pending";
+  }
+
+  #readOrder(): Promise<Order> {
     const { client, account } = this.#options;
-    const { status, authorization } = await client.order(account, this.#order().url, this.#job.signal);
-    if (step === "finalize") return status === "processing" || status === "valid";
-    return (await client.authorization(account, authorization, this.#job.signal)).challenge?.status !== "pending";
+    return this.#read(() => client.order(account, this.#order().url, this.#job.signal));
+  }
+
+  #readAuthorization({ authorization: url }: Order): Promise<Authorization> {
+    const { client, account } = this.#options;
+    return this.#read(() => client.authorization(account, url, this.#job.signal));
+  }
+
+  async #read<T>(request: () => Promise<T>): Promise<T> {
+    for (const waitMs of NOT_FOUND_WAITS_MS) {
+      try {
+        return await request();
+      } catch (error) {
+        if (!(error instanceof AcmeError) || error.facts.status !== 404) throw error;
+      }
+      await pause(this.#job, waitMs);
+    }
+    return request();
   }
 
   async #collect(url: string): Promise<void> {
     const { client, account, subject } = this.#options;
     const { store, clock, signal } = this.#job;
-    const chain = await client.download(account, url, signal);
+    const chain = await this.#read(() => client.download(account, url, signal));
     const { sealedKey } = this.#order();
     const keyPem = store.view((read) => unsealKey(read, sealedKey)).export({ type: "pkcs8", format: "pem" });
     const obtained = obtainedOf(
@@ -173,8 +203,12 @@ export class OrderRun {
     const hasLapsed = isForgotten || (!this.#done.has("order") && record?.order && (type === LAPSED || status === 404));
     const isExcused = hasLapsed && !record?.failure;
     const problem = refusalProblem(error);
-    const change = ({ order, failure }: CertificateRecord) => ({
-      order: order && error.isTemporary && nowMs < order.startedMs + DAY_MS ? order : undefined,
+    // Another order would give another certificate that the leader's clock refuses, and use up the week's.
+    const canGoOn = !this.#isVoid && (error.isTemporary || type === EARLY);
+    const change = ({ order, failure, finalizedMs }: CertificateRecord) => ({
+      order: order && canGoOn && nowMs < order.startedMs + DAY_MS ? order : undefined,
+      // Only certificates count against the limit. Otherwise an hour in which the CA cannot sign would hold the name for a week.
+      finalizedMs: this.#isVoid && order?.isFinalized ? finalizedMs.slice(0, -1) : finalizedMs,
       failure: isExcused
         ? { problem: undefined, count: 0, retryMs: nowMs }
         : nextFailure(failure, problem, nowMs, retryAfterMs),
@@ -211,8 +245,10 @@ export function checkedBundle(pem: string, host: string, nowMs: number): ServerB
     throw unusable(fault === "key-mismatch" ? "is for another key" : `cannot be served (${fault})`);
   }
   if (!bundle.names.includes(host)) throw unusable("is for another name");
-  if (!(bundle.notBeforeMs <= nowMs + BACKDATE_MS && nowMs < bundle.notAfterMs)) {
-    throw unusable("is not valid now, by the leader's clock");
+  if (!(nowMs < bundle.notAfterMs)) throw unusable("is not valid now, by the leader's clock");
+  if (!(bundle.notBeforeMs <= nowMs + BACKDATE_MS)) {
+    const text = `the new certificate is valid from ${utcText(bundle.notBeforeMs)}, which the leader's clock has not reached`;
+    throw new AcmeError(text, { type: EARLY });
   }
   return bundle;
 }

@@ -1,7 +1,6 @@
 /** Asks the CA when a certificate should be renewed (RFC 9773), as it says before it revokes one. */
 import { createHash } from "node:crypto";
 import type { ObtainedCertificate } from "../../../api/generated/tswarm/v1/certificates.js";
-import { CertificateError } from "../../../security/pki/certificate-error.js";
 import type { AcmeClient } from "../acme/acme-client.js";
 import { AcmeError, type RenewalWindow } from "../acme/answers.js";
 import { NoAnswerError } from "../acme/http-request.js";
@@ -21,13 +20,14 @@ export async function askAdvice(
   try {
     return adviceOf(obtained, await client.renewalWindow(obtained.chain, signal), clock.now());
   } catch (error) {
-    if (!(error instanceof AcmeError || error instanceof NoAnswerError || error instanceof CertificateError))
-      throw error;
+    if (!(error instanceof AcmeError || error instanceof NoAnswerError)) throw error;
     log.debug?.(`certificates: no renewal information: ${error.message}`);
     const { obtainedMs } = obtained;
-    const waitMs = Math.max(HOUR_MS, error instanceof AcmeError ? (error.facts.retryAfterMs ?? 0) : 0);
+    const askedMs = error instanceof AcmeError ? (error.facts.retryAfterMs ?? 0) : 0;
+    // RFC 9773 section 4.3.3 leaves a CA alone for longer when its error will last.
+    const waitMs = error instanceof NoAnswerError || error.isTemporary ? HOUR_MS : USUAL_PAUSE_MS;
     const suggestedMs = before?.obtainedMs === obtainedMs ? before.suggestedMs : undefined;
-    return { obtainedMs, suggestedMs, askMs: clock.now() + waitMs };
+    return { obtainedMs, suggestedMs, askMs: clock.now() + Math.min(Math.max(waitMs, askedMs), DAY_MS) };
   }
 }
 

@@ -5,7 +5,7 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
-import { Cluster, Secret, Service } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Cluster, Node, Secret, Service } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   type CertificateCause,
   type CertificateStatus,
@@ -116,7 +116,10 @@ export class Bed {
   static async create(t: ExecutionContext, options: BedOptions = {}): Promise<Bed> {
     const bed = new Bed(t, options);
     bed.store.record(historyRecorder((line) => t.fail(line)));
-    await bed.store.update((tx) => tx.create("cluster", Cluster.fromPartial({ id: "cluster" })));
+    await bed.store.update((tx) => {
+      tx.create("cluster", Cluster.fromPartial({ id: "cluster" }));
+      tx.create("node", Node.fromPartial({ id: "leader", description: { engine: { engineVersion: "0.9.1" } } }));
+    });
     await bed.configure({ isEnabled: true, email: "admin@shop.test", ...options.settings });
     return bed;
   }
@@ -134,7 +137,8 @@ export class Bed {
     };
     const proxies = { untilAnswered, addresses: () => (proxy ? [proxy.address] : []) };
     const log = (line: string) => void this.lines.push(line);
-    const leader = new LeaderCertificates({ store, clock: this.clock, proxies, log, lookUp, httpPort: proxy?.port });
+    const options = { store, clock: this.clock, nodeId: "leader", proxies, log, lookUp, httpPort: proxy?.port };
+    const leader = new LeaderCertificates(options);
     this.#leader = leader;
     this.#t.teardown(() => leader.stop());
     leader.start();

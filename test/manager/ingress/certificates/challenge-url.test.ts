@@ -14,6 +14,8 @@ import { serve } from "./bed.js";
 
 const HOST = "shop.test";
 const probe = { token: "token", answer: "token.secret" };
+/** The servers share a thread with other tests, which may compute for seconds. */
+const timeoutMs = 60_000;
 const { signal } = new AbortController();
 
 async function tested(t: ExecutionContext, answer: RequestListener) {
@@ -26,6 +28,7 @@ async function tested(t: ExecutionContext, answer: RequestListener) {
     isLenient: false,
     lookUp: async () => [address],
     httpPort,
+    timeoutMs,
     signal,
   });
 }
@@ -113,7 +116,7 @@ test("a name is looked up in the hosts file, and then at the name server, which 
     server.send(query, port, address);
   });
   await once(server.bind(0, "127.0.0.1"), "listening");
-  const lookUp = lookUpIn({ hostsFile, nameServers: [`127.0.0.1:${server.address().port}`] });
+  const lookUp = lookUpIn({ hostsFile, timeoutMs, nameServers: [`127.0.0.1:${server.address().port}`] });
   t.deepEqual(await lookUp(HOST, signal), ["10.0.0.1", "fd00::1"]);
   t.deepEqual(await lookUp("own.test", signal), ["127.0.1.1"]);
   await t.throwsAsync(lookUp("new.test", signal), {

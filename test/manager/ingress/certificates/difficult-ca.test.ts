@@ -1,5 +1,6 @@
 /** Tests what pebble 2.4 never does: rate limits, outages, renewal information and wrong answers. `test/https/orders.test.ts` has the real CA. */
-import { createPublicKey, type KeyObject } from "node:crypto";
+import { createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
 import { createServer } from "node:https";
 import { text } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
@@ -9,11 +10,12 @@ import { timestampMs } from "../../../../src/api/time.js";
 import { certificateId } from "../../../../src/manager/ingress/acme/acme-client.js";
 import { retryAfterMs } from "../../../../src/manager/ingress/acme/answers.js";
 import { DAY_MS, HOUR_MS } from "../../../../src/manager/ingress/certificates/limits.js";
+import { CERTIFICATES } from "../../../../src/manager/ingress/certificates/records.js";
 import { readCsr } from "../../../../src/security/pki/csr.js";
 import { newPrivateKey } from "../../../../src/security/pki/new-key.js";
 import { encodePem } from "../../../../src/security/pki/pem.js";
 import { issueServerCertificate } from "../../../../src/security/pki/server-certificate.js";
-import { Bed, close, listen } from "./bed.js";
+import { Bed, ChallengeServer, close, listen } from "./bed.js";
 import { certificateOf, ISSUER_PEM, NOW_MS, pemOf, ROOT } from "./made-certificates.js";
 
 const HOST = "shop.test";
@@ -33,6 +35,8 @@ class Ca {
   origin = "";
   readonly paths: string[] = [];
   readonly orders: Payload[] = [];
+  /** Those of the last POST. */
+  headers: IncomingHttpHeaders = {};
   key: KeyObject | undefined;
 
   get directory(): object {
@@ -74,6 +78,7 @@ async function leading(t: ExecutionContext, script: Script): Promise<{ readonly 
     const { payload: encoded = "" } = JSON.parse((await text(request).catch(() => "")) || "{}");
     const payload = JSON.parse(Buffer.from(encoded, "base64url").toString() || "{}");
     ca.paths.push(path);
+    if (request.method === "POST") ca.headers = request.headers;
     const { status = 200, headers, body = "" } = script[path]?.(ca, payload) ?? ca.answer(path, payload);
     response.writeHead(status, { "replay-nonce": "nonce", ...headers });
     response.end(typeof body === "string" ? body : JSON.stringify(body));
@@ -81,7 +86,7 @@ async function leading(t: ExecutionContext, script: Script): Promise<{ readonly 
   t.teardown(() => close(server));
   ca.origin = `https://ca.test:${await listen(server, "127.0.0.1")}`;
   const settings = { acmeDirectory: `${ca.origin}/dir`, acmeRoots: ROOT.certificatePem, skipsUrlTest: true };
-  const bed = await Bed.create(t, { settings, lookUp: async () => ["127.0.0.1"] });
+  const bed = await Bed.create(t, { settings, proxy: new ChallengeServer(), lookUp: async () => ["127.0.0.1"] });
   bed.lead();
   await bed.route(HOST);
   return { bed, ca };
@@ -95,6 +100,17 @@ const pending = (ca: Ca) => ({ body: ca.order("pending") });
 const offering = (ca: Ca, type: string, token: string) => ({
   body: { status: "pending", challenges: [{ type, token, status: "pending", url: `${ca.origin}/challenge` }] },
 });
+
+const recordOf = (bed: Bed) => bed.store.view((read) => CERTIFICATES.all(read))[0]!;
+const failedOrder = (type: string): Script => ({
+  order: (ca) => ca.key && { body: { ...ca.order("invalid"), error: refusal(500, type, "not signed").body } },
+});
+
+/** Lets the CA give this answer only to the first request. */
+function once(answer: Answer): Script[string] {
+  const answers = [answer];
+  return () => answers.pop();
+}
 
 const FAULTS: readonly (readonly [string, Script, Cause, RegExp])[] = [
   [
@@ -118,6 +134,18 @@ const FAULTS: readonly (readonly [string, Script, Cause, RegExp])[] = [
   ],
   ["a huge answer", { order: () => ({ body: "x".repeat(200_000) }) }, Cause.CERTIFICATE_OTHER, /too large$/],
   ["no nonce is good", { new: () => refusal(400, "badNonce", "stale") }, Cause.CERTIFICATE_CA_UNREACHABLE, /stale$/],
+  [
+    "too much load",
+    { new: () => refusal(503, "rateLimited", "Service busy") },
+    Cause.CERTIFICATE_CA_UNREACHABLE,
+    /^the CA is not available: Service busy$/,
+  ],
+  [
+    "a paused name",
+    { new: () => refusal(429, "rateLimited", `${"prevented ".repeat(20)}https://ca.test/?jwt=${"j".repeat(400)}`) },
+    Cause.CERTIFICATE_RATE_LIMITED,
+    /jwt=j{400}$/,
+  ],
   [
     "control characters",
     { new: () => refusal(403, "caa", `a\n\x1b[2J\u202eb${"c".repeat(9999)}`) },
@@ -197,6 +225,47 @@ for (const [what, delay] of Object.entries(DELAYS)) {
   });
 }
 
+const UNSIGNED: readonly (readonly [string, Script, Cause])[] = [
+  ["its own error", failedOrder("serverInternal"), Cause.CERTIFICATE_CA_UNREACHABLE],
+  ["a rate limit", failedOrder("rateLimited"), Cause.CERTIFICATE_RATE_LIMITED],
+  ["a CAA record", { finalize: () => refusal(403, "caa", "not signed") }, Cause.CERTIFICATE_REFUSED],
+];
+
+for (const [what, script, cause] of UNSIGNED) {
+  test.serial(`an order that the CA ends for ${what} is dropped, and counts as no certificate`, async (t) => {
+    const { bed } = await leading(t, script);
+    await bed.untilProblem(HOST, cause, /not signed$/);
+    t.like(recordOf(bed), { order: undefined, finalizedMs: [] });
+  });
+}
+
+test.serial("a leader whose clock is behind waits for its certificate, and orders no other", async (t) => {
+  const notBeforeMs = Date.now() + 3 * HOUR_MS;
+  const { bed, ca } = await leading(t, {
+    certificate: ({ key }) => ({ body: certificateOf({ key: key!, hosts: [HOST], notBeforeMs }) }),
+  });
+  const { problem } = await bed.untilProblem(HOST, Cause.CERTIFICATE_OTHER, /the leader's clock has not reached$/);
+  t.is(problem!.remedy, "correct the managers' clocks");
+  bed.clock.skip(3 * HOUR_MS);
+  await bed.untilServed(HOST);
+  t.deepEqual([ca.orders.length, recordOf(bed).finalizedMs.length], [1, 1]);
+});
+
+test.serial("neither a replica that lags nor a validation that is under way fails an order", async (t) => {
+  const notFound = refusal(404, "malformed", "not found");
+  const [order, authorization] = [once(notFound), once(notFound)];
+  const { bed, ca } = await leading(t, {
+    order: (ca, payload) => order(ca, payload) ?? (ca.paths.includes("challenge") ? undefined : pending(ca)),
+    authorization: (ca, payload) => authorization(ca, payload) ?? offering(ca, "http-01", "a".repeat(43)),
+    challenge: () => refusal(409, "conflict", "being validated"),
+    certificate: once(notFound),
+  });
+  await bed.untilServed(HOST);
+  t.deepEqual([ca.orders.length, bed.actions(HOST)], [1, ["issued"]]);
+  t.regex(ca.headers["user-agent"] ?? "", /^tswarm\/0\.9\.1 Node\.js\/\d/);
+  t.regex(ca.headers["content-length"] ?? "", /^\d+$/, "Let's Encrypt refuses a body in chunks");
+});
+
 test.serial(
   "a certificate is renewed early when the CA suggests it, and the order names it if the CA lets it",
   async (t) => {
@@ -220,6 +289,20 @@ test.serial(
     );
   },
 );
+
+test("a certificate's name has the bytes of its serial number, and one that only OpenSSL reads has none", (t) => {
+  const { raw, serialNumber } = new X509Certificate(ISSUER_PEM);
+  // The serial number follows the version.
+  const at = raw.indexOf(Buffer.from("a00302010202", "hex")) + 7;
+  t.true(raw.toString("hex", at, at + raw[at - 1]!).endsWith(serialNumber.toLowerCase()));
+  const serialOf = (start: string) => {
+    const der = Buffer.from(raw);
+    der.write(start, at, "hex");
+    const serial = certificateId(encodePem("CERTIFICATE", der))?.split(".")[1];
+    return serial && Buffer.from(serial, "base64url").toString("hex", 0, 2);
+  };
+  t.deepEqual(["0087", "0387", "7f00", "8700"].map(serialOf), ["0087", "0387", "7f00", undefined]);
+});
 
 test("Retry-After has seconds or a date, and a limit", (t) => {
   const headers = ["120", "Thu, 01 Jan 1970 00:01:00 GMT", "99999999999", "soon", undefined];
