@@ -16,6 +16,7 @@ import {
   ProxyReport,
 } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { AgentLinkService, AgentMessage, type ManagerMessage } from "../../src/api/generated/tswarm/v1/link.js";
+import { hasFeature } from "../../src/model/labels/node-labels.js";
 import { openChannel } from "../../src/rpc/client-call.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
@@ -29,6 +30,13 @@ import { Peer } from "./peer.js";
 import { execute, tsctl as tsctlOfPeer } from "./run.js";
 
 const ENABLE = ["ingress", "enable", "--email", "admin@example.com", "--acme-directory", "https://ca.invalid/dir"];
+
+/** A node that the store does not know the release of is neither chosen nor fit to be a manager of the ingress. */
+function untilDescribed(group: ManagerGroup, id: string): Promise<void> {
+  const knows = ({ manager }: ManagerHost) =>
+    hasFeature(manager.store.view((read) => read.get("node", id))?.description, "http-routes");
+  return group.until("the managers know the node's release", () => group.hosts.every(knows));
+}
 
 /** A node that confirms each config, or reports its problem instead. */
 class ProxyNode {
@@ -48,6 +56,7 @@ class ProxyNode {
     agent.more = { engine: THIS_RELEASE };
     group.agents.push(agent);
     await agent.start();
+    await untilDescribed(group, id);
 
     const node = new ProxyNode();
     const client = openChannel(grpcTarget(address), credentials, true);
@@ -241,6 +250,7 @@ test("a follower forwards the calls, and a read-only certificate may only read",
     agent.more = { engine: THIS_RELEASE };
     group.agents.push(agent);
     await agent.start();
+    await untilDescribed(group, nodeId);
   }
   const [follower] = await group.followers();
   const local = (...args: readonly string[]) => execute(args, { SWARM_SOCKET: follower!.socket });

@@ -78,6 +78,7 @@ test("whatever happens, a node has just the certificates of its config, and one 
     fc.record({ node: fc.nat(1), isChosen: fc.boolean(), messages: fc.nat(4) }),
     fc.record({ relinked: fc.nat(1) }),
   );
+  let largeConfigs = 0;
   forAll([fc.array(step, { maxLength: 40 })], (steps) => {
     const machine = linked("0", "1");
     const fresh = () => ({ revision: 0, held: new Set<string>() });
@@ -95,6 +96,7 @@ test("whatever happens, a node has just the certificates of its config, and one 
         const named = update.config.hosts.map(({ certificateId }) => certificateId);
         assert.ok(update.config.revision > node.revision && named.every((id) => node.held.has(id)));
         assert.deepEqual(named, isChosen ? wanted : []);
+        if (named.length > 2) largeConfigs++;
         nodes[number] = { revision: update.config.revision, held: new Set(named) };
       }
       return update !== undefined;
@@ -113,7 +115,7 @@ test("whatever happens, a node has just the certificates of its config, and one 
     while (receive(0, true) || receive(1, false));
     assert.deepEqual([[...nodes[0]!.held], [...nodes[1]!.held]], [wanted, []]);
   });
-  t.pass();
+  t.true(largeConfigs > 0, "some configs had more certificates than fit into a message");
 });
 
 test("a node is current when it has confirmed the last config, and owes an answer from its last sign of progress", (t) => {
