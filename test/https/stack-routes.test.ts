@@ -1,27 +1,13 @@
-/** Tests how `tsctl` deploys and shows HTTP routes, against a real manager. */
+/** Tests how `tsctl` deploys HTTP routes, against a real manager. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { routeTable } from "../../src/manager/ingress/route-table.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
-import { replacesTasks } from "../../src/stacks/deploy/service-change.js";
 import { execute } from "../cli/run.js";
 import { TestCluster } from "../manager/test-cluster.js";
-import { deployed, plan, shop } from "../stacks/deploy/shop.js";
+import { A, B, compose } from "../stacks/deploy/routed-compose.js";
 import { temporaryDirectory } from "../temporary-directory.js";
-
-type Values = Readonly<Record<string, string>>;
-
-/** Writes a Compose file whose services have these routes. */
-function compose(services: Readonly<Record<string, Values | undefined>>, more: object = {}): string {
-  const all = Object.entries(services).map(([name, values]) => {
-    const labels = Object.entries(values ? { port: "80", ...values } : {}).map(
-      ([key, text]) => `tswarm.http.${key}=${text}`,
-    );
-    return [name, { image: "a", deploy: { replicas: 0, labels } }];
-  });
-  return JSON.stringify({ services: Object.fromEntries(all), ...more });
-}
 
 async function start(t: ExecutionContext) {
   const cluster = await TestCluster.start(t, 0);
@@ -45,10 +31,8 @@ async function start(t: ExecutionContext) {
   const name = (id: string) => cluster.service(id)?.spec?.annotations?.name;
   const holders = () =>
     table().routes.map(({ host, shares }) => `${host} ${shares.map(({ serviceId }) => name(serviceId))}`);
-  return { cluster, folder, tsctl, deploy, table, holders };
+  return { cluster, folder, deploy, table, holders };
 }
-
-const [A, B] = [{ host: "a.test" }, { host: "b.test" }];
 
 test("one deployment swaps hosts, adds a canary or renames a service, but a route has one holder in the end", async (t) => {
   const { deploy, holders } = await start(t);
@@ -87,39 +71,4 @@ test("a certificate in a stack's secret is checked before the deployment, also w
   );
   t.is((await deployFor("a.test")).status, 0);
   t.deepEqual(table().sources.get("a.test"), { kind: "secret", name: "shop_tls.2" });
-});
-
-test("tsctl warns of routes that are not served, and shows hosts beside ports", async (t) => {
-  const { tsctl } = await start(t);
-  const flags = [
-    "--name",
-    "web",
-    "--replicas",
-    "0",
-    "--http-host",
-    "a.test,b.test",
-    "--http-port",
-    "80",
-    "--http-weight",
-    "0",
-  ];
-  const { stderr } = await tsctl("service", "create", "-d", ...flags, "--", "true");
-  t.regex(stderr, /while the ingress is off: .*\n.* service web: route a.test\/ sends no requests to any task: /);
-  t.regex((await tsctl("service", "ls")).stdout, /PORTS +HOSTS\n.* a.test \(\+1\)\n$/);
-  t.regex((await tsctl("service", "inspect", "--pretty", "web")).stdout, /HTTP routes:\n +Hosts:\s+a.test\s+b.test\n/);
-});
-
-test("a plan says which changes of routes replace tasks", (t) => {
-  const cases: readonly (readonly [Values | undefined, Values | undefined, boolean])[] = [
-    [undefined, A, true],
-    [A, { ...A, port: "81" }, true],
-    [A, { ...A, protocol: "h2c" }, true],
-    [{ ...A, protocol: "h2c" }, A, true],
-    [A, { ...B, protocol: "http", path: "/x", weight: "1", certificate: "none" }, false],
-    [{ ...A, protocol: "h2c" }, undefined, false],
-  ];
-  for (const [before, after, isReplaced] of cases) {
-    const [web] = plan(shop(compose({ web: after })), deployed(shop(compose({ web: before })))).services;
-    t.deepEqual([web!.action, replacesTasks(web!.changes)], ["update", isReplaced], JSON.stringify([before, after]));
-  }
 });

@@ -1,0 +1,43 @@
+/** Tests how `tsctl` plans and shows HTTP routes. test/https/stack-routes.test.ts deploys them. */
+import test from "ava";
+import { replacesTasks } from "../../../src/stacks/deploy/service-change.js";
+import { execute } from "../../cli/run.js";
+import { TestCluster } from "../../manager/test-cluster.js";
+import { A, B, compose, type Values } from "./routed-compose.js";
+import { deployed, plan, shop } from "./shop.js";
+
+test("tsctl warns of routes that are not served, and shows hosts beside ports", async (t) => {
+  const { socket } = await TestCluster.start(t, 0);
+  const tsctl = (...args: readonly string[]) => execute(["-s", socket, ...args]);
+  const flags = [
+    "--name",
+    "web",
+    "--replicas",
+    "0",
+    "--http-host",
+    "a.test,b.test",
+    "--http-port",
+    "80",
+    "--http-weight",
+    "0",
+  ];
+  const { stderr } = await tsctl("service", "create", "-d", ...flags, "--", "true");
+  t.regex(stderr, /while the ingress is off: .*\n.* service web: route a.test\/ sends no requests to any task: /);
+  t.regex((await tsctl("service", "ls")).stdout, /PORTS +HOSTS\n.* a.test \(\+1\)\n$/);
+  t.regex((await tsctl("service", "inspect", "--pretty", "web")).stdout, /HTTP routes:\n +Hosts:\s+a.test\s+b.test\n/);
+});
+
+test("a plan says which changes of routes replace tasks", (t) => {
+  const cases: readonly (readonly [Values | undefined, Values | undefined, boolean])[] = [
+    [undefined, A, true],
+    [A, { ...A, port: "81" }, true],
+    [A, { ...A, protocol: "h2c" }, true],
+    [{ ...A, protocol: "h2c" }, A, true],
+    [A, { ...B, protocol: "http", path: "/x", weight: "1", certificate: "none" }, false],
+    [{ ...A, protocol: "h2c" }, undefined, false],
+  ];
+  for (const [before, after, isReplaced] of cases) {
+    const [web] = plan(shop(compose({ web: after })), deployed(shop(compose({ web: before })))).services;
+    t.deepEqual([web!.action, replacesTasks(web!.changes)], ["update", isReplaced], JSON.stringify([before, after]));
+  }
+});
