@@ -136,7 +136,8 @@ export function parseHost(text: string): string {
   const refuse = (expected: string) => badValue(HTTP_HOST_LABEL, text, expected);
   if (/[^\0-\x7f]/.test(text)) throw refuse("ASCII: write an international name in Punycode (xn--…)");
   const host = text.toLowerCase().replace(/\.$/, "");
-  if (isIP(host) !== 0) throw refuse("a host name: addresses cannot be routed");
+  // Browsers read a name that ends in a number as an address, even one such as 10.0.0.300.
+  if (isIP(host) !== 0 || /(^|\.)\d+$/.test(host)) throw refuse("a host name: addresses cannot be routed");
   const parts = (isWildcard(host) ? host.slice(2) : host).split(".");
   if (host.length > MAX_HOST_LENGTH || !parts.every((part) => DNS_LABEL.test(part))) {
     throw refuse("a host name such as shop.example.com or *.example.com, without scheme, port or path");

@@ -42,7 +42,17 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
   host: [
     ...SYNTAX.map((sign) => `a${sign}b.example.com`),
     ...["", ",", "a.example.com,", "a..com", "-a.com", "a_b.com", "*", "*.", "a.*.com", "*a.com", "**.a.com"],
-    ...["https://a.com", "a.com:443", "a.com/api", "10.0.0.1", "10.0.0.1.", "::1", "bücher.example", "\u212a.com"],
+    ...[
+      "https://a.com",
+      "a.com:443",
+      "a.com/api",
+      "10.0.0.1",
+      "10.0.0.1.",
+      "10.0.0.300",
+      "::1",
+      "bücher.example",
+      "\u212a.com",
+    ],
     ...[`${"a".repeat(64)}.com`, `${"a.".repeat(126)}com`, "a".repeat(1e6), many(101, (at) => `h${at}.com`)],
   ],
   path: [

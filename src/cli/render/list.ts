@@ -3,6 +3,7 @@ import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { type Column, renderTable, visible } from "./table.js";
+import { wrap } from "./wrap.js";
 
 export type Fields<Row> = Readonly<Record<string, (row: Row) => string | boolean>>;
 
@@ -86,7 +87,8 @@ export function printRemarks(
   command: string,
 ): void {
   if (flags.quiet === true || settings.format === "json") return;
-  for (const line of lines.slice(0, MAX_LINES)) terminal.writeError(`${visible(line)}\n`);
+  const columns = terminal.isScreen ? terminal.columns() : Number.POSITIVE_INFINITY;
+  for (const line of lines.slice(0, MAX_LINES)) terminal.writeError(`${wrap(visible(line), columns).join("\n")}\n`);
   const left = lines.length - MAX_LINES;
   if (left > 0) terminal.writeError(`and ${left} more: see "${command} --format json"\n`);
 }
