@@ -40,11 +40,12 @@ export class DirtyCheck {
    * @param node the node of the task: when only the placement has changed, a task whose node still fits need not be replaced
    */
   isDirty(task: Task, node: Node | undefined): boolean {
+    // A task gets its ports and their addresses when it is allocated, so they may be those of a later version than its own.
+    if (!publishesAlike(publishingOf(task), this.#service.spec)) return true;
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (lacksTarget(task, this.#target)) return true;
-    if (!publishesAlike(publishingOf(task), this.#service.spec)) return true;
     if (difference === "equal") return false;
     // Once the image is pulled, it does not matter which registry credentials were used.
     const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;

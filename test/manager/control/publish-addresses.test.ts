@@ -1,13 +1,14 @@
 /** Tests when the managers refuse a restriction of published ports. */
 import { status } from "@grpc/grpc-js";
 import test from "ava";
-import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeRole,
   PortConfig_PublishMode as PublishMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
@@ -70,4 +71,15 @@ test("a manager of an earlier release and a restricted port exclude each other",
     FAILED_PRECONDITION,
     /upgrade old first$/,
   );
+});
+
+test("a rollback replaces a task of its version that was allocated with the open port of the next", (t) => {
+  const spec = database(ONLY);
+  const specVersion = { index: 7 };
+  const check = new DirtyCheck(Service.fromPartial({ spec, specVersion }));
+  const isDirty = (labels: Record<string, string>) => {
+    const task = { spec: spec.task, specVersion, serviceAnnotations: { labels }, endpoint: { spec: spec.endpoint } };
+    return check.isDirty(Task.fromPartial(task), undefined);
+  };
+  t.deepEqual([isDirty(ONLY), isDirty({})], [false, true]);
 });
