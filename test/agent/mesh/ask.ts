@@ -5,12 +5,13 @@
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { connectTcp, type Namespace, openNamespace, openUdpSocket } from "../../../netns/index.js";
+import { nextSourcePort } from "../../kernel/source-port.js";
 
 /** The timeout of a request, long enough for User-Mode Linux. */
 const PATIENCE_MS = 20_000;
 
 interface AskOptions {
-  /** The source port of the first request. Each further request uses the next port. */
+  /** The source port of the first datagram. Each further one uses the next port. */
   readonly firstPort?: number;
   readonly bytes?: number;
   readonly patienceMs?: number | undefined;
@@ -29,7 +30,7 @@ export async function ask(
   const answers: string[] = [];
   for (let index = 0; index < count; index++) {
     const signal = AbortSignal.timeout(patienceMs);
-    const from = firstPort === undefined ? 0 : firstPort + index;
+    const from = firstPort === undefined ? nextSourcePort() : firstPort + index;
     const answer =
       protocol === "tcp"
         ? overTcp(namespace, address, port, signal)

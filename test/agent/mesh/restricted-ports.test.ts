@@ -108,13 +108,10 @@ async function prepare(hosts: MeshHosts) {
   return { node, ways, addVpn };
 }
 
-/** Each datagram has a source port of its own, so that it cannot continue a flow from the time when its way was open. */
-let nextPort = 20_000;
-
 /** Returns, for each protocol and port, whether the task answers. */
 function answers([namespace, address, ports = []]: Way, patienceMs?: number): Promise<readonly boolean[]> {
   const isAnswered = async (protocol: string, port: number) =>
-    (await ask(namespace, protocol, address, port, 1, { patienceMs, firstPort: nextPort++ }))[0]!.startsWith("db ");
+    (await ask(namespace, protocol, address, port, 1, { patienceMs }))[0]!.startsWith("db ");
   return Promise.all(PROTOCOLS.flatMap((protocol) => ports.map((port) => isAnswered(protocol, port))));
 }
 

@@ -5,23 +5,12 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
 import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
+import { nextSourcePort } from "../../kernel/source-port.js";
 import { anyAddress } from "./servers.js";
 import type { TestHost } from "./test-network.js";
 
 /** The timeout is long enough for User-Mode Linux, which is twenty times slower than the machine. */
 const ANSWER_TIMEOUT_MS = 20_000;
-
-/**
- * Each connection takes its own source port from this range. If two connections from one port reach one backend through two virtual addresses,
- * IPVS passes only the first until its entry expires. Ports that the kernel picks occasionally collide in this way.
- */
-const SOURCE_PORTS = { first: 10_000, last: 32_000 };
-let sourcePort = SOURCE_PORTS.first;
-
-function nextSourcePort(): number {
-  sourcePort = sourcePort < SOURCE_PORTS.last ? sourcePort + 1 : SOURCE_PORTS.first;
-  return sourcePort;
-}
 
 export interface Answer {
   /** Name of the server that answered. */
@@ -120,7 +109,7 @@ export class UdpCaller {
   private constructor(readonly socket: UdpSocket) {}
 
   static async open(from: TestHost, address: string, port: number): Promise<UdpCaller> {
-    const socket = await openUdpSocket(from.namespace, { address: anyAddress(address), port: 0 });
+    const socket = await openUdpSocket(from.namespace, { address: anyAddress(address), port: nextSourcePort() });
     const connected = once(socket, "connect");
     socket.connect(port, address);
     await connected;

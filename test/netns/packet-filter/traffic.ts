@@ -3,6 +3,7 @@ import { once } from "node:events";
 import type { Socket as TcpSocket } from "node:net";
 import type { Namespace } from "../../../netns/namespace.js";
 import { connectTcp, type LocalAddress, listenTcp, openUdpSocket } from "../../../netns/sockets.js";
+import { nextSourcePort } from "../../kernel/source-port.js";
 
 /** The timeout that fails a test. It is far longer than any answer takes, even on an emulated machine with SYN retransmissions. */
 const SILENCE_MS = 60_000;
@@ -80,7 +81,7 @@ export function openTcp(namespace: Namespace, to: Target, from?: LocalAddress): 
 export async function askUdp(namespace: Namespace, to: Target, from?: LocalAddress): Promise<string> {
   const socket = await openUdpSocket(
     namespace,
-    from ?? { address: to.address.includes(":") ? "::" : "0.0.0.0", port: 0 },
+    from ?? { address: to.address.includes(":") ? "::" : "0.0.0.0", port: nextSourcePort() },
   );
   try {
     socket.connect(to.port, to.address);
@@ -101,7 +102,7 @@ export async function askUdp(namespace: Namespace, to: Target, from?: LocalAddre
  * By the time it resolves, the earlier messages have either arrived or been dropped.
  */
 export async function sendInOrder(namespace: Namespace, address: string, ports: readonly number[]): Promise<void> {
-  const socket = await openUdpSocket(namespace, { address: "0.0.0.0", port: 0 });
+  const socket = await openUdpSocket(namespace, { address: "0.0.0.0", port: nextSourcePort() });
   try {
     const last = ports.at(-1);
     const answered = new Promise<string>((resolve) => {
