@@ -41,6 +41,7 @@ import {
 } from "../state/membership.js";
 import { randomId } from "../state/state-directory.js";
 import { applySettings, checkFixedSettings } from "./forced-settings.js";
+import { keyForRestart, unlockAfterRestart } from "./forced-unlock.js";
 import { leaveCluster, removeClusterState } from "./leave.js";
 import { ALREADY_MEMBER, isAlone, leaveRefusal, NOT_MEMBER } from "./leave-refusal.js";
 import { checkedDriverChoice, driverSettings } from "./load-balancer.js";
@@ -240,6 +241,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     if (node.membership.role !== "manager") {
       throw failedPrecondition("This node is not a swarm manager: a new cluster can be forced only on a manager");
     }
+    const unlockKey = await keyForRestart(node.manager.client);
     checkFixedSettings(request, await node.manager.client.cluster().catch(() => undefined));
     const requested = { listen: listenAddr, advertise: advertiseAddr, dataPath: dataPathAddr };
     const plan = forceNewCluster(node.membership, this.#settingsOf(requested, node.membership.settings));
@@ -253,6 +255,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       await this.#resume({ ...plan, membership: node.membership, manager });
       throw error;
     }
+    await unlockAfterRestart(this.#node!.manager.client, unlockKey);
     await applySettings(this.#node!.manager.client, node.membership.nodeId, request);
     return this.#initAnswer();
   }
