@@ -16,7 +16,7 @@ import { checkLeave, leaveCluster } from "./node/leave.js";
 import { LocalNode } from "./node/local-node.js";
 import { type RunFlags, readCommandLine } from "./options.js";
 import { readMembership } from "./state/membership.js";
-import { restore } from "./state/restore.js";
+import { openStopped } from "./state/staging.js";
 import { StateDirectory } from "./state/state-directory.js";
 
 /** The shutdown timeout: longer than the manager's grace period of 5 s, and shorter than the systemd unit's TimeoutStopSec of 30 s. */
@@ -135,10 +135,12 @@ async function main(): Promise<void> {
     process.stdout.write(`${await restoreFromTarget(command.stateDir, command.restoring)}\n`);
     return;
   }
-  const state = StateDirectory.open(command.kind === "run" ? command.flags.stateDir : command.stateDir);
+  const stateDir = command.kind === "run" ? command.flags.stateDir : command.stateDir;
+  const state = command.kind === "restore" ? openStopped(stateDir) : StateDirectory.open(stateDir);
   try {
     if (command.kind === "run") await run(command.flags, state);
     else if (command.kind === "restore") {
+      const { restore } = await import("./state/restore.js");
       process.stdout.write(`${await restore(state.path, command.restoring)}\n`);
       state.unlock();
     } else {

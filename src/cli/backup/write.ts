@@ -1,7 +1,8 @@
 /** Implements `tsctl backup FILE`, which saves everything that a manager needs to restore its cluster, while the manager runs. */
-import { lstat, mkdtemp, rename, rm } from "node:fs/promises";
+import { lstat, mkdtemp, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
+import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { formatUnlockKey, makeKek } from "../../security/at-rest/unlock-key.js";
 import { StateArchiveError, writeStateArchive } from "../../store/state-archive.js";
 import { addRunFlags, runBackup } from "../backup-target/run.js";
@@ -20,6 +21,7 @@ const writeBackup: Action = async (invocation) => {
   const { stateDir, controlAvailable, hostname } = await invocation.nodeInfo();
   if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
+  await checkReplaceable(target, keyFile);
   const connection = await invocation.connect();
   const scratch = await folderBeside(target);
   try {
@@ -30,6 +32,10 @@ const writeBackup: Action = async (invocation) => {
     });
     const { size } = await lstat(archive);
     await rename(archive, target);
+    await syncFolder(dirname(target)).catch((error: NodeJS.ErrnoException) => {
+      // Some network file systems cannot sync a folder.
+      if (error.code !== "EINVAL") throw new CommandError(`cannot write ${target}: ${error.message}`);
+    });
     const text = keyFile === undefined ? formatUnlockKey(key) : "";
     if (settings.format === "json") printJson(invocation, { file: target, bytes: size, key: text });
     else {
@@ -75,6 +81,16 @@ Examples:
   },
   run: backUp,
 };
+
+/** The backup is renamed to its path, which would remove a device, a link or its own key. @throws CommandError */
+async function checkReplaceable(target: string, keyFile: string | undefined): Promise<void> {
+  const found = await lstat(target).catch(() => undefined);
+  if (!found) return;
+  if (!found.isFile()) throw new CommandError(`${target} is not a regular file: give the name of the file to write`);
+  const key = keyFile === undefined ? undefined : await stat(keyFile);
+  if (key?.dev === found.dev && key.ino === found.ino)
+    throw new CommandError(`${target} is the key file: write the backup to another file`);
+}
 
 /** Makes a temporary folder beside the target. @throws CommandError */
 async function folderBeside(target: string): Promise<string> {

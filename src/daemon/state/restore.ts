@@ -1,10 +1,16 @@
 /** `tswarmd restore FILE` restores a manager's folder from a backup, into a state folder that holds no node. */
 import { readFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { wrapText } from "../../help/wrapping-command.js";
+import { isLogLocked } from "../../manager/member/log-keys.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
-import { KEK_BYTES, parseUnlockKey } from "../../security/at-rest/unlock-key.js";
+import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
-import { readMembership } from "./membership.js";
+import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
+import { type Membership, readMembership } from "./membership.js";
 import { checkUnused, stageNode } from "./staging.js";
+import { MANAGER_FOLDER } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
 
@@ -23,32 +29,47 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
   checkUnused(stateDir);
   const key = readKey(keyFile);
   try {
-    const membership = await stageNode(stateDir, async (folder) => {
-      await unpackArchive(backup, key, folder);
-      const unpacked = readMembership(folder);
-      if (!unpacked) throw new ArchiveError("it contains no manager state");
-      return unpacked;
-    });
-    return [
-      `Manager ${membership.settings.hostname ?? membership.nodeId} restored to ${stateDir}. If the other managers are lost, force a new cluster:`,
-      `\n    tswarmd -d ${stateDir} --force-new-cluster\n`,
-      'Under systemd: "systemctl start tswarmd", then "tsctl init --force-new-cluster". Never start the original machine with its old state directory again.',
-    ].join("\n");
+    const { settings, nodeId } = await stageNode(stateDir, (folder) => unpackState(backup, key, folder));
+    const commands = [...(await startCommands(stateDir)), "tsctl init --force-new-cluster"];
+    const paragraphs = [
+      `Manager ${settings.hostname ?? nodeId} restored to ${stateDir}. If the other managers are lost, force a new cluster:`,
+      commands.map((command) => `    ${command}`).join("\n"),
+      `Add --advertise-addr if the address has changed. Without systemd, start the daemon with "tswarmd -d ${stateDir}".`,
+      "Never start the original machine with its old state directory again.",
+    ];
+    return wrapText(paragraphs.join("\n\n"));
   } catch (error) {
     if (error instanceof ArchiveError) throw new Error(`${backup} cannot be restored: ${error.message}`);
     throw error;
   }
 }
 
+/** Unpacks a manager's state into a new folder. @throws ArchiveError */
+export async function unpackState(archive: string, key: Uint8Array, folder: string): Promise<Membership> {
+  await unpackArchive(archive, key, folder);
+  const membership = readMembership(folder);
+  if (!membership) throw new ArchiveError("it contains no manager state");
+  // With these files systemd would start the manager at once, with the addresses of the lost host. The daemon writes them anew.
+  for (const name of [ENABLED_FILE, FLAGS_FILE]) await rm(join(folder, MANAGER_FOLDER, name), { force: true });
+  return membership;
+}
+
+/** Returns the commands that bring up the manager of a restored state folder. */
+export async function startCommands(stateDir: string): Promise<readonly string[]> {
+  const isLocked = await isLogLocked(join(stateDir, MANAGER_FOLDER));
+  return ["systemctl start tswarmd", ...(isLocked ? ["tsctl unlock"] : [])];
+}
+
 /** Reads the key of a backup from a file or from standard input. @throws Error whose message quotes nothing of what was read */
 function readKey(path: string): Buffer {
-  let text: string;
+  if (path === "-" && process.stdin.isTTY) process.stderr.write("Enter the backup key, then press Ctrl-D:\n");
   try {
-    text = readFileSync(path === "-" ? STANDARD_INPUT : path, "utf8").trim();
+    const key = parseUnlockKey(readFileSync(path === "-" ? STANDARD_INPUT : path, "utf8").trim());
+    if (key.length === KEK_BYTES) return key;
   } catch (error) {
-    throw new Error(`--key-file: ${(error as Error).message}`);
+    // The name is left out, since it may be the key itself.
+    if (!(error instanceof UnlockKeyError))
+      throw new Error(`--key-file: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
   }
-  const key = parseUnlockKey(text);
-  if (key.length !== KEK_BYTES) throw new Error("--key-file: not a valid backup key");
-  return key;
+  throw new Error("--key-file: not a valid backup key, which is SWMKEY-1- followed by 43 characters");
 }

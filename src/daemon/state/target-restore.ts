@@ -9,14 +9,12 @@ import { STATE_FILE } from "../../agent/backups/snapshots.js";
 import type { Repository, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import { wrapText } from "../../help/wrapping-command.js";
-import { isLogLocked } from "../../manager/member/log-keys.js";
 import { markRestored } from "../../manager/member/restored-mark.js";
 import { repositoryAt } from "../../model/backups/repository.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
-import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
-import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
-import { readMembership, writeMembership } from "./membership.js";
+import { writeMembership } from "./membership.js";
+import { startCommands, unpackState } from "./restore.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
 import { checkUnused, openStopped, stageNode } from "./staging.js";
@@ -101,22 +99,16 @@ function explain(error: unknown): never {
 
 async function unpack(archive: string, folder: string, backup: Snapshot, flags: TargetRestoreFlags): Promise<string> {
   const which = `${backup.id} of ${utcText(timestampMs(backup.time))}`;
-  const unusable = (reason: string) =>
-    new Error(`the backup ${which} cannot be restored: ${reason}; choose an earlier one with --at`);
-  await unpackArchive(archive, TARGET_ARCHIVE_KEY, folder).catch((error: unknown) => {
-    throw error instanceof ArchiveError ? unusable(error.message) : error;
+  const saved = await unpackState(archive, TARGET_ARCHIVE_KEY, folder).catch((error: unknown) => {
+    if (!(error instanceof ArchiveError)) throw error;
+    throw new Error(`the backup ${which} cannot be restored: ${error.message}; choose an earlier one with --at`);
   });
-  const saved = readMembership(folder);
-  if (!saved) throw unusable("it contains no manager state");
   const membership = restoredMembership(saved, flags.addresses, hostInterfaces());
   writeMembership(folder, membership);
-  const managerDir = join(folder, MANAGER_FOLDER);
-  // With these files systemd would start the manager at once, with the addresses of the lost host.
-  for (const name of [ENABLED_FILE, FLAGS_FILE]) await rm(join(managerDir, name), { force: true });
-  await markRestored(managerDir);
+  await markRestored(join(folder, MANAGER_FOLDER));
   const address = membership.settings.advertiseAddress;
   const former = formerAddress(saved);
-  const commands = ["systemctl start tswarmd", ...((await isLogLocked(managerDir)) ? ["tsctl unlock"] : [])];
+  const commands = await startCommands(folder);
   const paragraphs = [
     `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` Other nodes knew it at ${former}, so those that are left must leave and join again.`}`,
     "Never start one of the former managers with its old state directory. Next, run:",
