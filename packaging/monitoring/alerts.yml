@@ -66,6 +66,16 @@ groups:
           summary: The last run of job {{ $labels.service }} failed or was missed
           command: tsctl why {{ $labels.service }}
 
+      # Runs have no time limit, so one that hangs never fails.
+      - alert: TswarmJobOverrunning
+        expr: max by (job, service) (tswarm_job_overrunning) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: A run of job {{ $labels.service }} has not ended before the next was due
+          command: tsctl why {{ $labels.service }}
+
   - name: tswarm-nodes
     rules:
       # A drained node may be switched off for maintenance.

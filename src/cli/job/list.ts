@@ -1,6 +1,6 @@
 import { JobRun_State as RunState, type ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import { listSchedules } from "../../client/jobs/calls.js";
-import { runState, timeText } from "../../client/jobs/wording.js";
+import { runState, skippedText, timeText } from "../../client/jobs/wording.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
@@ -16,9 +16,9 @@ const listJobs: Action = async (invocation) => {
     columns: [
       { title: "NAME", value: ({ serviceName }) => serviceName },
       { title: "SCHEDULE", value: ({ expression }) => expression },
-      { title: "TIME ZONE", value: ({ timeZone }) => timeZone },
+      { title: "TIME ZONE", value: ({ timeZone }) => timeZone, narrow: ({ timeZone }) => timeZone.replace(/.*\//, "") },
       { title: "NEXT RUN", value: ({ next, isPaused }) => (isPaused ? "paused" : timeText(next) || "never") },
-      { title: "LAST RUN", value: ({ active: [newest], last = newest }) => (last ? runState(newest ?? last) : "") },
+      { title: "LAST RUN", value: lastRunText },
     ],
     fields: {
       ID: ({ serviceId }) => shortId(invocation, serviceId),
@@ -46,11 +46,17 @@ const listJobs: Action = async (invocation) => {
 /** Defines `tsctl job ls` and its flags. */
 export const JOB_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listJobs };
 
-function remarksOf({ serviceName, problem, last, skipped }: ScheduleStatus): readonly string[] {
+function lastRunText({ active, last }: ScheduleStatus): string {
+  const run = active[0] ?? last;
+  return run ? runState(run) : "";
+}
+
+function remarksOf({ serviceName, problem, active, last, skipped }: ScheduleStatus): readonly string[] {
   return [
     problem,
     last?.state === RunState.FAILED ? `run ${last.number} failed: ${last.reason}` : "",
     last?.state === RunState.MISSED ? `its last time was missed: ${last.reason}` : "",
-    skipped > 0 ? `a run is still under way, so ${skipped === 1 ? "a time was" : `${skipped} times were`} skipped` : "",
+    last?.state === RunState.REPLACED ? `run ${last.number} did not finish: ${last.reason}` : "",
+    skipped > 0 ? `run ${active.at(-1)?.number} has not ended, so ${skippedText(skipped)}` : "",
   ].flatMap((text) => (text ? `${serviceName}: ${text}` : []));
 }

@@ -24,7 +24,7 @@ const listJobRuns: Action = async (invocation) => {
       { title: "TIME", value: ({ started, scheduled }) => timeText(started ?? scheduled) },
       { title: "STATUS", value: runState },
       { title: "DURATION", value: (run) => durationText(run, nowMs) },
-      { title: "NOTE", value: noteOf, narrow: (run, cells) => cutTo(noteOf(run), cells) },
+      { title: "NOTE", value: noteOf, narrow: shortNote },
     ],
     json: runJson,
   });
@@ -60,6 +60,11 @@ export function durationText({ started, ended, state }: JobRun, nowMs: number): 
   const ms = Math.max(0, (ended ? timestampMs(ended) : nowMs) - timestampMs(started));
   const unitMs = ms < 10_000 ? 100 : 1000;
   return formatDuration(durationOf(Math.round(ms / unitMs) * unitMs));
+}
+
+/** The name of a task that has failed would leave no room for the cause. */
+function shortNote(run: JobRun, cells: number): string {
+  return cutTo(noteOf(run).replace(/^task \S+(?: on \S+)?: (?:task: )?/, ""), cells);
 }
 
 function noteOf({ scheduled, lastScheduled, count, reason }: JobRun): string {

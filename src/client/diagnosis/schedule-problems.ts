@@ -1,16 +1,18 @@
 /** Finds what is wrong with the runs of a scheduled job. That it runs nothing between them is not. This module is pure. */
 import { type JobRun, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
 import { timestampMs } from "../../api/time.js";
-import { idleText, timeText } from "../jobs/wording.js";
+import { idleText, skippedText, timeText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
 import { isFailure } from "./slots.js";
-import { counted, readable, serviceSubject, tsctl } from "./wording.js";
+import { readable, serviceSubject, tsctl } from "./wording.js";
 
 /** One skipped time may be a slow run; more mean that it hangs, or that the schedule is too tight. */
 const MIN_SKIPPED = 2;
+/** After a run of this length one is enough, since the second time may be a month away. */
+const LONG_RUN_MS = 3_600_000;
 
 export function scheduleSummary({ snapshot, service }: ServiceCase): string {
   const status = snapshot.schedules.get(service.id);
@@ -51,10 +53,19 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
     const summary = `its run of ${timeText(time)} was missed`;
     problems.push({ ...about("run", time), summary, cause: last.reason, command: tsctl("job run", name) });
   }
+  if (last?.state === RunState.REPLACED) {
+    problems.push({
+      ...about("run", last.ended),
+      summary: "its last run did not finish",
+      cause: `run ${last.number} was stopped for the next one, by the overlap setting replace`,
+      command: tsctl("job logs", name, String(last.number)),
+    });
+  }
   const oldest = active.at(-1);
-  if (oldest && skipped >= MIN_SKIPPED) {
+  const beganMs = timestampMs(oldest?.started ?? oldest?.scheduled) || the.nowMs;
+  if (oldest && skipped >= (the.nowMs - beganMs < LONG_RUN_MS ? MIN_SKIPPED : 1)) {
     const cause = `run ${oldest.number} has not ended, and the job's overlap setting is ${overlap}`;
-    problems.push({ ...about("skipped", oldest.started), summary: `${counted(skipped, "time")} were skipped`, cause });
+    problems.push({ ...about("skipped", oldest.started), summary: skippedText(skipped), cause });
   }
   return problems;
 }

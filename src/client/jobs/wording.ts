@@ -23,6 +23,10 @@ export function isRun({ state }: JobRun): boolean {
   return state !== RunState.SKIPPED && state !== RunState.MISSED;
 }
 
+export function skippedText(count: number): string {
+  return count === 1 ? "1 time was skipped" : `${count} times were skipped`;
+}
+
 /** Says in a word what a service for which `isScheduled` holds is between its runs. */
 export function idleState(spec: ServiceSpec | undefined): "scheduled" | "paused" | "unscheduled" {
   if (isJob(spec) && !hasSchedule(spec)) return "unscheduled";

@@ -45,7 +45,7 @@ export function scheduleStatus(read: StoreReader, service: Service, nowMs: numbe
     last: runs.find((run) => !isActive(run) && run.state !== RunState.SKIPPED),
     lastSuccess: runs.find(({ state }) => state === RunState.SUCCEEDED)?.ended,
     problem: wanted ? problemOf(service, wanted, record, nowMs) : "",
-    skipped: active.length > 0 && runs[0]!.state === RunState.SKIPPED ? runs[0]!.count : 0,
+    skipped: active.length > 0 ? skippedSinceRun(runs) : 0,
   };
 }
 
@@ -58,6 +58,12 @@ export function runsOf(read: StoreReader, serviceId: string): readonly JobRun[] 
     const stuck = isActive(run) ? own.find((task) => !isOver(task) && task.status?.err) : undefined;
     return { ...run, taskIds: own.map(({ id }) => id), reason: run.reason || (stuck?.status?.err ?? "") };
   });
+}
+
+/** Missed times may lie between the skipped ones. @param runs the newest first, with at least one that has begun */
+function skippedSinceRun(runs: readonly JobRun[]): number {
+  const newest = runs.findIndex((run) => !isPassedOver(run));
+  return runs.slice(0, newest).reduce((sum, { count }) => sum + count, 0);
 }
 
 function problemOf(

@@ -45,6 +45,7 @@ const CLUSTER = {
   tswarm_service_task_restarts_total: counter("Tasks that ended and were replaced by the restart policy", "service"),
   tswarm_service_update_state: gauge("State of a service's last update", "service", "state"),
   tswarm_job_failed: gauge("Whether the last run of a scheduled job failed or was missed", "service"),
+  tswarm_job_overrunning: gauge("Whether a run of a scheduled job has not ended before the next was due", "service"),
   tswarm_job_last_success_timestamp_seconds: gauge("End of the last run of a scheduled job that succeeded", "service"),
   tswarm_node_info: gauge("Role, availability and engine version of a node", ...NODE, "role", "availability", "engine"),
   tswarm_node_ready: gauge("Whether a node is ready", ...NODE),

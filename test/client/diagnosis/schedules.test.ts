@@ -18,7 +18,7 @@ const JOB = service(
 const CRONJOB = service("report", {}, { jobStatus });
 const failed = (of: Service) => task(of, { state: State.FAILED, err: "task: non-zero exit (3)" });
 const ended = (state: RunState, reason = "") => ({ last: { number: 4, state, reason, scheduled: ago(60) } });
-const ACTIVE = { active: [{ number: 4 }], overlap: "skip" };
+const ACTIVE = { active: [{ number: 4, started: ago(60) }], overlap: "skip" };
 
 type Status = Parameters<typeof ScheduleStatus.fromPartial>[0];
 
@@ -50,6 +50,16 @@ const CASES: Readonly<Record<string, readonly [Status, (of: Service) => Task[], 
     { ...ACTIVE, skipped: 2 },
     (of) => [task(of)],
     /^warning: 2 times were skipped: run 4 has not ended/,
+  ],
+  "while a run hangs since the day before": [
+    { ...ACTIVE, active: [{ number: 4, started: ago(86_400) }], skipped: 1 },
+    (of) => [task(of)],
+    /^warning: 1 time was skipped: run 4 has not ended/,
+  ],
+  "whose runs are replaced before they end": [
+    { ...ended(RunState.REPLACED), active: [{ number: 5 }], overlap: "replace" },
+    (of) => [task(of)],
+    /^warning: its last run did not finish: run 4 was stopped .*: tsctl job logs report 4$/,
   ],
   "while a run finds no node": [ACTIVE, (of) => [pending(of, "no suitable node")], /^error: run 4 is under way: /],
   "with a bad label": [

@@ -68,6 +68,11 @@ const CASES: Readonly<Record<string, Case>> = {
     [ALL, 'tswarm_job_failed{service="web"}', always(1)],
     [ALL, 'tswarm_job_failed{service="recovered"}', "1+0x60 0+0x10"],
   ],
+  TswarmJobOverrunning: [
+    WEB,
+    [ALL, 'tswarm_job_overrunning{service="web"}', always(1)],
+    [ALL, 'tswarm_job_overrunning{service="slow"}', "0+0x40 1+0x30"],
+  ],
   TswarmNodeDown: [
     NODE,
     [ALL, `tswarm_node_ready{${node("h1")}}`, always(0)],

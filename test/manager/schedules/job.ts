@@ -3,6 +3,7 @@ import type { ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { LocalManagerService } from "../../../src/api/generated/tswarm/v1/manager.js";
 import {
   type JobRun,
   JobRun_State as RunState,
@@ -62,6 +63,11 @@ export class Job {
 
   async status(): Promise<ScheduleStatus | undefined> {
     return (await this.cluster.call(SchedulesService.listSchedules, { serviceIds: [this.id] })).schedules[0];
+  }
+
+  async metric(name: string): Promise<number> {
+    const { text } = await this.cluster.call(LocalManagerService.metrics, {});
+    return Number(new RegExp(`^${name}\\{service="report"\\} (\\S+)$`, "m").exec(text)?.[1]);
   }
 
   runNow(): Promise<JobRun> {

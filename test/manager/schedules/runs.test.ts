@@ -84,14 +84,34 @@ test("times are skipped while a run is under way, and a removed job takes its ta
   await job.cluster.until("nothing is left", () => job.tasks.length + job.runs.length === 0);
 });
 
+test("a run that hangs shows in the status and the metrics, also across missed times, until it ends", async (t) => {
+  const job = await Job.create(t, jobSpec(EVERY_10S));
+  const shown = async () => [job.states, (await job.status())?.skipped, await job.metric("tswarm_job_overrunning")];
+  await job.pass(10);
+  await job.untilRunning();
+  t.deepEqual(await shown(), ["RUNNING", 0, 0]);
+  await job.pass(29);
+  t.deepEqual(await shown(), ["RUNNING SKIPPED×2", 2, 1]);
+  // Two times pass at once, within the node's heartbeat timeout.
+  job.cluster.clock.sleep(11_000);
+  await job.settle();
+  t.deepEqual(await shown(), ["RUNNING SKIPPED×2 MISSED SKIPPED", 3, 1]);
+  await job.end(COMPLETE);
+  t.deepEqual((await shown()).slice(1), [0, 0]);
+});
+
 test("a run that replaces another begins when that has stopped", async (t) => {
   const job = await Job.create(t, jobSpec({ ...EVERY_10S, "tswarm.schedule.overlap": "replace" }));
   await job.pass(10);
   await job.untilRunning();
-  t.like(await job.runNow(), { number: 2, started: undefined, reason: `waits for task ${job.tasks[0]!.id} to stop` });
+  const reason = `waits for task ${job.running[0]!.id} to stop`;
+  t.like(await job.runNow(), { number: 2, started: undefined, reason });
   await job.cluster.until("the second runs", () => job.running[0]?.jobIteration?.index === 2);
   t.is(job.states, "REPLACED RUNNING");
   t.is(job.tasks.find(({ jobIteration }) => jobIteration?.index === 1)?.status?.state, SHUTDOWN);
+  t.is(await job.metric("tswarm_job_overrunning"), 1);
+  await job.end(COMPLETE);
+  t.is(await job.metric("tswarm_job_overrunning"), 0);
 });
 
 test("runs may overlap up to their limit, but one writer's follow each other", async (t) => {
