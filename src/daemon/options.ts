@@ -29,8 +29,12 @@ import {
 import { DEFAULT_MANAGER_USER } from "./manager/manager-user.js";
 import type { StartFlags } from "./node/start-plan.js";
 import type { NodeSettings } from "./state/membership.js";
-import type { RestoreFlags } from "./state/restore.js";
-import { addRestoreFlags, readRestoreFlags, type TargetRestoreFlags } from "./state/restore-options.js";
+import {
+  addRestoreFlags,
+  type RestoreFlags,
+  readRestoreFlags,
+  type TargetRestoreFlags,
+} from "./state/restore-options.js";
 
 export interface ContainerSettings {
   /** The socket of the Docker Engine; undefined when the node runs no containers. */

@@ -3,7 +3,12 @@ import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import { hostPort } from "../flag-values.js";
-import type { RestoreFlags } from "./restore.js";
+
+export interface RestoreFlags {
+  readonly backup: string;
+  /** The file with the key of the backup; "-" for standard input. */
+  readonly keyFile: string;
+}
 
 export interface TargetRestoreFlags {
   /** The location of the target, as in `backup-target create`. */

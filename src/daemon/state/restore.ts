@@ -9,16 +9,11 @@ import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-res
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
 import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
 import { type Membership, readMembership } from "./membership.js";
+import type { RestoreFlags } from "./restore-options.js";
 import { checkUnused, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
-
-export interface RestoreFlags {
-  readonly backup: string;
-  /** The file with the key of the backup; "-" for standard input. */
-  readonly keyFile: string;
-}
 
 /**
  * Restores the backup into the state folder.
