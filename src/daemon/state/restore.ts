@@ -34,8 +34,7 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
     ];
     return wrapText(paragraphs.join("\n\n"));
   } catch (error) {
-    if (error instanceof ArchiveError) throw new Error(`${backup} cannot be restored: ${error.message}`);
-    throw error;
+    throw new Error(`${backup} cannot be restored: ${(error as Error).message}`);
   }
 }
 
