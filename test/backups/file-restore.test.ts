@@ -1,6 +1,6 @@
 /** Runs "Backup and restore" of docs/raft.md with autolock, on a host with another address, and with wrong input. Needs root. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync, rmSync } from "node:fs";
+import { lstatSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { DAEMON } from "../../scripts/fabric/programs.js";
@@ -28,6 +28,10 @@ test("a locked cluster of two managers comes back from a file, on another host",
     refuses(/is the key file/, ["backup", "--key-file", key, key]);
     for (const path of [directory, pipe]) refuses(/is not a regular file/, ["backup", path]);
     t.is(readFileSync(key, "utf8"), keyText);
+    const latest = join(directory, "latest");
+    symlinkSync(file, latest);
+    cluster.control(["backup", "--key-file", key, latest]);
+    t.true(lstatSync(latest).isFile(), "a link is replaced, as in the releases");
 
     const nodeId = cluster.nodeId("host1");
     await Promise.all(HOSTS.map((host) => cluster.stopDaemon(host)));

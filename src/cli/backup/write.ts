@@ -82,9 +82,9 @@ Examples:
   run: backUp,
 };
 
-/** The backup is renamed to its path, which would remove a device, a link or its own key. @throws CommandError */
+/** The backup is renamed to its path, which would remove a device or its own key. A link to a file is replaced, but not /dev/stdout. @throws CommandError */
 async function checkReplaceable(target: string, keyFile: string | undefined): Promise<void> {
-  const found = await lstat(target).catch(() => undefined);
+  const found = await (dirname(target) === "/dev" ? lstat : stat)(target).catch(() => undefined);
   if (!found) return;
   if (!found.isFile()) throw new CommandError(`${target} is not a regular file: give the name of the file to write`);
   const key = keyFile === undefined ? undefined : await stat(keyFile);
