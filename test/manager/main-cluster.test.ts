@@ -79,9 +79,15 @@ class Place {
     return join(this.dir, "control.sock");
   }
 
-  /** Runs the manager with the flags for its first start. */
-  begin(...more: readonly string[]): Run {
-    return this.run(...this.seat.firstFlags, ...more);
+  /** Runs the manager with the flags for its first start, until it has created the cluster. With a slow disk, it is ready before that. */
+  async begin(): Promise<Run> {
+    const run = this.run(...this.seat.firstFlags);
+    await run.ready;
+    await until("the cluster exists", async () => {
+      const { clusters } = await this.call(ControlService.listClusters, { filters: undefined });
+      return clusters.length > 0;
+    });
+    return run;
   }
 
   run(...more: readonly string[]): Run {
@@ -123,7 +129,7 @@ const addressIn = (ready: string) => /remote=(\S+)/.exec(ready)![1]!;
 
 test("a manager joins with --join, restarts without it, and exits with status 3 when removed", async (t) => {
   const first = Place.first(t);
-  const address = addressIn(await first.begin().ready);
+  const address = addressIn(await (await first.begin()).ready);
   const second = await Place.joining(t, { socket: first.socket, address });
   const joined = second.run("--join", `127.0.0.1:1,${address}`);
   await joined.ready;
@@ -151,8 +157,7 @@ test("a manager joins with --join, restarts without it, and exits with status 3 
 
 test("a locked manager says so when it is ready, and goes on once it is unlocked", async (t) => {
   const place = Place.first(t);
-  const first = place.begin();
-  await first.ready;
+  const first = await place.begin();
   await place.update(async () => {
     const { clusters } = await place.call(ControlService.listClusters, { filters: undefined });
     const [cluster] = clusters;
@@ -181,8 +186,7 @@ test("a locked manager says so when it is ready, and goes on once it is unlocked
 
 test("a damaged log is one line with the file and the place, and status 1", async (t) => {
   const place = Place.first(t);
-  const first = place.begin();
-  await first.ready;
+  const first = await place.begin();
   for (let i = 0; i < 20; i++) await place.call(ControlService.createService, { spec: processService(`s${i}`, 0) });
   await first.stop();
   const folder = join(place.dir, "state", "raft", "log");
