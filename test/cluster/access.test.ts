@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import test from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { running, withCluster } from "./with-cluster.js";
+import { running, STEADY_LEADER, withCluster } from "./with-cluster.js";
 
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 const MEGABYTE = 1_000_000;
@@ -68,7 +68,11 @@ class Typist {
 test.serial(
   "exec reaches a task on any node through any manager: pipes, terminal, exit status and termination",
   async (t) => {
-    const setting = { hosts: ["host1", "host2", "host3"], managers: ["host1", "host2"] };
+    const setting = {
+      hosts: ["host1", "host2", "host3"],
+      managers: ["host1", "host2"],
+      daemonArguments: STEADY_LEADER,
+    };
     await withCluster(t, "ac", setting, async (cluster) => {
       cluster.control([
         ...["service", "create", "--name", "web", "--constraint", "node.hostname==host3", "--user", "nobody"],

@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from "ava";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { killIfThere } from "../../scripts/fabric/host-processes.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
-import { heartbeatSeconds, tasks, withCluster } from "./with-cluster.js";
+import { heartbeatSeconds, STEADY_LEADER, tasks, withCluster } from "./with-cluster.js";
 
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 
@@ -57,7 +57,8 @@ async function withReadings(
   managers: readonly string[],
   work: (cluster: Cluster, read: (...args: string[]) => Reading) => Promise<void>,
 ): Promise<void> {
-  await withCluster(t, tag, { hosts: ["host1", "host2", "host3"], managers }, async (cluster) => {
+  const setting = { hosts: ["host1", "host2", "host3"], managers, daemonArguments: STEADY_LEADER };
+  await withCluster(t, tag, setting, async (cluster) => {
     const readings: Reading[] = [];
     try {
       await work(cluster, (...args) => {

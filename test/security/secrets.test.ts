@@ -16,6 +16,7 @@ import { parseUnlockKey } from "../../src/security/at-rest/unlock-key.js";
 import { certificateFolderAt } from "../../src/security/node-certificate/certificate-folder.js";
 import { CertificateStore } from "../../src/security/node-certificate/certificate-store.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
+import { STEADY_LEADER } from "../cluster/with-cluster.js";
 import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
 import { ProcessWatch } from "./secrets-processes.js";
 import {
@@ -192,7 +193,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
       const { status, stdout } = await story.look(one, ["node", "ls", "--format", "json"]);
       return status === 0 && holds(JSON.parse(stdout) as readonly NodeRow[]);
     });
-  await Promise.all([one, two, three].map((host) => host.start("--log-level", "debug")));
+  await Promise.all([one, two, three].map((host) => host.start("--log-level", "debug", ...STEADY_LEADER)));
 
   const begun = await story.does(one, ["init", "--autolock", "--advertise-addr", "eth0"], {
     shows: ["the workers' join token at first", "the unlock key at first"],
@@ -247,7 +248,7 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   for (const args of [["info"], ["doctor"], ["node", "ls"]]) await story.look(two, args);
 
   await one.stop();
-  await one.start();
+  await one.start(...STEADY_LEADER);
   const unlock = (key: string) => story.run(one, ["unlock"], { input: `${key}\n` });
   await until("the manager is locked", async () => /tsctl unlock/.test((await story.look(one, ["node", "ls"])).stderr));
   t.regex((await unlock(firstKey)).stderr, /wrong unlock key/, "not with the key of before");
