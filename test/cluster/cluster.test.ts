@@ -44,6 +44,32 @@ function request(cluster: Cluster, host: string, port: number, count: number): r
   return readAnswers(cluster.run("client", [process.execPath, join(DEMO, "requests.mjs"), url, String(count)]));
 }
 
+/**
+ * Sends requests until so many tasks answer, since a command does not wait until every node knows of a change.
+ * @returns the results of all requests
+ */
+async function untilSpread(
+  cluster: Cluster,
+  host: string,
+  port: number,
+  replicas: number,
+): Promise<readonly RequestResult[]> {
+  const results: RequestResult[] = [];
+  await cluster.until(`${replicas} tasks answer at port ${port} of ${host}`, () => {
+    const round = request(cluster, host, port, 4 * replicas);
+    results.push(...round);
+    const answers = new Set(round.map(({ answer }) => answer));
+    return answers.size === replicas && !answers.has(undefined);
+  });
+  return results;
+}
+
+function untilClosed(cluster: Cluster, host: string, port: number): Promise<void> {
+  return cluster.until(`port ${port} of ${host} is closed`, () =>
+    /ECONNREFUSED/.test(request(cluster, host, port, 1)[0]?.error ?? ""),
+  );
+}
+
 function createWeb(cluster: Cluster, ...more: readonly string[]): void {
   cluster.control([
     ...["service", "create", "--name", "web", "--replicas", "3", "--publish", "8080:80"],
@@ -64,7 +90,7 @@ test.serial("a published port answers on every node, through scaling, killing, t
     cluster.control(["network", "create", "shop"]);
     createWeb(cluster, "--network", "shop");
     for (const host of cluster.hosts) {
-      const results = request(cluster, host.name, 8080, 12);
+      const results = await untilSpread(cluster, host.name, 8080, 3);
       t.deepEqual(
         results.filter((result) => result.error !== undefined),
         [],
@@ -77,7 +103,10 @@ test.serial("a published port answers on every node, through scaling, killing, t
     await killUnderLoad(t, cluster);
 
     cluster.control(["service", "scale", "web=5"]);
-    t.is(new Set(request(cluster, "host2", 8080, 20).map((result) => result.answer)).size, 5, "all five answer");
+    t.deepEqual(
+      (await untilSpread(cluster, "host2", 8080, 5)).filter((result) => result.error !== undefined),
+      [],
+    );
     const streamed = await duringStream(cluster, "host1", async () => {
       cluster.control(["service", "scale", "web=2"]);
       await cluster.until(
@@ -128,6 +157,8 @@ async function killUnderLoad(t: ExecutionContext, cluster: Cluster): Promise<voi
   let noticedAt = 0;
   const results = await duringStream(cluster, entry.name, async () => {
     process.kill(taskProcess(victim.id), "SIGKILL");
+    // The second counts from the report, because nobody can notice anything while the task's node stands still.
+    await cluster.until("the death is reported", () => running(cluster, "web").every(({ id }) => id !== victim.id));
     await passed(1000);
     noticedAt = Date.now();
     await cluster.until("a new task serves", () => {
@@ -136,7 +167,7 @@ async function killUnderLoad(t: ExecutionContext, cluster: Cluster): Promise<voi
     });
   });
   const late = results.filter((result) => result.error !== undefined && result.started > noticedAt);
-  t.deepEqual(late, [], "no request that starts later than a second after the kill fails");
+  t.deepEqual(late, [], "no request that starts later than a second after the report fails");
 }
 
 async function tamper(t: ExecutionContext, cluster: Cluster): Promise<void> {
@@ -224,8 +255,8 @@ test.serial(
       createWeb(cluster, "--replicas", "2");
       cluster.control(["service", "update", "web", "--publish-add", "8081:80", "--publish-rm", "80"]);
       for (const host of cluster.hosts) {
-        t.is(new Set(request(cluster, host.name, 8081, 6).map((result) => result.answer)).size, 2, host.name);
-        t.regex(request(cluster, host.name, 8080, 1)[0]?.error ?? "", /ECONNREFUSED/, "the old port is closed");
+        await untilSpread(cluster, host.name, 8081, 2);
+        await untilClosed(cluster, host.name, 8080);
       }
       const ask = (host: string, url: string) =>
         readAnswers(cluster.run(host, [process.execPath, join(DEMO, "requests.mjs"), url, "1"]))[0];
@@ -240,9 +271,7 @@ test.serial(
       t.truthy(ask("host2", "http://127.0.0.1:9090/")?.answer, "on its own host by loopback");
       t.regex(request(cluster, "host1", 9090, 1)[0]?.error ?? "", /ECONNREFUSED/, "on its own node alone");
       cluster.control(["service", "rm", "own"]);
-      await cluster.until("the node's port is closed", () =>
-        /ECONNREFUSED/.test(request(cluster, "host2", 9090, 1)[0]?.error ?? ""),
-      );
+      await untilClosed(cluster, "host2", 9090);
     });
   },
 );

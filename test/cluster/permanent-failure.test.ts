@@ -2,8 +2,9 @@
 import test from "ava";
 import { withCluster } from "./with-cluster.js";
 
-/** Restarts at once. The long verification keeps a node that reports late from making a task look stable. */
-const QUICK = ["--restart-delay", "50ms", "--verify", "1m", "--timeout", "1m"];
+/** The long verification keeps a node that reports late from making a task look stable. A row may have another timeout. */
+const CREATE = ["service", "create", "--verify", "1m", "--timeout", "1m"];
+const QUICK = ["--restart-delay", "50ms"];
 
 const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
   ["once", ["--restart-condition", "none", "--", "false"], /is not restarted: its restart condition is none\n$/],
@@ -13,12 +14,12 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
     /has completed and is not restarted: use mode replicated-job .*\n$/,
   ],
   ["gone", ["--restart-delay", "100ms", "--", "no-such-program"], /rejected 3 times: .*no-such-program/],
-  ["crash", [...QUICK, "--", "false"], /service crash failed to start: task crash\.1 failed \d times: .*exit \(1\)/],
-  ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d times with status 0: .*mode replicated-job/],
+  ["crash", [...QUICK, "--", "false"], /service crash failed to start: task crash\.1 failed \d+ times: .*exit \(1\)/],
+  ["ends", [...QUICK, "--", "true"], /task ends\.1 exited \d+ times with status 0: .*mode replicated-job/],
   [
     "retried",
     [...QUICK, "--mode", "replicated-job", "--", "false"],
-    /job retried does not complete: .* failed \d times/,
+    /job retried does not complete: .* failed \d+ times/,
   ],
   [
     "tries",
@@ -31,14 +32,15 @@ const rows: readonly (readonly [string, readonly string[], RegExp])[] = [
     /^tsctl: job job does not complete: /m,
   ],
   ["image", ["--image", "nginx:1.27"], /no node runs containers: /],
-  ["slow", ["--timeout", "2s", "--constraint", "node.labels.disk==ssd", "--", "true"], /did not converge within 2 s/],
+  // The timeout is also that of each call.
+  ["slow", ["--timeout", "4s", "--constraint", "node.labels.disk==ssd", "--", "true"], /did not converge within 4 s/],
 ];
 
 test("a command stops waiting when convergence is impossible, and reports why", async (t) => {
   const setting = { hosts: ["host1"], daemonArguments: ["--engine-socket", "off"] };
   await withCluster(t, "iv", setting, async (cluster) => {
     for (const [name, words, expected] of rows) {
-      const { status, stderr } = cluster.outcome(["service", "create", "--name", name, ...words]);
+      const { status, stderr } = cluster.outcome([...CREATE, "--name", name, ...words]);
       t.is(status, 1, name);
       t.regex(stderr, expected, name);
       cluster.control(["service", "rm", name]);

@@ -81,9 +81,9 @@ check("a container reaches services by their names, and is reached by its own, o
     }),
     /^\w{64}$/,
   );
-  for (const name of ["desk", "till"]) {
-    t.is(await one.docker(`run --rm --network shop ${IMAGE} wget -qO- http://${name}/name`), "counter");
-  }
+  // Nothing waits until a container's server listens.
+  await one.until(`run --rm --network shop ${IMAGE} wget -qO- http://desk/name`, /^counter$/m);
+  t.is(await one.docker(`run --rm --network shop ${IMAGE} wget -qO- http://till/name`), "counter");
 });
 
 check("docker shows the network, the address and the ports of such a container", async (t, one) => {
@@ -140,7 +140,7 @@ check("a container keeps its address when it is restarted, and while the agent i
   await one.docker("stop till1");
   await one.until("inspect --format {{.NetworkSettings.Networks.shop.IPAddress}} till1", /^$/m);
   await one.docker("start till1");
-  t.regex(await two.docker(`run --rm --network shop ${IMAGE} wget -qO- http://till1/name`), /^\w{12}$/);
+  await two.until(`run --rm --network shop ${IMAGE} wget -qO- http://till1/name`, /^\w{12}\n$/);
 });
 
 check("an engine that starts with its host brings containers back on their networks", async (t, one, two) => {

@@ -22,8 +22,10 @@ test("a day's work with docker alone", async (t) => {
       const env = { PATH: process.env.PATH, HOME: directory, DOCKER_CONFIG: directory, DOCKER_HOST: address };
       return new DockerCliUser(t, env);
     }) as [DockerCliUser, DockerCliUser];
+    // A daemon answers on its own socket before it opens that of the Engine API.
+    for (const person of [one, two]) await person.until("info --format {{.Swarm.LocalNodeState}}", /^inactive$/m);
     const begunMs = performance.now();
-    await begin(one, two, cluster.host("host1").address);
+    await begin(one, two, cluster);
     await runServices(one, cluster);
     await runStack(one, directory);
     await end(one, two);
@@ -41,11 +43,11 @@ const NO_SWARM =
 const WORKER =
   "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager.";
 
-async function begin(one: DockerCliUser, two: DockerCliUser, address: string): Promise<void> {
+async function begin(one: DockerCliUser, two: DockerCliUser, cluster: Cluster): Promise<void> {
   const { t } = one;
+  const { address } = cluster.host("host1");
   await one.fails("node ls", NO_SWARM);
   await one.fails("swarm leave", "This node is not part of a swarm");
-  t.is(await one.docker("info --format {{.Swarm.LocalNodeState}}"), "inactive");
   t.regex(
     await one.docker("swarm init"),
     /^Swarm initialized: current node \(\w{25}\) is now a manager\.\n\n.*--token SWMTKN-1-/s,
@@ -62,6 +64,8 @@ async function begin(one: DockerCliUser, two: DockerCliUser, address: string): P
     "node ls --format {{.Hostname}}:{{.Status}}:{{.ManagerStatus}}",
     /^host1:Ready:Leader\nhost2:Ready:$/m,
   );
+  // docker does not try again when the node reports its engine meanwhile.
+  await cluster.untilReady();
   await one.docker("node update --label-add zone=a host2");
   const { ID } = await one.inspect<{ readonly ID: string }>("node", "host2");
   t.is(await one.docker("node ls -q --filter node.label=zone=a"), ID);
@@ -81,7 +85,6 @@ const WEB_SERVER = ["sh", "-c", "cat /run/secrets/pass /motd; echo; exec httpd -
 interface InspectedService {
   readonly Spec: { readonly TaskTemplate: { readonly ContainerSpec: { readonly Image: string } } };
   readonly PreviousSpec?: InspectedService["Spec"];
-  readonly UpdateStatus?: { readonly State: string };
 }
 
 /** Templates of `inspect` for which tsctl has to print what docker does. */
@@ -141,14 +144,17 @@ async function runServices(one: DockerCliUser, cluster: Cluster): Promise<void> 
 
   t.is(await one.docker("service scale --detach web=2"), "web scaled to 2");
   await one.docker("service update --quiet --no-resolve-image --update-parallelism 0 --image day:2 web");
+  // docker watches the tasks for as long as the manager does, and may be done first.
+  const state = "service inspect --format {{.UpdateStatus.State}} web";
+  await one.until(state, /^completed$/m);
   const updated = await one.inspect<InspectedService>("service", "web");
   t.is(updated.Spec.TaskTemplate.ContainerSpec.Image, "day:2");
   t.is(updated.PreviousSpec?.TaskTemplate.ContainerSpec.Image, "day:1");
-  t.is(updated.UpdateStatus?.State, "completed");
+
   await one.docker("service rollback --quiet web");
+  await one.until(state, /^rollback_completed$/m);
   const restored = await one.inspect<InspectedService>("service", "web");
   t.is(restored.Spec.TaskTemplate.ContainerSpec.Image, "day:1");
-  t.is(restored.UpdateStatus?.State, "rollback_completed");
 
   await one.docker("node update --availability drain host2");
   await one.until(

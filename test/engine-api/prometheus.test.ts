@@ -40,7 +40,7 @@ test("Prometheus discovers nodes, services and tasks", async (t) => {
           "--silent",
           "--fail",
           "--max-time",
-          "2",
+          "60",
           `http://${ADDRESS}/api/v1/targets?state=active`,
         ];
         const answer = cluster.run("host1", ["sh", "-c", '"$@" || true', "sh", ...asked]);

@@ -24,5 +24,6 @@ test("tasks that systemd starts are as those that the agent starts, and outlive 
   );
   t.true(tap.split("\n").filter((line) => line.startsWith("ok ")).length >= 15, tap);
   t.is(await bed.run("systemctl is-active tswarm.slice"), "active\n", "systemd started them");
-  t.is(await bed.run("systemctl list-units --all --plain --no-legend 'tswarm-*'"), "", "no unit stays behind");
+  const isEmpty = "! systemctl list-units --all --plain --no-legend 'tswarm-*' | grep .";
+  await t.notThrowsAsync(bed.until(isEmpty), "no unit stays behind");
 });

@@ -20,23 +20,32 @@ async function figures({ host }: DaemonHost): Promise<ReadonlyMap<string, number
 test("metrics have Docker Engine's names, and an address in use is reported", async (t) => {
   const [daemon] = new DaemonHosts(t, "metric", 1).hosts as readonly [DaemonHost];
   await daemon.start("--engine-socket", "off", "--metrics-addr", ADDRESS);
-  const before = await figures(daemon);
+  // The daemon answers on its socket before it opens this port.
+  let before: ReadonlyMap<string, number> = new Map();
+  await until("the metrics are served", async () => {
+    before = await figures(daemon).catch(() => before);
+    return before.size > 0;
+  });
   t.is(before.get("swarm_node_manager"), 0);
   for (const name of ["swarm_manager_services_total", "tswarm_manager_quorum"]) t.false(before.has(name), name);
   await daemon.node.init({ advertiseAddr: daemon.host.address });
   let found = before;
-  await until("the node is ready", async () => {
-    found = await figures(daemon);
-    return found.get('swarm_manager_nodes{state="ready"}') === 1;
-  });
   const { clusterId, nodeId } = await daemon.node.info();
+  // The manager is asked for each of these by itself.
+  const ready = [
+    'swarm_manager_nodes{state="ready"}',
+    "swarm_manager_leader",
+    `tswarm_node_ready{node="h1",node_id="${nodeId}"}`,
+  ];
+  await until("the node leads and is ready", async () => {
+    found = await figures(daemon);
+    return ready.every((name) => found.get(name) === 1);
+  });
   t.is(found.get(`swarm_node_info{swarm_id="${clusterId}",node_id="${nodeId}"}`), 1);
-  t.is(found.get("swarm_manager_leader"), 1);
   t.is(found.get("tswarm_manager_quorum"), 1);
   t.is(found.get("swarm_manager_services_total"), 0);
   t.is(found.get('swarm_manager_tasks_total{state="running"}'), 0);
   t.true(found.get("tswarm_tracked_connections_limit")! > found.get("tswarm_tracked_connections")!);
-  t.is(found.get(`tswarm_node_ready{node="h1",node_id="${nodeId}"}`), 1);
   t.true(found.get("tswarm_raft_sync_duration_seconds_count")! > 0);
   for (const certificate of ["node", "manager", "root"]) {
     const expiry = found.get(`tswarm_certificate_expiry_timestamp_seconds{certificate="${certificate}"}`)!;

@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
-import { setTimeout as wait } from "node:timers/promises";
+
 import test from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
@@ -100,9 +100,8 @@ slowTest("docker steers the swarm at the same address, and shows its tasks as co
   const networks = docker("network", "ls", "--format", "{{.Name}} {{.Scope}}").split("\n");
   t.deepEqual(networks.sort(), ["bridge local", "host local", "ingress swarm", "none local", "shop swarm"]);
   t.is(docker("network", "inspect", "--format", "{{.Scope}}", "bridge", "shop"), "local\nswarm");
-  t.is(docker("run", "--rm", "--network", "shop", IMAGE, "nslookup", "web").match(/^Name:\t(.*)$/m)?.[1], "web");
-
   await until("the task serves", () => cluster.runningTasks("web") === 1, { intervalMs: 100 });
+  t.is(docker("run", "--rm", "--network", "shop", IMAGE, "nslookup", "web").match(/^Name:\t(.*)$/m)?.[1], "web");
   const id = docker(
     "ps",
     "--quiet",
@@ -400,8 +399,7 @@ slowTest(
     t.not(status, 0);
 
     cluster.control(["cluster", "client-certificate", "--revoke", "anna"]);
-    await wait(1000);
-    t.regex(remote(anna, "ps"), /was revoked/);
+    await until("the certificate is refused", () => /was revoked/.test(remote(anna, "ps")), { limitMs: 10_000 });
   },
 );
 

@@ -43,8 +43,9 @@ test("the beginning of several ids is ambiguous", async (t) => {
 });
 
 test("every update keeps the specification before it, and an old version is refused", async (t) => {
-  const { user } = await startApi(t);
+  const { cluster, user } = await startApi(t);
   await user.ask("POST /services/create", { body: service("web") });
+  await cluster.manager.idle();
   const read = async () =>
     (await user.ask("GET /services/web")).body as { Version: { Index: number }; Spec: Json } & Json;
   const before = await read();
@@ -229,6 +230,7 @@ test("a node update applies availability and labels, and keeps the node accepted
   const { cluster, user } = await startApi(t, 2);
   const read = async () =>
     (await user.ask("GET /nodes/host2")).body as { ID: string; Version: { Index: number }; Spec: Json };
+  await cluster.manager.idle();
   const { ID, Version, Spec } = await read();
   t.deepEqual(Spec, { Labels: {}, Role: "worker", Availability: "active" });
   const wanted = { Role: "worker", Availability: "drain", Labels: { zone: "a" } };

@@ -67,6 +67,8 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
       "service shop_web created",
     ]);
     t.regex((await stack(cluster, ["ls"])).stdout, /^shop +3 +1 +1 +0$/m);
+    const written = () => cluster.control(["service", "logs", "--raw", "shop_web"]);
+    await cluster.until("the task has written", () => written().includes("first"));
 
     // A deployment without changes restarts nothing.
     const before = await taskIds(cluster);
@@ -93,7 +95,6 @@ test("a stack is deployed, compared, updated, rolled back after a failure, and r
       "secret shop_key.2 created",
       "service shop_web updated",
     ]);
-    const written = () => cluster.control(["service", "logs", "--raw", "shop_web"]);
     await cluster.until("the new task has written", () => written().includes("second"));
     t.is(written(), "first\nsecond\n");
 
@@ -107,9 +108,19 @@ services:
   db: { environment: { SIZE: large } }
 `;
     writeFileSync(join(cluster.directory, "broken.yaml"), broken);
+    // The task runs for a moment, and must not look stable when its end is reported late.
     const failed = await stack(
       cluster,
-      [...deploy, "-c", join(cluster.directory, "broken.yaml"), "--rollback-on-failure", "shop"],
+      [
+        "deploy",
+        "--verify",
+        "1m",
+        ...file,
+        "-c",
+        join(cluster.directory, "broken.yaml"),
+        "--rollback-on-failure",
+        "shop",
+      ],
       env,
     );
     t.is(failed.status, 1);
