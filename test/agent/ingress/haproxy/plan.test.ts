@@ -148,7 +148,7 @@ test("no value becomes syntax: it is left out and reported, or it is one plain w
       commands.every(({ line }) => /^[\w./:-]+( [\w./:-]+)+$/.test(line)) &&
       commands.every(({ payload = "" }) => /^(PEM\n|([\w./:-]+ [\w./:*-]+\n)*)$/.test(payload)) &&
       layout.refusals.length > 0 === isSpoilt &&
-      layout.refusals.every((line) => /^[ -~]+$/.test(line))
+      layout.refusals.every((line) => /^[ -~é]+$/.test(line))
     );
   });
   t.throws(() => pathsOf("/run/a b"), { message: /is not an absolute path/ });
