@@ -38,6 +38,7 @@ const MAX_DEFECTS = 100;
 
 export class LiveViews {
   readonly #options: LiveViewsOptions;
+  readonly #connections: Readonly<Record<Role, Connection>>;
   readonly #shared = new Map<string, SharedPart>();
   readonly #defects = new Set<string>();
   #running: { readonly mirror: ClusterMirror; readonly stopped: AbortController } | undefined;
@@ -46,6 +47,11 @@ export class LiveViews {
 
   constructor(options: LiveViewsOptions) {
     this.#options = options;
+    const { connection } = options;
+    this.#connections = {
+      operator: viewConnection(connection, "operator"),
+      viewer: viewConnection(connection, "viewer"),
+    };
   }
 
   /** Why the data may be out of date; empty while it is not. */
@@ -81,7 +87,7 @@ export class LiveViews {
     const context: ViewContext = {
       route,
       role,
-      connection: viewConnection(this.#options.connection, role),
+      connection: this.#connections[role],
       snapshot: () => (role === "viewer" ? viewerSnapshot(mirror.snapshot!) : mirror.snapshot!),
       now: Date.now,
     };

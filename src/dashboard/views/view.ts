@@ -6,6 +6,7 @@ import type { Role, Route } from "../protocol.js";
 export interface ViewContext {
   readonly route: Route;
   readonly role: Role;
+  /** All tabs of a role have the same one. */
   readonly connection: Connection;
   /** Returns the cluster as it is now. */
   snapshot(): ClusterSnapshot;

@@ -3,7 +3,6 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { restoreCommand, statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
-import { findVolumes, type VolumeListing } from "../../client/volumes/find-volumes.js";
 import { NO_PINS } from "../../client/volumes/pins.js";
 import { type KnownVolume, knownVolumes, type VolumeState } from "../../client/volumes/volume-states.js";
 import type { Route } from "../protocol.js";
@@ -12,11 +11,10 @@ import { cut, type Reference } from "./objects.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { isTrouble, type Status } from "./tone.js";
 import type { ComputedPart, View } from "./view.js";
+import { type Answers, askForVolumes, NO_ANSWERS } from "./volume-answers.js";
 
 /** A larger cluster is asked one node at a time, and otherwise shows only its pinned volumes. */
 const MAX_ASKED_NODES = 50;
-/** Measuring a volume walks all its files, so the nodes are asked seldom. */
-const ASK_INTERVAL_MS = 60_000;
 /** The pins and the nodes' answers are joined at this interval, which makes no call. */
 const JOIN_INTERVAL_MS = 500;
 const MAX_NAMED = 5;
@@ -42,13 +40,6 @@ export interface VolumesData {
   readonly node: string | undefined;
   readonly clusterBackups: readonly BackupRow[];
 }
-
-/** What some nodes have said. */
-export interface Answers extends VolumeListing {
-  readonly nodeIds: ReadonlySet<string>;
-}
-
-const NO_ANSWERS: Answers = { volumes: [], problems: [], silentNodeIds: new Set(), nodeIds: new Set() };
 
 const STATES: Readonly<Record<VolumeState, Status>> = {
   pinned: { tone: "ok", text: "Pinned" },
@@ -143,32 +134,15 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
   };
 }
 
-/** Asks the nodes in the background, so that a slow one delays nothing. They are asked again when the pins have changed. */
 function volumesPart(): ComputedPart {
-  let answers: Answers | undefined;
-  let asked = { atMs: Number.NEGATIVE_INFINITY, pins: "" };
-  let isAsking = false;
+  let isNew = true;
   return {
     intervalMs: JOIN_INTERVAL_MS,
-    compute({ connection, snapshot: take, route, now }) {
-      const snapshot = take();
-      const pins = snapshot.pins?.pins.map(({ name, nodeId, hasData }) => `${name} ${nodeId} ${hasData}`).join() ?? "";
-      const isNews = pins !== asked.pins;
-      // An earlier answer would show a volume that was just made or moved as missing.
-      if (isNews && answers) answers = { ...answers, nodeIds: new Set() };
-      if (!isAsking && (isNews || now() - asked.atMs > ASK_INTERVAL_MS)) {
-        const chosen = chosenNodes(snapshot, route);
-        const nodes = chosen.length > MAX_ASKED_NODES ? [] : chosen;
-        [asked, isAsking] = [{ atMs: now(), pins }, true];
-        void findVolumes(connection, nodes, "", true)
-          .then(
-            (listing): Answers => ({ ...listing, nodeIds: new Set(nodes.map(({ id }) => id)) }),
-            (error: Error): Answers => ({ ...NO_ANSWERS, problems: [error.message] }),
-          )
-          .then((latest) => {
-            [answers, isAsking] = [latest, false];
-          });
-      }
+    compute(context) {
+      const [snapshot, { route }] = [context.snapshot(), context];
+      const chosen = chosenNodes(snapshot, route);
+      const answers = askForVolumes(context, chosen.length > MAX_ASKED_NODES ? [] : chosen, isNew);
+      isNew = false;
       return volumesData(snapshot, answers, route);
     },
   };
