@@ -1,5 +1,6 @@
 /** Keeps environment values and volume options out of errors: an engine quotes the options of a mount, and a health check may print anything. Pure. */
-import type { TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { stepsOf } from "./pre-start.js";
 import { containerOf, readWorkload } from "./workload.js";
 
 const HIDDEN = "(hidden)";
@@ -29,4 +30,9 @@ export function withoutValues(
     .filter((value) => value.length >= MIN_VALUE_LENGTH && !known.includes(value))
     .sort((a, b) => b.length - a.length)
     .reduce((rest, value) => rest.replaceAll(value, HIDDEN), text.replace(MOUNT_DETAILS, HIDDEN));
+}
+
+/** Returns the environment values of a service's pre-start steps, whose errors the status of its update quotes. */
+export function stepValues(spec: ServiceSpec | undefined): readonly string[] {
+  return stepsOf(spec).flatMap(({ environment = {} }) => Object.values(environment));
 }

@@ -2,10 +2,14 @@
 import type { Config, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
+import type { FieldChange, HistoryEvent, Revision } from "../../api/generated/tswarm/v1/history.js";
+import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
 import { getOrAdd } from "../../collections/get-or-add.js";
-import { withoutValues } from "../../model/hidden-values.js";
+import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { stepValues, withoutValues } from "../../model/hidden-values.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
@@ -14,11 +18,20 @@ export const HIDDEN = "(hidden)";
 
 type Values = Readonly<Record<string, string>>;
 
+/** The history keeps these for operators: where backups are, a CA's URL, which may hold a token, and a dump command, which may hold a password. */
+const PRIVATE_FIELD = /^(repository|acme-directory)$|label tswarm\.backup\.dump$/;
+/** Matches a location in restic's syntax, a path or a URL. That of a REST server has the user's name from a secret. */
+const LOCATION =
+  /(?<=^|[\s"(])(?:\/|(?:local|sftp|rest|s3|swift|b2|azure|gs|rclone|https?):)[^\s"]+?(?=:?(?:[\s"]|$))/g;
+/** Matches the last words of a dump command, which may repeat its arguments. */
+const DUMP_OUTPUT = /(?<=the dump command (?:exited with status \S+|wrote nothing to its standard output): ).*/s;
+
 const snapshots = new WeakMap<ClusterSnapshot, ClusterSnapshot>();
 const services = new WeakMap<Service, Service>();
 const tasks = new WeakMap<Task, Task>();
 
 export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
+  const { ingress } = snapshot;
   return getOrAdd(snapshots, snapshot, () =>
     snapshotOf({
       nodes: snapshot.nodes.values(),
@@ -26,10 +39,9 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       tasks: [...snapshot.tasks.values()].map(viewerTask),
       networks: snapshot.networks.values(),
       pins: snapshot.pins,
-      ingress: snapshot.ingress,
-      schedules: snapshot.schedules.values(),
-      // No view shows the settings of targets.
-      backups: snapshot.backups && { ...snapshot.backups, targets: [] },
+      ingress: ingress && { ...ingress, settings: ingress.settings && { ...ingress.settings, acmeDirectory: "" } },
+      schedules: [...snapshot.schedules.values()].map(viewerSchedule),
+      backups: snapshot.backups && viewerBackups(snapshot.backups),
     }),
   );
 }
@@ -37,7 +49,7 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
 export function viewerService(service: Service): Service {
   const { spec, previousSpec, updateStatus } = service;
   const cleaned = (text: string) =>
-    viewerError(viewerError(text, spec?.task, spec?.annotations), previousSpec?.task, spec?.annotations);
+    [spec, previousSpec].reduce((rest, one) => viewerError(rest, one?.task, spec?.annotations, stepValues(one)), text);
   return getOrAdd(services, service, () => ({
     ...service,
     spec: spec && viewerSpec(spec),
@@ -47,16 +59,18 @@ export function viewerService(service: Service): Service {
 }
 
 export function viewerTask(task: Task): Task {
+  // The cluster's default log driver is in the task, but not in its specification.
+  const cleaned = (text: string) => viewerError(text, task.spec, task.serviceAnnotations, optionsOf(task.logDriver));
   return getOrAdd(tasks, task, () => ({
     ...task,
     spec: task.spec && viewerTaskSpec(task.spec),
     serviceAnnotations: viewerAnnotations(task.serviceAnnotations),
     logDriver: viewerDriver(task.logDriver),
-    status: task.status && { ...task.status, err: viewerError(task.status.err, task.spec, task.serviceAnnotations) },
+    status: task.status && { ...task.status, err: cleaned(task.status.err) },
   }));
 }
 
-export function viewerSpec(spec: ServiceSpec): ServiceSpec {
+function viewerSpec(spec: ServiceSpec): ServiceSpec {
   return { ...spec, annotations: viewerAnnotations(spec.annotations), task: spec.task && viewerTaskSpec(spec.task) };
 }
 
@@ -65,12 +79,62 @@ export function viewerConfig(config: Config): Config {
 }
 
 export function viewerVolume(volume: NodeVolume): NodeVolume {
-  return { ...volume, options: viewerVolumeOptions(volume.options) };
+  return { ...volume, labels: viewerLabels(volume.labels), options: viewerVolumeOptions(volume.options) };
 }
 
-/** An engine quotes the options of a mount that fails, and a health check may print a variable. */
-function viewerError(text: string, spec: TaskSpec | undefined, service: Annotations | undefined): string {
-  return text === "" ? text : withoutValues(text, spec, service?.name);
+export function viewerRevision(revision: Revision): Revision {
+  return { ...revision, spec: revision.spec && viewerSpec(revision.spec), changes: revision.changes.map(viewerChange) };
+}
+
+export function viewerEvent(event: HistoryEvent): HistoryEvent {
+  const { action, message, changes } = event;
+  const isOfBackup = action === "backup" || action === "restore";
+  // No view shows the attributes, which repeat errors.
+  return {
+    ...event,
+    message: isOfBackup ? viewerBackupError(message) : message,
+    attributes: {},
+    changes: changes.map(viewerChange),
+  };
+}
+
+function viewerChange(change: FieldChange): FieldChange {
+  const { field, before, after } = change;
+  return PRIVATE_FIELD.test(field) ? { ...change, before: before && HIDDEN, after: after && HIDDEN } : change;
+}
+
+/** No view shows the settings of targets. */
+function viewerBackups({ statuses }: BackupOverview): BackupOverview {
+  return {
+    targets: [],
+    statuses: statuses.map(({ run, ...status }) => ({
+      ...status,
+      run: run && { ...run, error: viewerBackupError(run.error) },
+    })),
+  };
+}
+
+function viewerBackupError(text: string): string {
+  return text.replace(DUMP_OUTPUT, HIDDEN).replace(LOCATION, HIDDEN);
+}
+
+/** The reason of a run under way is its task's error, as the node has sent it. */
+function viewerSchedule(status: ScheduleStatus): ScheduleStatus {
+  return { ...status, active: status.active.map((run) => ({ ...run, reason: "" })) };
+}
+
+/** An engine quotes the options of a mount or a log driver that fails, and a health check may print a variable. */
+function viewerError(
+  text: string,
+  spec: TaskSpec | undefined,
+  service: Annotations | undefined,
+  more: readonly string[],
+): string {
+  return text === "" ? text : withoutValues(text, spec, service?.name, [...more, ...optionsOf(spec?.logDriver)]);
+}
+
+function optionsOf(driver: Driver | undefined): readonly string[] {
+  return Object.values(driver?.options ?? {});
 }
 
 function viewerTaskSpec(spec: TaskSpec): TaskSpec {
@@ -95,10 +159,10 @@ function viewerSettings<Spec extends Pick<ContainerSpec, "env" | "mounts">>(spec
 }
 
 function viewerMount(mount: Mount): Mount {
-  const driver = mount.volumeOptions?.driverConfig;
-  if (!driver) return mount;
-  const driverConfig = { ...driver, options: viewerVolumeOptions(driver.options) };
-  return { ...mount, volumeOptions: { ...mount.volumeOptions!, driverConfig } };
+  if (!mount.volumeOptions) return mount;
+  const { driverConfig: driver, labels } = mount.volumeOptions;
+  const driverConfig = driver && { ...driver, options: viewerVolumeOptions(driver.options) };
+  return { ...mount, volumeOptions: { ...mount.volumeOptions, driverConfig, labels: viewerLabels(labels) } };
 }
 
 /** Whether a volume's data is on its node is read from its options, so the result still says that much. */
@@ -113,11 +177,15 @@ function viewerDriver(driver: Driver | undefined): Driver | undefined {
   return driver && { ...driver, options: hidden(driver.options) };
 }
 
-/** The label with the pre-start steps holds their environment. */
 function viewerAnnotations(annotations: Annotations | undefined): Annotations | undefined {
-  const steps = annotations?.labels[PRE_START_LABEL];
-  if (steps === undefined) return annotations;
-  return { ...annotations!, labels: { ...annotations!.labels, [PRE_START_LABEL]: viewerSteps(steps) } };
+  return annotations && { ...annotations, labels: viewerLabels(annotations.labels) };
+}
+
+/** The label with the pre-start steps holds their environment, and a dump command may hold a password. */
+function viewerLabels(labels: Values): Values {
+  const { [PRE_START_LABEL]: steps, [BACKUP_LABELS.dump]: dump } = labels;
+  const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
+  return dump === undefined ? shown : { ...shown, [BACKUP_LABELS.dump]: HIDDEN };
 }
 
 function viewerSteps(text: string): string {

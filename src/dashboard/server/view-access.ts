@@ -10,7 +10,7 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import type { Connection } from "../../client/connection.js";
 import type { Role } from "../protocol.js";
-import { viewerConfig, viewerService, viewerSpec, viewerTask, viewerVolume } from "./hidden-values.js";
+import { viewerConfig, viewerEvent, viewerRevision, viewerService, viewerTask, viewerVolume } from "./hidden-values.js";
 
 type Filter = (response: unknown) => unknown;
 
@@ -41,14 +41,8 @@ const READS: ReadonlyMap<string, Filter> = new Map([
       spec: spec && { ...spec, taskDefaults: undefined },
     })),
   })),
-  read(HistoryService.events),
-  read(HistoryService.listRevisions, (response) => ({
-    ...response,
-    revisions: response.revisions.map((revision) => ({
-      ...revision,
-      spec: revision.spec && viewerSpec(revision.spec),
-    })),
-  })),
+  read(HistoryService.events, (response) => ({ ...response, events: response.events.map(viewerEvent) })),
+  read(HistoryService.listRevisions, ({ revisions }) => ({ revisions: revisions.map(viewerRevision) })),
   // Docker's nodes attach the environment variables that `--log-opt env` names.
   read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
   read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),

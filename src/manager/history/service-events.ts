@@ -3,6 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { changedFacts, serviceFacts } from "../../model/event-attributes.js";
+import { stepValues } from "../../model/hidden-values.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { asWritten } from "../../model/service-images.js";
 import { specChanges } from "../../model/spec-changes.js";
@@ -84,7 +85,13 @@ function statusText(before: Service, { updateStatus }: Service, read: StoreReade
   const { state, message } = updateStatus!;
   if (state === UpdateState.UPDATING) return "update started";
   // The message of an update that made no progress quotes a task's error itself.
-  const text = scrubbed(message, before.spec?.task, before.spec?.annotations?.name ?? "", read);
+  const text = scrubbed(
+    message,
+    before.spec?.task,
+    before.spec?.annotations?.name ?? "",
+    read,
+    stepValues(before.spec),
+  );
   return text.replace(/(?<=\btask )[0-9a-z]{25}\b/, (id) => {
     const task = read.get("task", id);
     if (!task) return id;

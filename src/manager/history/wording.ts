@@ -46,13 +46,21 @@ export function changesText(changes: readonly FieldChange[]): string {
   return `: ${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }
 
-/** Removes a task's environment values, options and secrets from an error, which may quote the task's output or its mounts. */
-export function scrubbed(error: string, task: TaskSpec | undefined, serviceName: string, read: StoreReader): string {
+/** Removes a task's environment values, options and secrets from an error, which may quote the task's output or its mounts. @param more other values */
+export function scrubbed(
+  error: string,
+  task: TaskSpec | undefined,
+  serviceName: string,
+  read: StoreReader,
+  more: readonly string[] = [],
+): string {
   if (error === "") return "";
   const { secrets } = readWorkload(task).settings;
   const data = secrets.flatMap(({ secretId }) => read.get("secret", secretId)?.spec?.data ?? []);
   const texts = data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim());
-  return clipped(withoutValues(error, task, serviceName, [...texts, ...Object.values(task?.logDriver?.options ?? {})]));
+  return clipped(
+    withoutValues(error, task, serviceName, [...more, ...texts, ...Object.values(task?.logDriver?.options ?? {})]),
+  );
 }
 
 /** Returns how messages name a node. */

@@ -5,6 +5,7 @@ import { Semaphore } from "../../../src/agent/concurrency.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { NodeVolume } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { readEvents } from "../../../src/client/history/events.js";
 import { listRevisions } from "../../../src/client/history/revisions.js";
@@ -21,7 +22,7 @@ import { WITHOUT_HEARTBEATS } from "../../manager/manager-group.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { outputOf, serve, tsctlAt } from "./client.js";
 
-const SECRETS = ["config", "container", "earlier", "log", "process", "step", "volume"];
+const SECRETS = ["acme", "config", "container", "dump", "earlier", "log", "process", "step", "volume"];
 
 function secretsIn(value: unknown): readonly string[] {
   return [...new Set([...JSON.stringify(value).matchAll(/private-(\w+)/g)].map(([, name]) => name!))].sort();
@@ -41,6 +42,7 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
   await service("update", "-d", "--env-add", "KEY=private-process", "worker");
   await service(
     ...["create", ...common, "--name", "web", "--image", "127.0.0.1:1/web", "--no-resolve-image"],
+    ...["--mount", "type=volume,src=db,dst=/db,volume-label=tswarm.backup.dump=dump -pprivate-dump"],
     ...["--env", "KEY=private-container", "--log-driver", "splunk", "--log-opt", "splunk-token=private-log"],
     ...[
       "--mount",
@@ -51,6 +53,8 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
       `tswarm.pre-start=${JSON.stringify([{ command: ["migrate"], environment: { KEY: "private-step" } }])}`,
     ],
   );
+  const settings = IngressSettings.fromPartial({ acmeDirectory: "https://127.0.0.1:1/private-acme" });
+  await cluster.call(IngressService.configure, { settings });
   // The agent joins last, because it answers no questions about volumes, and a creation would wait for it.
   const agent = await cluster.join(1);
   const isFailing = (task: Task) => readWorkload(task.spec).settings.env.includes("KEY=private-process");
