@@ -344,8 +344,13 @@ groups:
 
   - name: tswarm-managers
     rules:
+      # A manager whose host is down reports nothing, so it counts as one without quorum.
       - alert: TswarmQuorumLost
-        expr: max by (job) (tswarm_manager_quorum) == 0
+        expr: |
+          max by (job) (
+            tswarm_manager_quorum
+            or (0 * last_over_time(tswarm_manager_quorum[1d]) and on (job, instance) up == 0)
+          ) == 0
         for: 1m
         labels:
           severity: critical

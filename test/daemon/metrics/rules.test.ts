@@ -247,13 +247,20 @@ const DAEMONS = ALL.split(" ").map(
   (name): Series => [name, `tswarm_daemon_info{${node(name)},version="1"}`, always(1)],
 );
 
+/** Further faults, each of which must fire the same alert. */
+const MORE_CASES: Readonly<Record<string, readonly Case[]>> = {
+  TswarmQuorumLost: [[{}, ["h1", "tswarm_manager_quorum{}", "1+0x30 stale"], ["h1", "up{}", "1+0x30 0+0x40"]]],
+};
+
 test("each alert fires once for its fault, with a summary and a command that name the object", (t) => {
   t.deepEqual(
     rules().map(({ name }) => name),
     Object.keys(CASES),
   );
-  const tests = rules().map(({ name, severity, summary, command }) => {
-    const [labels, ...series] = CASES[name]!;
+  const cases = rules().flatMap((rule) =>
+    [CASES[rule.name]!, ...(MORE_CASES[rule.name] ?? [])].map((one) => [rule, one] as const),
+  );
+  const tests = cases.map(([{ name, severity, summary, command }, [labels, ...series]]) => {
     const filled = (text: string) => text.replace(/\{\{ \$labels\.(\w+) \}\}/g, (_all, label) => labels[label] ?? "?");
     const alert = {
       exp_labels: { job: "tswarm", severity, ...labels },
