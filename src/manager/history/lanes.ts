@@ -11,9 +11,9 @@ import { recordCodec } from "./record-codec.js";
 export interface LaneLimits {
   /** The size of all events. One transaction must be able to rewrite them. */
   readonly bytes: number;
-  /** The size of a subject's newest events, which are kept as they are. */
+  /** The size of a subject's newest events, which are kept as they are while they are in the newer half of the lane. */
   readonly recentBytes: number;
-  /** The size of a subject's older events, in which repetitions are folded; with 0 they are dropped instead. */
+  /** The size of a subject's older events, in which repetitions without an author are folded. */
   readonly foldedBytes: number;
 }
 
@@ -33,8 +33,8 @@ function lane(name: string, bytes: number, recentBytes: number, foldedBytes: num
   return { pages, bytes, recentBytes, foldedBytes };
 }
 
-/** What people have changed. Each change has its own author and fields, so none stands for another. */
-export const CHANGES = lane("changes", 1024 * KIB, 256 * KIB, 0);
+/** What people have changed. */
+export const CHANGES = lane("changes", 1024 * KIB, 256 * KIB, 32 * KIB);
 export const CLUSTER = lane("cluster", 512 * KIB, 32 * KIB, 16 * KIB);
 export const NODES = lane("nodes", 512 * KIB, 32 * KIB, 16 * KIB);
 export const TASKS = lane("tasks", 1024 * KIB, 64 * KIB, 32 * KIB);

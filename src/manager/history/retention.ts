@@ -70,18 +70,28 @@ interface Retained {
   readonly dropped: Timestamp | undefined;
 }
 
+/** The newest events of all subjects get only half of the lane, or a dozen jobs that run every minute would fill it within hours. */
 function retain(events: readonly HistoryEvent[], limits: LaneLimits): Retained {
   const newestFirst = events.toReversed();
   const kept = new Map<HistoryEvent, HistoryEvent>();
-  const subjects = new Map<string, { bytes: number; older?: HistoryEvent[] }>();
+  const subjects = new Map<string, { bytes: number; olderBytes: number; older?: HistoryEvent[] }>();
+  let recentBytes = 0;
+  let dropped: Timestamp | undefined;
   for (const event of newestFirst) {
-    const subject = getOrAdd(subjects, subjectOf(event), () => ({ bytes: 0 }));
-    subject.bytes += eventBytes(event);
-    if (subject.bytes <= limits.recentBytes) kept.set(event, event);
-    else if (subject.older) subject.older.push(event);
+    const subject = getOrAdd(subjects, subjectOf(event), () => ({ bytes: 0, olderBytes: 0 }));
+    const bytes = eventBytes(event);
+    subject.bytes += bytes;
+    const isInShare = subject.bytes <= limits.recentBytes;
+    if (isInShare) recentBytes += bytes;
+    if (isInShare && recentBytes <= limits.bytes / 2) kept.set(event, event);
+    else if (event.author) {
+      // Each change has its own author and fields, so none stands for another.
+      subject.olderBytes += bytes;
+      if (subject.olderBytes <= limits.foldedBytes) kept.set(event, event);
+      else dropped = later(dropped, event.time);
+    } else if (subject.older) subject.older.push(event);
     else subject.older = [event];
   }
-  let dropped: Timestamp | undefined;
   for (const { older } of subjects.values()) {
     if (!older) continue;
     let bytes = 0;

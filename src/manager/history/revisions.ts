@@ -66,14 +66,14 @@ export function withUnrecorded(
 }
 
 /**
- * Chooses the revision that a full list gives up. Those that only scaled the service go first, so that an autoscaler does not push out the images
- * to which somebody may want to return.
+ * Chooses the revision that a full list gives up. Those that only scaled or restarted the service go first, so that an autoscaler or a nightly
+ * restart does not push out the images to which somebody may want to return.
  * @param revisions oldest first
  */
 export function leastNeeded(revisions: readonly KeptRevision[]): KeptRevision {
-  const isScaling = ({ revision: { changes } }: KeptRevision) =>
-    changes.length === 1 && changes[0]!.field === "replicas";
-  return revisions.slice(0, -ALWAYS_KEPT).find(isScaling) ?? revisions[0]!;
+  const isRoutine = ({ revision: { changes } }: KeptRevision) =>
+    changes.length > 0 && changes.every(({ field }) => field === "replicas" || field === "force");
+  return revisions.slice(0, -ALWAYS_KEPT).find(isRoutine) ?? revisions[0]!;
 }
 
 export function versionOf({ specVersion }: Pick<Service, "specVersion">): number {

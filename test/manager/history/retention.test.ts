@@ -9,7 +9,7 @@ import { eventBytes, planCompaction } from "../../../src/manager/history/retenti
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { ALICE, change, RecordedStore, TASK_ID, webSpec } from "./recorded-store.js";
 
-/** Reads "aF" as a task of the service a that has failed, and "|" as midnight. Each event has a page of its own. */
+/** Reads "aF" as a task of the service a that has failed, "aU" as somebody's update of it, and "|" as midnight. Each event has a page of its own. */
 function pagesOf(text: string): readonly HistoryPage[] {
   let day = 0;
   return text.split(" ").flatMap((word, sequence) => {
@@ -18,17 +18,23 @@ function pagesOf(text: string): readonly HistoryPage[] {
       return [];
     }
     const time = { seconds: day * 86_400 + sequence };
-    const event = { sequence, time, type: "task", serviceId: word[0]!, action: word[1]! };
+    const event = {
+      sequence,
+      time,
+      type: "task",
+      serviceId: word[0]!,
+      action: word[1]!,
+      author: word[1] === "U" ? {} : undefined,
+    };
     return HistoryPage.fromPartial({ start: sequence, events: [event] });
   });
 }
 
-const SIZE = eventBytes(pagesOf("aF")[0]!.events[0]!);
-const limits = (all: number, recent: number, folded: number): LaneLimits => ({
-  bytes: all * SIZE,
-  recentBytes: recent * SIZE,
-  foldedBytes: folded * SIZE,
-});
+/** Returns limits in events like the given one. */
+function limits(all: number, recent: number, folded: number, like = "aF"): LaneLimits {
+  const size = eventBytes(pagesOf(like)[0]!.events[0]!);
+  return { bytes: all * size, recentBytes: recent * size, foldedBytes: folded * size };
+}
 
 const CASES: readonly (readonly [string, LaneLimits, events: string, kept: string, droppedUntil?: number])[] = [
   ["all is kept within the limits", limits(9, 9, 9), "aF bF aR", "aF0 bF1 aR2"],
@@ -36,7 +42,9 @@ const CASES: readonly (readonly [string, LaneLimits, events: string, kept: strin
   ["repetitions are folded into the first", limits(5, 2, 2), "bF aF aR aF aR aF aR", "bF0 aF1*2 aR2*2 aF5 aR6"],
   ["each day has its own repetitions", limits(9, 1, 9), "aF aF | aF aF aF", "aF0*2 aF3*2 aF5"],
   ["a subject's oldest repetitions are dropped", limits(9, 1, 1), "bF aF aF aR aR aX", "bF0 aR3*2 aX5", 2],
-  ["a lane without folding drops a busy subject's events", limits(9, 2, 0), "bF aF aF aF aF", "bF0 aF3 aF4", 2],
+  ["changes are dropped, and not folded", limits(9, 2, 1, "aU"), "bU aU aU aU aU aU", "bU0 aU3 aU4 aU5", 2],
+  ["busy subjects share half of a lane", limits(6, 3, 1), "cF aR bR aR bR aR bR aR bR", "cF0 aR1*3 bR2*2 bR6 aR7 bR8"],
+  ["so do those of changes", limits(6, 3, 1, "aU"), "cU aU bU aU bU aU bU aU bU", "cU0 bU4 aU5 bU6 aU7 bU8", 3],
 ];
 
 for (const [title, lane, events, kept, droppedUntil] of CASES) {

@@ -60,6 +60,15 @@ test("revisions are limited, and those that only scale go first", async (t) => {
   t.is(records(world), MAX_REVISIONS);
 });
 
+test("forced restarts push out no image", async (t) => {
+  const world = await RecordedStore.start(t);
+  const spec = image(2);
+  for (let forceUpdate = 0; forceUpdate < 2 * MAX_REVISIONS; forceUpdate++) {
+    await update(world, { ...spec, task: { ...spec.task!, forceUpdate } });
+  }
+  t.deepEqual(listed(world).slice(0, 3), ["1 web:1", "2 web:2 alice image", "24 web:2 alice force"]);
+});
+
 test("a specification that is too large to keep is a revision while the service has it", async (t) => {
   const world = await RecordedStore.start(t);
   const [event] = await update(world, webSpec({ env: [`PASSWORD=${"x".repeat(70_000)}`] }));
