@@ -77,25 +77,28 @@ export function snapshotOf({
   };
 }
 
-/** Lists the cluster's objects once. @throws ClientError when the manager does not answer */
-export async function takeSnapshot(connection: Connection): Promise<ClusterSnapshot> {
+/** Lists the cluster's objects once. @param leaderTimeoutMs for what only the leader knows @throws ClientError when the manager does not answer */
+export async function takeSnapshot(connection: Connection, leaderTimeoutMs?: number): Promise<ClusterSnapshot> {
   const [nodes, services, tasks, networks, pins, ingress, backups, schedules] = await Promise.all([
     listNodes(connection),
     listServices(connection),
     listTasks(connection),
     listNetworks(connection),
-    askForPins(connection),
-    askForIngress(connection),
-    findBackups(connection),
-    findSchedules(connection),
+    askForPins(connection, leaderTimeoutMs),
+    askForIngress(connection, leaderTimeoutMs),
+    findBackups(connection, leaderTimeoutMs),
+    findSchedules(connection, [], leaderTimeoutMs),
   ]);
   return snapshotOf({ nodes, services, tasks, networks, pins, ingress, backups, schedules });
 }
 
 /** Lists the pins; undefined when no leader answers. */
-export async function askForPins(connection: Connection): Promise<ListPinsResponse | undefined> {
+export async function askForPins(
+  connection: Connection,
+  timeoutMs = LEADER_TIMEOUT_MS,
+): Promise<ListPinsResponse | undefined> {
   try {
-    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, LEADER_TIMEOUT_MS))) ?? NO_PINS;
+    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, timeoutMs))) ?? NO_PINS;
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;
@@ -103,9 +106,12 @@ export async function askForPins(connection: Connection): Promise<ListPinsRespon
 }
 
 /** Reads the state of the ingress; undefined when no leader that knows it answers. */
-export async function askForIngress(connection: Connection): Promise<IngressStatus | undefined> {
+export async function askForIngress(
+  connection: Connection,
+  timeoutMs = LEADER_TIMEOUT_MS,
+): Promise<IngressStatus | undefined> {
   try {
-    return await getIngress(connection, LEADER_TIMEOUT_MS);
+    return await getIngress(connection, timeoutMs);
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;

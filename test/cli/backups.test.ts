@@ -136,7 +136,9 @@ test("volume ls and inspect show a failed backup, and work when the leader canno
   peer.overrides.set("getBackups", () => {
     throw new Refusal(Code.INTERNAL, "broken");
   });
-  t.regex(await output(t, "volume", "ls"), /STATE\nlocal +data /);
+  const unknown = await tsctl(peer, "volume", "ls");
+  t.regex(unknown.stdout, /STATE\nlocal +data /);
+  t.regex(unknown.stderr, /^tsctl: warning: the state of backups is unknown: .*broken\n$/);
 });
 
 test("create reminds of the key, and update keeps what it is not told to change", async (t) => {

@@ -1,5 +1,7 @@
 import test from "ava";
-import { conntrackWarnings } from "../../src/cli/doctor/doctor.js";
+import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { NodeInfoResponse } from "../../src/api/generated/tswarm/v1/node.js";
+import { conntrackWarnings, hostFindings } from "../../src/cli/doctor/doctor.js";
 import { renderReport } from "../../src/cli/doctor/report.js";
 import { assessHost, type Check, obstacles } from "../../src/host/verdict.js";
 import { Peer } from "./peer.js";
@@ -147,4 +149,15 @@ test("a nearly full conntrack table is reported, with the command that enlarges 
   t.deepEqual(conntrackWarnings({ used: 100, limit: 1000 }), []);
   t.deepEqual(conntrackWarnings(undefined), []);
   t.like(conntrackWarnings({ used: 950, limit: 1000 })[0], { remedy: "sysctl -w net.netfilter.nf_conntrack_max=2000" });
+});
+
+test("a manager that cannot be asked is a warning, and not taken for a worker", (t) => {
+  const host = { kernel: "6.1", node: "v24", user: 0, connections: undefined };
+  const warned = (role: NodeRole, controlAvailable: boolean) =>
+    hostFindings(host, undefined, NodeInfoResponse.fromPartial({ role, controlAvailable }))
+      .filter(({ state }) => state === "warn")
+      .map(({ name }) => name);
+  t.deepEqual(warned(NodeRole.MANAGER, false), ["manager"]);
+  t.deepEqual(warned(NodeRole.MANAGER, true), []);
+  t.deepEqual(warned(NodeRole.WORKER, false), []);
 });

@@ -1,6 +1,6 @@
 /** Checks whether the cluster's backups are made, and whether this host can make them. The node works without them, so nothing here is a failure. */
 import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
-import { findBackups } from "../../client/backups/calls.js";
+import { knownBackups } from "../../client/backups/calls.js";
 import { backupTrouble, subjectText } from "../../client/backups/wording.js";
 import { ClientError } from "../../client/failure.js";
 import type { Invocation } from "../invocation.js";
@@ -14,7 +14,7 @@ const NAME = "backups";
 /** @param hasManager whether the cluster can be asked from here */
 export async function checkBackups(invocation: Invocation, hasManager: boolean): Promise<readonly Finding[]> {
   try {
-    const overview = hasManager ? await findBackups(await invocation.connect()) : undefined;
+    const overview = hasManager ? await knownBackups(await invocation.connect()) : undefined;
     return assessBackups(overview, findProgram(AGENT_PATH, "restic"));
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;

@@ -1,4 +1,5 @@
 import { release } from "node:os";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { ClientError } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
@@ -41,8 +42,10 @@ export const doctor: Action = async (invocation) => {
   const { checkVolumes } = await import("./volumes.js");
   const { checkBackups } = await import("./backups.js");
   const hasManager = info ? info.controlAvailable : daemon.error === "";
-  const volumes = await checkVolumes(invocation, hasManager);
-  const backups = await checkBackups(invocation, hasManager);
+  const [volumes, backups] = await Promise.all([
+    checkVolumes(invocation, hasManager),
+    checkBackups(invocation, hasManager),
+  ]);
   const { checkProxy } = await import("./ingress.js");
   const ingress = info?.proxy ? [checkProxy(info.proxy), ...checkProxyFirewall()] : [];
   const failed = security.filter(({ state }) => state === "fail");
@@ -95,6 +98,8 @@ export const DOCTOR_COMMAND: CommandDefinition = {
   run: doctor,
 };
 
+const NO_MANAGER = `not running or locked, so the cluster's volumes, backups and settings were not checked; see "tsctl info"`;
+
 const NOT_INSTALLED = {
   info: undefined,
   daemon: { socket: "", state: "", error: "not checked before installation" },
@@ -113,7 +118,11 @@ interface Host {
 }
 
 /** @param daemon undefined when it was not contacted */
-function hostFindings(host: Host, daemon: Daemon | undefined, info: NodeInfoResponse | undefined): readonly Finding[] {
+export function hostFindings(
+  host: Host,
+  daemon: Daemon | undefined,
+  info: NodeInfoResponse | undefined,
+): readonly Finding[] {
   const finding = (name: string, state: Finding["state"], reason: string, remedy = "") => ({
     name,
     state,
@@ -130,6 +139,7 @@ function hostFindings(host: Host, daemon: Daemon | undefined, info: NodeInfoResp
     user === 0 ? finding("user", "pass", "root") : finding("user", "note", `${user}: most checks need root`),
     finding("conntrack table", full?.state ?? "pass", usage, full?.remedy),
     ...(answer ? [finding("tswarmd", daemon.error === "" ? "pass" : "warn", answer)] : []),
+    ...(info?.role === NodeRole.MANAGER && !info.controlAvailable ? [finding("manager", "warn", NO_MANAGER)] : []),
     ...(info?.noHostAccess ? [finding("host access", "note", "disabled for tasks by --no-host-access")] : []),
     ...(info?.networkProblems ?? []).map((problem) => finding("addresses", "warn", problem)),
   ];

@@ -1,5 +1,4 @@
 import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
-import { findBackups } from "../../client/backups/calls.js";
 import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
@@ -11,7 +10,9 @@ import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { renderSections } from "../render/sections.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
+import { printWarnings } from "../render/warnings.js";
 import { labelLines } from "../render/words.js";
+import { askForBackups } from "./ask-for-backups.js";
 import { onlyVolume } from "./find-volumes.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
 import { knownVolumeJson } from "./volume-json.js";
@@ -20,7 +21,9 @@ import { knownVolumeJson } from "./volume-json.js";
 const inspectVolumes: Action = async (invocation) => {
   const node = new FlagReader(invocation.flags).value("--node", nonEmpty);
   const connection = await invocation.connect();
-  const backups = volumeStatuses(await findBackups(connection, invocation.settings.timeoutMs));
+  const { overview, warnings } = await askForBackups(connection);
+  printWarnings(invocation.terminal, warnings);
+  const backups = volumeStatuses(overview);
   const nowMs = invocation.terminal.now();
   /** The copies on other nodes, by the volume's name. */
   const others = new Map<string, readonly KnownVolume[]>();

@@ -1,4 +1,3 @@
-import { findBackups } from "../../client/backups/calls.js";
 import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
@@ -12,6 +11,7 @@ import { addListFlags, printList, printRemarks } from "../render/list.js";
 import { cutTo } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { joinLabels } from "../values/pair.js";
+import { askForBackups } from "./ask-for-backups.js";
 import { readVolumeFilters } from "./filter.js";
 import { problemLines, sizeText, stateText } from "./state-text.js";
 import { knownVolumeJson } from "./volume-json.js";
@@ -25,11 +25,11 @@ const listVolumes: Action = async (invocation) => {
   const connection = await invocation.connect();
   const isQuiet = flags.isSet("--quiet");
   const query = { node: flags.value("--node", nonEmpty), withUsage: !isQuiet };
-  const [{ volumes, problems, nodes, pins }, overview] = await Promise.all([
+  const [{ volumes, problems, nodes, pins }, asked] = await Promise.all([
     findKnownVolumes(connection, query),
-    isQuiet ? undefined : findBackups(connection, invocation.settings.timeoutMs),
+    isQuiet ? undefined : askForBackups(connection),
   ]);
-  const backups = volumeStatuses(overview);
+  const backups = volumeStatuses(asked?.overview);
   const backupOf = (volume: KnownVolume) => statusOfCopy(backups, volume);
   const whyNeeded = volumeNeeds(pins);
   const isDangling = ({ users, name, nodeId }: KnownVolume) => users.length === 0 && !whyNeeded(name, nodeId);
@@ -67,7 +67,7 @@ const listVolumes: Action = async (invocation) => {
     },
     json: (volume) => knownVolumeJson(volume, backupOf(volume)),
   });
-  printWarnings(invocation.terminal, problems);
+  printWarnings(invocation.terminal, [...problems, ...(asked?.warnings ?? [])]);
   const troubles = troubleLines([...new Set(rows.flatMap((volume) => backupOf(volume) ?? []))]);
   printRemarks(invocation, [...problemLines(rows, nowMs, backups), ...troubles], "tsctl volume ls");
   const nobodyAnswered =

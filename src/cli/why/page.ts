@@ -2,9 +2,10 @@
 
 import { humanDuration } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
-import type { Explanation, PastEvent, TaskOutput } from "../../client/diagnosis/explanation.js";
+import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../client/diagnosis/explanation.js";
+import { leaderGaps } from "../../client/diagnosis/leader-gaps.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
-import { INGRESS_UNKNOWN, routesOf } from "../../client/diagnosis/routes.js";
+import { routesOf } from "../../client/diagnosis/routes.js";
 import { counted } from "../../client/diagnosis/wording.js";
 import { displayWidth, visible } from "../render/table.js";
 import { capital } from "../render/words.js";
@@ -16,7 +17,7 @@ const HEALTHY_EVENTS = 3;
 
 export function explanationPage(explanation: Explanation, nowMs: number): string {
   const { subject, verdict, summary, problems, findings, history, logs, unanswered, command } = explanation;
-  const known = unanswered.length > 0 ? "Nothing is known to be wrong" : "Nothing is wrong";
+  const known = calmText(unanswered);
   const calm = { ok: ` ${known}.`, changing: ` ${known}; a change is under way.`, warning: "", error: "" }[verdict];
   return page([
     wrapped(`${capital(subject.kind)} ${subject.name}: ${summary}.${calm}`),
@@ -27,7 +28,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
     ),
     section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
     logs ? logLines(logs) : [],
-    section("No answer", columns(unanswered.map(({ source, reason }) => [source, reason]))),
+    unansweredLines(unanswered),
     section("Next step", command === "" ? [] : commandLines(command)),
   ]);
 }
@@ -36,12 +37,21 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Proble
   const { services, nodes } = snapshot;
   const { state, all } = routesOf(snapshot);
   const routes = state === "on" ? `, ${counted(all.length, "route")}` : "";
-  const calm = `Nothing is wrong with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
+  const unanswered = leaderGaps(snapshot);
+  const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
-    problems.length === 0 ? [calm] : [],
+    problems.length === 0 ? wrapped(calm) : [],
     ...problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
-    section("No answer", state === "unknown" && all.length > 0 ? columns([["ingress", INGRESS_UNKNOWN]]) : []),
+    unansweredLines(unanswered),
   ]);
+}
+
+function calmText(unanswered: readonly Unanswered[]): string {
+  return unanswered.length > 0 ? "Nothing is known to be wrong" : "Nothing is wrong";
+}
+
+function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
+  return section("No answer", columns(unanswered.map(({ source, reason }) => [source, reason])));
 }
 
 /** @param explanation the page that the problem is on, whose title need not be repeated */

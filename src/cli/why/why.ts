@@ -3,6 +3,7 @@ import type { Connection } from "../../client/connection.js";
 import { explain } from "../../client/diagnosis/explain.js";
 import type { Target } from "../../client/diagnosis/explanation.js";
 import { AmbiguousKindError, findTarget, TARGET_KINDS } from "../../client/diagnosis/find-target.js";
+import { leaderGaps } from "../../client/diagnosis/leader-gaps.js";
 import { findProblems } from "../../client/diagnosis/problems.js";
 import { NotFoundError } from "../../client/failure.js";
 import { findNode, SELF } from "../../client/objects.js";
@@ -11,6 +12,7 @@ import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { clusterPage, explanationJson, explanationPage, problemJson } from "./page.js";
 
@@ -21,13 +23,16 @@ const why: Action = async (invocation) => {
   const argument = args[0] === undefined ? undefined : nonEmpty(args[0], "SERVICE|TASK|NODE|HOST");
   if (kind && argument === undefined) throw new UsageError(`--type needs the name of a ${kind}`);
   const connection = await invocation.connect();
-  const snapshot = await takeSnapshot(connection);
+  const snapshot = await takeSnapshot(connection, settings.waitTimeoutMs);
   const nowMs = terminal.now();
   const isJson = settings.format === "json";
   if (argument === undefined) {
     const problems = findProblems(snapshot, nowMs, connection.staleMs);
-    if (isJson) printJson(invocation, problems.map(problemJson));
-    else terminal.write(clusterPage(snapshot, problems, nowMs));
+    if (isJson) {
+      printJson(invocation, problems.map(problemJson));
+      const gaps = leaderGaps(snapshot).map(({ source, reason }) => `${source} not checked: ${reason}`);
+      printWarnings(terminal, gaps);
+    } else terminal.write(clusterPage(snapshot, problems, nowMs));
     return undefined;
   }
   const target = await resolveTarget(connection, snapshot, argument, kind);
@@ -61,7 +66,7 @@ export const WHY_COMMAND: CommandDefinition = {
       .option("--type <type>", "Only look for an object of this type (service, task, node, host)")
       .addHelpText(
         "after",
-        "\nThe nodes, the history and the logs have 3s to respond, or --timeout if that is\nset.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
+        "\nThe leader, the nodes, the history and the logs have 3s to respond, or --timeout\nif that is set.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
       );
   },
   run: why,

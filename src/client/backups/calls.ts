@@ -23,7 +23,12 @@ export function getBackups(connection: Connection): Promise<BackupOverview> {
   return requireBackups("using backups", connection.call(BackupsService.getBackups, {}));
 }
 
-/** Reads the same for a view that works without it; undefined when no leader that knows backups answers. */
+/** As {@link getBackups}, but undefined for a manager that is too old to make backups. @throws ClientError */
+export function knownBackups(connection: Connection): Promise<BackupOverview | undefined> {
+  return unlessOutdated(connection.call(BackupsService.getBackups, {}));
+}
+
+/** Reads the same for a view that works without it. Undefined means that nothing is known, and not that all is well. */
 export async function findBackups(
   connection: Connection,
   timeoutMs = OPTIONAL_TIMEOUT_MS,

@@ -1,6 +1,7 @@
 /** Explains one object: what the snapshot says, joined with the answers of the nodes, the history and the logs, which are asked at the same time. */
 
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { Timeout } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
@@ -19,14 +20,14 @@ import type { Description } from "./description.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
 import { isDown } from "./facts.js";
-import { INGRESS_UNKNOWN, routesOf } from "./routes.js";
+import { leaderGaps } from "./leader-gaps.js";
 import { counted, hostOf, readable, shownTaskName } from "./wording.js";
 
 /** How long each source has to answer. */
 const DEFAULT_LIMIT_MS = 3000;
 const EVENTS = 6;
-/** How many events are read to find those. */
-const EVENTS_READ = 200;
+/** Among how many of the last events those are chosen. */
+const EVENTS_COMPARED = 200;
 const LOG_LINES = 10;
 const MAX_LINE_LENGTH = 1000;
 /** The limit on the nodes with drift that a page names. */
@@ -56,9 +57,7 @@ export async function explain(
   const errors = problems.filter(({ severity }) => severity === "error");
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
   const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];
-  const isRouted = target.kind === "host" || routesOf(snapshot).byService.has(target.id);
-  if (!snapshot.ingress && isRouted) unanswered.push({ source: "ingress", reason: INGRESS_UNKNOWN });
-  if (!snapshot.pins) unanswered.push({ source: "volumes", reason: "no leader of tswarm has answered" });
+  unanswered.push(...leaderGaps(snapshot, target));
   if (history.answer && gap.answer) unanswered.push({ source: "history", reason: gap.answer });
   return {
     subject,
@@ -106,8 +105,12 @@ async function recentEvents(
   { historyOf }: Description,
 ): Promise<readonly PastEvent[]> {
   if (!historyOf) return [];
+  const all: HistoryEvent[] = [];
+  for await (const event of readEvents(connection, historyOf)) all.push(event);
+  // After some minutes of a crash loop, the change that began it is no longer among the last events.
+  const change = all.findLast(({ author }) => author);
   const past: PastEvent[] = [];
-  for await (const event of readEvents(connection, { ...historyOf, last: EVENTS_READ })) {
+  for (const event of all.filter((one, at) => one === change || at >= all.length - EVENTS_COMPARED)) {
     const { time, message, author, warning, serviceId } = event;
     // A warning may quote the error of a task.
     const service = warning ? snapshot.services.get(serviceId) : undefined;

@@ -44,7 +44,7 @@ export interface TaskOutput {
 }
 
 export interface Unanswered {
-  readonly source: Source | "ingress" | "history" | "logs";
+  readonly source: Source | "ingress" | "schedules" | "history" | "logs";
   readonly reason: string;
 }
 

@@ -45,9 +45,10 @@ export function listSchedules(
 export async function findSchedules(
   connection: Connection,
   serviceIds: readonly string[] = [],
+  timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<readonly ScheduleStatus[] | undefined> {
   try {
-    return (await listSchedules(connection, serviceIds, LEADER_TIMEOUT_MS)).schedules;
+    return (await listSchedules(connection, serviceIds, timeoutMs)).schedules;
   } catch (error) {
     if (error instanceof ClientError) return undefined;
     throw error;

@@ -6,10 +6,12 @@ import { type BackupStatus, BackupRun_Phase as Phase } from "../../../src/api/ge
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { backupCell } from "../../../src/cli/backup-target/status-text.js";
-import { assessBackups } from "../../../src/cli/doctor/backups.js";
+import { assessBackups, checkBackups } from "../../../src/cli/doctor/backups.js";
+import type { Invocation } from "../../../src/cli/invocation.js";
 import { type ClusterSnapshot, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { ClientError } from "../../../src/client/failure.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { overviewData } from "../../../src/dashboard/views/overview.js";
 import { assessmentOf } from "../../../src/dashboard/views/problems.js";
@@ -156,4 +158,10 @@ test("doctor misses restic only where backups may need it, and notes a state wit
   t.deepEqual(found(overview(), undefined), ["warn restic", "pass backups"]);
   const targets = overview().targets.map((target) => ({ ...target, clusterSchedule: "" }));
   t.deepEqual(found({ targets, statuses: [] }, "/usr/bin/restic"), ["pass restic", "pass backups", "note backups"]);
+});
+
+test("doctor does not pass backups of which the leader has said nothing", async (t) => {
+  const connection = { call: () => Promise.reject(new ClientError("no answer")) };
+  const invocation = { connect: async () => connection } as unknown as Invocation;
+  t.like(await checkBackups(invocation, true), [{ name: "backups", state: "unknown", reason: "no answer" }]);
 });

@@ -1,15 +1,19 @@
 /** Tests how one object is found and explained, and the page that shows it. */
 import test from "ava";
-import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
+import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { ItemState, NodeObservation, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
-import { explanationPage } from "../../../src/cli/why/page.js";
-import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
+import { clusterPage, explanationPage } from "../../../src/cli/why/page.js";
+import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import type { Connection } from "../../../src/client/connection.js";
 import { describe } from "../../../src/client/diagnosis/describe.js";
 import { driftProblems } from "../../../src/client/diagnosis/drift.js";
 import { explain, tellingEvents } from "../../../src/client/diagnosis/explain.js";
-import type { Explanation } from "../../../src/client/diagnosis/explanation.js";
+import type { Explanation, Target } from "../../../src/client/diagnosis/explanation.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
+import { leaderGaps } from "../../../src/client/diagnosis/leader-gaps.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
 import { idOf, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
@@ -91,6 +95,54 @@ test("a crash loop does not push the last change off the page", (t) => {
     tellingEvents([event("updated", "ada on h1"), ...messages.map((one) => event(one))]).map(({ message }) => message);
   t.deepEqual(shown([..."ababab"]), ["updated", "a", "b"]);
   t.deepEqual(shown([..."abcdefgh"]), ["updated", ..."defgh"]);
+});
+
+test("the last change is on the page after hundreds of crashes", async (t) => {
+  const events = [
+    HistoryEvent.fromPartial({ message: "updated", author: { name: "ada", kind: "user", node: "h1" } }),
+    ...Array.from({ length: 500 }, () => HistoryEvent.fromPartial({ message: "failed" })),
+  ];
+  const manager = {
+    staleMs: 0,
+    call: async () => ({ nodes: [] }),
+    async *stream(_method: unknown, { last }: { readonly last: number }) {
+      yield { events: events.slice(-last), caughtUp: true };
+    },
+  } as unknown as Connection;
+  const { history } = await explain(manager, SNAPSHOT, { kind: "service", id: WEB.id }, NOW_MS, 60_000);
+  t.deepEqual(
+    history.map(({ message }) => message),
+    ["updated", "failed"],
+  );
+});
+
+test("what the leader has not told is named, where it may hide a problem", (t) => {
+  const mounts = [{ type: MountType.VOLUME, source: "data" }];
+  const db = service("db", { runtime: { $case: "container", value: { image: "db:1", mounts } } });
+  const labelled = (name: string, labels: Record<string, string>) => ({ annotations: { name, labels } });
+  const site = service(
+    "site",
+    {},
+    { spec: labelled("site", { "tswarm.http.host": "a.test", "tswarm.http.port": "80" }) },
+  );
+  const mode = { $case: "replicatedJob", value: {} } as const;
+  const job = service("job", {}, { spec: { ...labelled("job", { "tswarm.schedule": "@daily" }), mode } });
+  const silent: ClusterObjects = { nodes: [H1], services: [WEB, db, site, job], pins: NO_PINS };
+  const gaps = (objects: ClusterObjects, target?: Target) =>
+    leaderGaps(snapshotOf(objects), target).map(({ source }) => source);
+  t.deepEqual(gaps({ ...silent, pins: undefined }), ["ingress", "volumes", "backups", "schedules"]);
+  t.deepEqual(
+    [WEB, db, site, job].map(({ id }) => gaps(silent, { kind: "service", id })),
+    [[], ["backups"], ["ingress"], ["schedules"]],
+  );
+  t.deepEqual(gaps(silent, { kind: "node", id: H1.id }), ["ingress"]);
+  const schedules = [ScheduleStatus.fromPartial({ serviceId: job.id })];
+  const told = { ...silent, ingress: IngressStatus.create(), backups: { targets: [], statuses: [] }, schedules };
+  t.is(clusterPage(snapshotOf(told), [], NOW_MS), "Nothing is wrong with 4 services and 1 node.\n");
+  t.regex(
+    clusterPage(snapshotOf({ ...told, backups: undefined }), [], NOW_MS),
+    /^Nothing is known to be wrong with .*\n\nNo answer:\n {2}backups /,
+  );
 });
 
 test("sources that never answer are named, and their streams are closed", async (t) => {
