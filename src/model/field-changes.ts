@@ -2,8 +2,10 @@
 
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
+import { BACKUP_LABELS } from "./backups/labels.js";
 import { PRE_START_LABEL } from "./pre-start.js";
 import { formatDuration } from "./text/duration.js";
+import { withoutUrlPasswords } from "./text/url-passwords.js";
 
 type Options = Readonly<Record<string, string>>;
 
@@ -35,9 +37,9 @@ export class Fields {
 
   setLabels(prefix: string, labels: Options = {}): void {
     for (const [key, value] of Object.entries(labels)) {
-      // Pre-start steps have environment variables.
+      // Pre-start steps have environment variables, and a dump command logs in to its database.
       if (key === PRE_START_LABEL) this.hide("pre-start", value);
-      else if (SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
+      else if (key === BACKUP_LABELS.dump || SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
       else this.set(`${prefix} ${key}`, value || '""');
     }
   }
@@ -60,7 +62,8 @@ export class Fields {
     const changes: FieldChange[] = [];
     const add = (field: string, before = "", after = "") => {
       const hidden = this.#hidden.has(field) || earlier.#hidden.has(field);
-      changes.push(hidden ? { field, before: "", after: "", hidden } : { field, before, after, hidden });
+      const shown = (value: string) => (hidden ? "" : withoutUrlPasswords(value));
+      changes.push({ field, before: shown(before), after: shown(after), hidden });
     };
     for (const [field, value] of this.#values) {
       const before = earlier.#values.get(field);

@@ -1,6 +1,7 @@
 /** Keeps environment values and volume options out of errors: an engine quotes the options of a mount, and a health check may print anything. Pure. */
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { stepsOf } from "./pre-start.js";
+import { withoutUrlPasswords } from "./text/url-passwords.js";
 import { containerOf, readWorkload } from "./workload.js";
 
 const HIDDEN = "(hidden)";
@@ -26,10 +27,11 @@ export function withoutValues(
   const settings = [...env, ...options.flatMap((option) => option.split(","))];
   const values = [...more, ...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
   const known = `${name} ${containerOf(spec)?.image ?? ""} ${HIDDEN}`;
-  return values
+  const cleaned = values
     .filter((value) => value.length >= MIN_VALUE_LENGTH && !known.includes(value))
     .sort((a, b) => b.length - a.length)
     .reduce((rest, value) => rest.replaceAll(value, HIDDEN), text.replace(MOUNT_DETAILS, HIDDEN));
+  return withoutUrlPasswords(cleaned);
 }
 
 /** Returns the environment values of a service's pre-start steps, whose errors the status of its update quotes. */

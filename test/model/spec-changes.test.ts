@@ -44,6 +44,18 @@ const CASES: readonly (readonly [string, ServiceSpec, ServiceSpec, readonly stri
     ["log-opt splunk-token"],
   ],
   ["credentials", spec(), spec({ pullOptions: { registryAuth: "e30=" } }), ["registry-auth"]],
+  [
+    "a dump command",
+    spec(),
+    labelled({ "tswarm.backup.dump": "mysqldump -pswordfish shop" }),
+    ["label tswarm.backup.dump"],
+  ],
+  [
+    "the password of a URL",
+    spec({ args: ["redis://:swordfish@cache:6379", "http://a:80/b@c"] }),
+    spec({ args: ["postgres://shop:p@ss@db/shop"] }),
+    ["args: redis://:(hidden)@cache:6379 http://a:80/b@c > postgres://shop:(hidden)@db/shop"],
+  ],
   ["pre-start steps", spec(), labelled({ "tswarm.pre-start": '[{"environment":{"A":"1"}}]' }), ["pre-start"]],
   [
     "labels",

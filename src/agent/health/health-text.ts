@@ -23,6 +23,11 @@ export function notYetText(last: CheckResult, timeoutMs: number): string {
   return `task: not healthy yet: the last check ${describeResult(last, timeoutMs)}`;
 }
 
+/** Cuts off what the check has printed, which may be a secret of the task. */
+export function withoutOutput(text: string): string {
+  return text.replace(/( exited with status -?\d+| took longer than [\d.]+m?s): .*/s, "$1");
+}
+
 function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
   const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `exited with status ${status}`;
   const line = oneLine(output, MAX_OUTPUT);

@@ -13,8 +13,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
+import { withoutValues } from "../../model/hidden-values.js";
 import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import type { Semaphore } from "../concurrency.js";
+import { withoutOutput } from "../health/health-text.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, type TaskController, TaskError } from "../runtime/contract.js";
 import { backOffMs, type Clock, MAX_RETRY_BACKOFF_MS } from "./clock.js";
@@ -272,7 +274,7 @@ export class TaskManager {
       const { message } = error as Error;
       // Retries often fail for the same reason again and again, which is logged only once.
       if (message !== this.#task.status?.err)
-        this.#deps.log(`task ${this.#task.id}: ${call} failed: ${message}`, "warning");
+        this.#deps.log(`task ${this.#task.id}: ${call} failed: ${withoutValues(message, this.#task.spec)}`, "warning");
       return { kind: error instanceof TaskError && error.fatal ? "fatal" : "temporary", error: message };
     }
   }
@@ -386,7 +388,7 @@ export class TaskManager {
     if (result === null) return INTERRUPTED;
     const isUnhealthy = typeof result === "string";
     if (isUnhealthy) {
-      this.#deps.log(`${this.#label}: ${result}`);
+      this.#deps.log(`${this.#label}: ${withoutOutput(result)}`);
       // The connections of a program that hangs would never finish.
       await this.#stop(controller, true);
     }

@@ -109,9 +109,10 @@ export class BackupRunner implements Operation {
   }
 }
 
-/** The error of a dump quotes the command's output, which may show the task's secrets. */
-function errorText({ nodeName, taskId }: BackupRun, error: StatusError, read: StoreReader): string {
+/** The error of a dump quotes the command's output, which may show the task's secrets. Once the task is gone, those are no longer known. */
+export function errorText({ nodeName, taskId }: BackupRun, error: StatusError, read: StoreReader): string {
   const text = nodeError(nodeName, error);
   const task = read.get("task", taskId);
-  return task ? scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read) : text;
+  if (!task) return text.replace(/(the dump command [^:]*): .*/s, "$1");
+  return scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read);
 }

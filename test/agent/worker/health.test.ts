@@ -5,8 +5,11 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
 import type { CheckResult } from "../../../src/agent/health/health-text.js";
+import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
+import { processRuntime } from "../../../src/model/workload.js";
 import {
   assignedTask,
   complete,
@@ -26,6 +29,7 @@ async function makeBed(t: ExecutionContext, stateDir = mkdtempSync(join(tmpdir()
   if (running) executor.begin("one");
   const clock = new FakeClock();
   const statuses = new Map<string, TaskStatus>();
+  const logged: string[] = [];
   /** The resolvers of the checks in progress. */
   const checks: ((result: CheckResult) => void)[] = [];
   executor.health = ({ id }) => ({
@@ -50,7 +54,7 @@ async function makeBed(t: ExecutionContext, stateDir = mkdtempSync(join(tmpdir()
       statuses.set(taskId, status);
       journal.write(`${stateName(status)} ${taskId}`);
     },
-    log: (line) => t.log(line),
+    log: (line) => void logged.push(line),
   });
   await worker.start();
   t.teardown(async () => {
@@ -65,7 +69,7 @@ async function makeBed(t: ExecutionContext, stateDir = mkdtempSync(join(tmpdir()
     }
     checks.shift()!({ status, output });
   };
-  return { worker, journal, executor, statuses, check, stateDir };
+  return { worker, journal, executor, statuses, check, stateDir, logged };
 }
 
 const COMING_UP = ["ACCEPTED", "PREPARING", "prepare", "READY", "STARTING", "connect", "start"];
@@ -99,6 +103,20 @@ test("a task that never gets healthy is stopped and has failed, with the reason;
     statuses.get("one")!.err,
     "task: unhealthy: 2 checks in a row failed, the last exited with status 4: connection refused",
   );
+});
+
+test("the node's log has neither the output of a check nor a task's environment values", async (t) => {
+  const { worker, journal, executor, check, logged } = await makeBed(t);
+  worker.apply(complete([assignedTask("one")]));
+  await check(1);
+  await check(4, "wrong password: swordfish");
+  await journal.seen("FAILED one");
+  executor.faults.prepare = [new TaskError("cannot mount with swordfish", true)];
+  const runtime = processRuntime(ProcessSpec.fromPartial({ env: ["PASSWORD=swordfish"] }));
+  worker.apply(incremental("1", "2", [assignedTask("two", { spec: { runtime } })]));
+  await journal.seen("REJECTED two");
+  t.regex(logged.join("\n"), /the last exited with status 4$.*prepare failed: cannot mount with \(hidden\)$/ms);
+  t.notRegex(logged.join("\n"), /swordfish/);
 });
 
 test("a running task that gets unhealthy is taken out of rotation, stopped, and has failed", async (t) => {
