@@ -9,9 +9,11 @@ import type {
   Service,
   Task,
 } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { findBackups } from "../client/backups/calls.js";
+import { type BackupOverview, BackupsService } from "../api/generated/tswarm/v1/backups.js";
+import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import type { Connection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
+import { getIngress } from "../client/ingress/status.js";
 import {
   listClusters,
   listConfigs,
@@ -21,7 +23,7 @@ import {
   listServices,
   listTasks,
 } from "../client/objects.js";
-import { listPins, type Pins } from "../client/volumes/pins.js";
+import { listPins, type Pins, unlessOutdated } from "../client/volumes/pins.js";
 import { isDockerNode, isTswarmAgent } from "../model/labels/node-labels.js";
 
 /** The program that makes a host a node of the cluster. */
@@ -38,8 +40,9 @@ export interface Survey {
   readonly configs: readonly Config[];
   /** The pins and moves of volumes; undefined while the leader is Docker's. */
   readonly pins?: Pins | undefined;
-  /** The names of the backup targets. */
-  readonly backupTargets?: readonly string[] | undefined;
+  /** These two are undefined while the leader does not know them. */
+  readonly backups?: BackupOverview | undefined;
+  readonly ingress?: IngressStatus | undefined;
 }
 
 export async function takeSurvey(connection: Connection): Promise<Survey> {
@@ -53,10 +56,16 @@ export async function takeSurvey(connection: Connection): Promise<Survey> {
     listConfigs(connection),
   ]);
   if (!cluster) throw new ClientError(`the manager at ${connection.address} has no cluster yet`);
-  const hasPins = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
-  const pins = hasPins ? await listPins(connection) : undefined;
-  const backupTargets = hasPins ? (await findBackups(connection))?.targets.map(({ name }) => name) : undefined;
-  return { cluster, nodes, services, tasks, networks, secrets, configs, pins, backupTargets };
+  const isOurs = nodes.some((node) => node.managerStatus?.leader && sideOf(node) === "tswarm");
+  // A call that fails must not pass for a feature that is not in use.
+  const [pins, backups, ingress] = isOurs
+    ? await Promise.all([
+        listPins(connection),
+        unlessOutdated(connection.call(BackupsService.getBackups, {})),
+        getIngress(connection),
+      ])
+    : [];
+  return { cluster, nodes, services, tasks, networks, secrets, configs, pins, backups, ingress };
 }
 
 /** @returns undefined for a node whose agent has never registered */

@@ -8,6 +8,8 @@ for (const flags of [[], ["--autolock"]]) {
   test.serial(`the only host moves there and back, also when killed: swarm init ${flags.join(" ")}`, (t) =>
     withHosts(t, "oh", { hosts: ["m"] }, async (cluster, swarm) => {
       const hosts = new MovingHosts(cluster, swarm);
+      // Only tswarmd could tell that the host has not moved.
+      t.like(await hosts.migrate("m", ["status"]), { status: 1 });
       await swarm.form(["m"], [], ...flags);
       await hosts.prepare();
       await swarm.docker("m", ["secret", "create", "password", "-"], "correct horse");

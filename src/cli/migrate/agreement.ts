@@ -51,7 +51,7 @@ function planLines(host: ThisHost, { record, findings }: PreparedMove, columns: 
   const name = host.daemon!.hostname;
   const [from, to] = [SIDE_NAMES[otherSide(record.goal)], SIDE_NAMES[record.goal]];
   const found = findings.length > 0 ? ["", ...findingLines(findings, columns)] : [];
-  if (host.record?.goal === record.goal) return [`Continuing the move of ${name} to ${to}.`];
+  if (host.record?.goal === record.goal) return [`Continuing the move of ${name} to ${to}.`, ...found];
   if (host.record) return [`The unfinished move of ${name} to ${from} will be reversed.`, ...found];
   const steps = stepsOf(record).map((step, at) => `  ${String(at + 1).padStart(2)}. ${describeStep(step, record)}`);
   return [`${name} will move from ${from} to ${to} in these steps:`, ...steps, ...found];

@@ -4,6 +4,7 @@ import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 
 const DEFAULT_ENGINE_SOCKET = "/var/run/docker.sock";
+export const NO_DAEMON = 'tswarmd does not run on this host: start it with "systemctl start tswarmd"';
 
 /** The engine is the one that tswarmd uses; without tswarmd that of DOCKER_HOST, or the usual one. @throws CommandError */
 export async function thisHost({ connectNode, terminal }: Invocation): Promise<ThisHost> {
@@ -16,5 +17,9 @@ export async function thisHost({ connectNode, terminal }: Invocation): Promise<T
     );
   }
   const chosen = /^unix:\/\/(.+)$/.exec(terminal.env.DOCKER_HOST ?? "")?.[1];
-  return openHost(daemon?.engineSocket ?? chosen ?? DEFAULT_ENGINE_SOCKET, daemon);
+  const host = await openHost(daemon?.engineSocket ?? chosen ?? DEFAULT_ENGINE_SOCKET, daemon);
+  if (daemon || host.side) return host;
+  // Only tswarmd knows whether the host has moved, or is between the two sides.
+  host.engine.close();
+  throw new CommandError(`the Docker Engine is in no swarm, and ${NO_DAEMON}`);
 }

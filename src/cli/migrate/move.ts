@@ -17,7 +17,7 @@ import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { dockerSocket } from "../settings.js";
 import { agreedMove } from "./agreement.js";
-import { thisHost } from "./context.js";
+import { NO_DAEMON, thisHost } from "./context.js";
 import { indented, proseWidth } from "./findings-text.js";
 import { tokenSource, unlockKeySource } from "./questions.js";
 import { StepDisplay } from "./step-display.js";
@@ -48,7 +48,8 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
   const askForToken = await tokenSource(invocation);
   const { host, folder } = await lockedHost(invocation);
   const daemon = await invocation.connectNode();
-  const secretFolder = join(dirname(dockerSocket(invocation.settings.socket)), "migration");
+  // The sockets may lie in the state directory, and this folder is removed at the end: it must not have the name of the move's own.
+  const secretFolder = join(dirname(dockerSocket(invocation.settings.socket)), "migration-keys");
   const nodeId = host.record?.nodeId ?? host.nodeId;
   const hostByHost = new HostByHost({ nodeId, daemon, folder, secretFolder, askForToken });
   if (!host.record && host.side === goal) {
@@ -94,7 +95,7 @@ function withAdvice(error: unknown, goal: Side): unknown {
 /** Observes the host while no other command can move it. @throws ClientError for a host that cannot move at all */
 async function lockedHost(invocation: Invocation): Promise<{ readonly host: ThisHost; readonly folder: MoveFolder }> {
   const { daemon } = await thisHost(invocation);
-  if (!daemon) throw new CommandError('tswarmd does not run on this host: start it with "systemctl start tswarmd"');
+  if (!daemon) throw new CommandError(NO_DAEMON);
   const folder = new MoveFolder(daemon.stateDir);
   await folder.lock();
   const host = await thisHost(invocation);

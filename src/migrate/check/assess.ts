@@ -131,11 +131,12 @@ interface ListedContainer {
   readonly Id: string;
   readonly Names: readonly string[] | null;
   readonly Labels: Readonly<Record<string, string>> | null;
-  readonly Mounts: readonly { readonly Name?: string }[] | null;
+  readonly Mounts: readonly { readonly Name?: string; readonly Source?: string }[] | null;
 }
 
 /** The name that an engine gives an anonymous volume. */
 const ANONYMOUS = /^[0-9a-f]{64}$/;
+const ENGINE_SOCKET = /^(?:\/var)?\/run\/docker\.sock$/;
 
 async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<HostContainers> {
   const listed = await engine.json<readonly ListedContainer[]>({ path: "/containers/json" }).catch((error: Error) => {
@@ -147,8 +148,13 @@ async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<Ho
     const named = readWorkload(specs.get(taskId)).settings.mounts.map(({ source }) => source);
     return Mounts?.some(({ Name = "" }) => ANONYMOUS.test(Name) && !named.includes(Name)) ? [taskId] : [];
   });
+  const nameOf = ({ Id, Names }: ListedContainer) => Names?.[0]?.slice(1) ?? Id;
+  const withSocket = listed.filter(
+    ({ Labels, Mounts }) => !Labels?.[TASK_LABEL] && Mounts?.some(({ Source = "" }) => ENGINE_SOCKET.test(Source)),
+  );
   return {
-    names: new Map(listed.map(({ Id, Names }) => [Id, Names?.[0]?.slice(1) ?? Id])),
+    names: new Map(listed.map((one) => [one.Id, nameOf(one)])),
     withImageVolumes: new Set(withImageVolumes),
+    withSocket: withSocket.map(nameOf),
   };
 }

@@ -17,7 +17,8 @@ import { isJob } from "../../model/service-spec.js";
 import { readWorkload } from "../../model/workload.js";
 import { boundVolumes, pinOf, tasksOf } from "../bound-volumes.js";
 import { nodeToHoldOn } from "../holds.js";
-import { hostsOf } from "../order.js";
+import { hostsOf, isManager } from "../order.js";
+import { displacedServices, isOnlyManager, standInFor } from "../stand-in.js";
 import { type Survey, sideOf } from "../survey.js";
 import { type Finding, interruption } from "./findings.js";
 
@@ -46,6 +47,8 @@ export interface HostContainers {
   readonly names: ReadonlyMap<string, string>;
   /** The ids of the tasks that have a volume which only their image declares. */
   readonly withImageVolumes: ReadonlySet<string>;
+  /** The names of the containers that are no tasks, and mount the engine's socket. */
+  readonly withSocket: readonly string[];
 }
 
 export function hostInterruptions(survey: Survey, host: Node, containers?: HostContainers): readonly Finding[] {
@@ -72,8 +75,26 @@ export function hostInterruptions(survey: Survey, host: Node, containers?: HostC
   return [
     ...(isAlone && survey.services.length > 0 ? ["all services are down meanwhile, since it is the only host"] : []),
     ...texts,
+    ...ofStandIn(survey, host),
     ...attachedContainers(survey, host, containers),
+    ...(sideOf(host) === "docker" ? socketUsers(containers?.withSocket ?? []) : []),
   ].map((text) => interruption(subject, text));
+}
+
+function ofStandIn(survey: Survey, host: Node): readonly string[] {
+  if (!isManager(host) || !isOnlyManager(survey, host)) return [];
+  const standIn = standInFor(survey, host, sideOf(host) === "docker" ? "tswarm" : "docker");
+  const names = standIn ? displacedServices(survey, standIn).map(serviceName).sort(byName) : [];
+  if (!standIn || names.length === 0) return [];
+  return [
+    `stopped on ${nodeName(standIn)} while it stands in as the manager (node.role constraint): ${names.join(", ")}`,
+  ];
+}
+
+function socketUsers(names: readonly string[]): readonly string[] {
+  if (names.length === 0) return [];
+  const list = names.toSorted(byName).join(", ");
+  return [`standalone containers find no swarm at Docker's socket, and need tswarm's for that: ${list}`];
 }
 
 function isLive(task: Task): boolean {

@@ -21,6 +21,7 @@ import { checkNodeLocalUse } from "../../manager/control/validation/network-use.
 import { checkServiceSpec } from "../../manager/control/validation/service-spec.js";
 import { checkNamedTemplates, checkServiceTemplates } from "../../manager/control/validation/templates.js";
 import { problemsOf } from "../../manager/control/validation/without-effect.js";
+import { isDockerManager } from "../../manager/docker-support.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { networkLimits } from "../../model/docker-limits.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
@@ -29,6 +30,7 @@ import { readWorkload } from "../../model/workload.js";
 import { StatusError } from "../../rpc/status-error.js";
 import { INDEXES, type IndexKeys, type Kind, type ObjectTypes, type StoreReader } from "../../store/tables.js";
 import type { Survey } from "../survey.js";
+import { afterwardsFindings } from "./afterwards.js";
 import { type Finding, refusal, warning } from "./findings.js";
 
 export interface SwarmObjects extends Pick<Survey, "nodes" | "services" | "networks" | "secrets" | "configs"> {
@@ -54,6 +56,7 @@ export function objectFindings(objects: SwarmObjects): readonly Finding[] {
       ),
     ),
     ...objects.services.flatMap((service) => ofService(service, read, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT)),
+    ...(objects.nodes.some(isDockerManager) ? objects.services.flatMap(afterwardsFindings) : []),
   ];
 }
 

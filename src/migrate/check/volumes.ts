@@ -27,8 +27,20 @@ export function volumeFindings(survey: Survey, moving: Node | undefined, goal: S
     ...moves.flatMap(({ volumes }) =>
       volumes.map(({ name }) => refusal(`volume ${name}`, "it is being moved: wait until that has ended")),
     ),
+    ...(goal === "docker" ? ofOperations(survey, moving) : []),
     ...(dockerMayLead ? survey.services.flatMap((service) => ofService(service, survey, moving, goal) ?? []) : []),
   ];
+}
+
+/** A backup or restore stops tasks and renames volumes, and only tswarmd can finish that. The pin does not tell to which node a restore goes. */
+function ofOperations({ pins, backups }: Survey, moving: Node | undefined): readonly Finding[] {
+  const elsewhere = (backups?.statuses ?? []).flatMap(({ run }) =>
+    run && moving && run.nodeId !== moving.id ? [run] : [],
+  );
+  const others = new Set(["", ...[...(pins?.moves ?? []), ...elsewhere].map(({ id }) => id)]);
+  return (pins?.pins ?? [])
+    .filter(({ moveId }) => !others.has(moveId))
+    .map(({ name }) => refusal(`volume ${name}`, "it is being backed up or restored: wait until that has ended"));
 }
 
 /** Names the services that the move is going to change. */

@@ -1,9 +1,10 @@
 /** Takes a host's Docker Engine out of its swarm, and puts it back as the same node. The engine keeps running. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { EngineError } from "../../agent/engine/engine-error.js";
+import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { CERTIFICATE_FILE, KEY_FILE, ROOT_FILE } from "../../security/node-certificate/certificate-store.js";
 import { readDockerIdentity } from "../docker-state/identity.js";
@@ -49,7 +50,10 @@ export async function leaveDocker(host: ThisHost, isForced: boolean): Promise<vo
     if (!(error instanceof EngineError && NOT_MEMBER.test(error.message))) throw error;
   }
   // An interrupted return to Docker has left its files, which the engine would use at its next `swarm init` or `join`.
-  emptyFolder(swarmFolderOf(host));
+  const folder = swarmFolderOf(host);
+  emptyFolder(folder);
+  // The engine does not sync its removals, and after a power failure both programs would be the node.
+  if (existsSync(folder)) await syncFolder(folder);
 }
 
 /** Joins as the node of the identity: the engine uses the certificate that it finds, and then needs no token. */
@@ -64,12 +68,10 @@ export async function joinDocker(host: ThisHost, identity: SavedIdentity, manage
   await host.engine.json({ method: "POST", path: "/swarm/join", body, timeoutMs: CHANGE_TIMEOUT_MS });
 }
 
-/** Copies the engine's folder `swarm` durably. The copy gets its name when it is whole. */
+/** Copies the engine's folder `swarm` durably. */
 export async function copyDockerState(host: ThisHost, target: string): Promise<void> {
-  const partial = `${target}.new`;
-  for (const path of [partial, target]) rmSync(path, { recursive: true, force: true });
-  await copy([swarmFolderOf(host)], partial);
-  renameSync(partial, target);
+  rmSync(target, { recursive: true, force: true });
+  await copy([swarmFolderOf(host)], target);
 }
 
 /**

@@ -1,10 +1,11 @@
-/** Notes what a node is like before it moves, and finds the worker that stands in for an only manager. Pure. */
+/** Notes what a node is like before it moves. Pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
 import { nodeName } from "../../client/objects.js";
-import { type Side, type Survey, sideOf } from "../survey.js";
+import { displacedServices, isOnlyManager, standInFor } from "../stand-in.js";
+import type { Side, Survey } from "../survey.js";
 import { movedBy } from "../temporary-manager.js";
 import type { MoveRecord } from "./move-folder.js";
 import { runningCounts } from "./returning-services.js";
@@ -16,18 +17,20 @@ export function firstRecord(survey: Survey, nodeId: string, goal: Side, rootPem:
   if (!node) throw new ClientError(`the cluster has no node ${nodeId}: this host was removed from it`);
   const others = nodes.filter((other) => other !== node);
   const wasManager = node.spec?.desiredRole === NodeRole.MANAGER;
-  const needsStandIn = wasManager && others.length > 0 && !others.some((other) => other.managerStatus);
+  const needsStandIn = wasManager && others.length > 0 && isOnlyManager(survey, node);
+  const standIn = needsStandIn ? requireStandIn(survey, node, goal) : undefined;
+  const displaced = standIn && runningCounts({ ...survey, services: displacedServices(survey, standIn) }, standIn.id);
   return {
     goal,
     nodeId,
     isOnlyHost: others.length === 0,
     wasManager,
     availability: node.spec?.availability ?? Availability.ACTIVE,
-    ...(needsStandIn && { standIn: standInFor(node, others, goal) }),
+    ...(standIn && { standIn: { id: standIn.id, name: nodeName(standIn) } }),
     managers: managerAddresses(nodes, nodeId),
     rootPem,
     dataPathPort: survey.cluster.VXLANUDPPort,
-    running: runningCounts(survey, nodeId),
+    running: { ...runningCounts(survey, nodeId), ...displaced },
   };
 }
 
@@ -37,11 +40,14 @@ export function managerAddresses(nodes: readonly Node[], movingId: string): read
   return nodes.toSorted((a, b) => rank(a) - rank(b)).flatMap(({ managerStatus }) => managerStatus?.addr || []);
 }
 
-/** Prefers a worker of the goal's side, so that the cluster changes its kind of leader only once. */
-function standInFor(manager: Node, others: readonly Node[], goal: Side): NonNullable<MoveRecord["standIn"]> {
-  const ready = others.filter(({ status }) => status?.state === NodeState.READY);
-  const chosen = ready.find((node) => sideOf(node) === goal) ?? ready[0];
-  if (chosen) return { id: chosen.id, name: nodeName(chosen) };
+/** Returns the node with the role that it gets back at the end of its move, during which a manager is a worker. */
+export function withFinalRole(node: Node, { wasManager }: Pick<MoveRecord, "wasManager">): Node {
+  return wasManager && node.spec ? { ...node, spec: { ...node.spec, desiredRole: NodeRole.MANAGER } } : node;
+}
+
+function requireStandIn(survey: Survey, manager: Node, goal: Side): Node {
+  const chosen = standInFor(survey, manager, goal);
+  if (chosen) return chosen;
   throw new ClientError(
     `${nodeName(manager)} is the only manager, and no other node is ready to manage the cluster while it moves: start one, or remove them all with "docker node rm"`,
   );

@@ -1,8 +1,9 @@
 /** Keeps what a move must remember across a crash, in the folder `migration` of tswarmd's state directory. */
-import { mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+import { openSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
+import { makeFolder, syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import type { Side } from "../survey.js";
 import type { Step } from "./steps.js";
@@ -23,7 +24,7 @@ export interface MoveRecord {
   readonly rootPem: string;
   /** The cluster's UDP port of the overlays; 0 for the default. */
   readonly dataPathPort: number;
-  /** How many tasks ran, by the ids of the services that had one on this node. */
+  /** How many tasks ran, by the ids of the services that had one on this node, or that lose one on the stand-in. */
   readonly running: Readonly<Record<string, number>>;
   /** The cluster's own snapshot interval, while the move has set another. */
   readonly snapshotInterval?: number;
@@ -61,10 +62,15 @@ export class MoveFolder {
     return join(this.path, "docker-swarm");
   }
 
+  /** Where a new copy lies until it is known to be whole. */
+  get newDockerState(): string {
+    return `${this.dockerState}.new`;
+  }
+
   /** Keeps other moves out until this process ends. @throws ClientError while another one runs */
   async lock(): Promise<void> {
     const { tryLock } = await import("../../../native-bindings/libc.js");
-    mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    await makeFolder(this.path);
     if (tryLock(openSync(join(this.path, "lock"), "a", 0o600))) return;
     throw new ClientError('another "tsctl migrate" is moving this host: "tsctl migrate status" shows its step');
   }
@@ -89,19 +95,29 @@ export class MoveFolder {
     return this.#read("swarm.json");
   }
 
+  /** Makes the new copy the saved one. */
   saveSwarm(swarm: SavedSwarm): void {
+    this.#removeSavedSwarm();
+    renameSync(this.newDockerState, this.dockerState);
     this.#write("swarm.json", swarm);
   }
 
-  /** Removes the copy of Docker's folder. Its description goes first, since that says that the copy is whole. */
+  /** Removes all copies of Docker's folder. */
   removeSwarm(): void {
-    for (const path of [join(this.path, "swarm.json"), this.dockerState])
-      rmSync(path, { recursive: true, force: true });
+    this.#removeSavedSwarm();
+    rmSync(this.newDockerState, { recursive: true, force: true });
   }
 
   /** Ends the move. The node's side has its own copy of the identity by now. */
-  finish(): void {
+  async finish(): Promise<void> {
     for (const name of ["identity.json", "move.json"]) rmSync(join(this.path, name), { force: true });
+    await syncFolder(this.path);
+  }
+
+  /** The description goes first, since it says that the copy is whole. */
+  #removeSavedSwarm(): void {
+    for (const path of [join(this.path, "swarm.json"), this.dockerState])
+      rmSync(path, { recursive: true, force: true });
   }
 
   #read<Content>(name: string): Content | undefined {

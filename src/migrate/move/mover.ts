@@ -13,6 +13,7 @@ import { sideOf, takeSurvey } from "../survey.js";
 import { daemonInfo, observeHost, type ThisHost } from "../this-host.js";
 import { dockerManages } from "./docker-side.js";
 import { renewDockerSnapshot } from "./docker-snapshot.js";
+import { withFinalRole } from "./first-record.js";
 import type { MoveFolder, MoveRecord } from "./move-folder.js";
 import { type Action, type ClusterFacts, enter, type HostFacts, isReachableManager, nextStep } from "./next-step.js";
 import { Progress, type ProgressOptions, StepTimeoutError } from "./progress.js";
@@ -68,7 +69,7 @@ export class Mover {
       await this.#release();
     }
     this.#progress.end();
-    folder.finish();
+    await folder.finish();
     if (record.isOnlyHost && record.goal === "docker") folder.removeSwarm();
     return { missing, warnings: [...this.#warnings, ...(await way.end())] };
   }
@@ -89,7 +90,7 @@ export class Mover {
     if ((await this.#host()).side === undefined) return;
     await this.#step("hold", async (connection) => {
       const survey = await takeSurvey(connection);
-      if (!areHoldsWanted(survey, this.#nodeIn(survey.nodes), record.goal)) return;
+      if (!areHoldsWanted(survey, withFinalRole(this.#nodeIn(survey.nodes), record), record.goal)) return;
       for (const name of await placeHolds(connection, survey)) reporter.note(`${name} stays at its volume`);
     });
   }

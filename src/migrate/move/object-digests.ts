@@ -2,13 +2,15 @@
 import { createHash } from "node:crypto";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeName } from "../../client/objects.js";
+import { cronjobLimits } from "../../model/docker-limits.js";
 import type { Survey } from "../survey.js";
 
 type Digests = Readonly<Record<string, string>>;
 type Named = { readonly id: string; readonly spec: { readonly annotations: Annotations | undefined } | undefined };
 
 /** Gives each object a digest of what users can change, by its kind and name. It is the same whichever kind of manager answers. */
-export function objectDigests({ cluster, nodes, services, networks, secrets, configs }: Survey): Digests {
+export function objectDigests(survey: Survey): Digests {
+  const { cluster, nodes, services, networks, secrets, configs, backups, ingress } = survey;
   const named = <Found extends Named>(kind: string, objects: readonly Found[], partOf: (object: Found) => unknown) =>
     objects.map((object) => [`${kind} ${object.spec?.annotations?.name}`, [object.id, partOf(object)]] as const);
   const labels = ({ spec }: Named) => spec?.annotations?.labels;
@@ -21,6 +23,10 @@ export function objectDigests({ cluster, nodes, services, networks, secrets, con
     ...nodes.map((node) => [`node ${nodeName(node)}`, [node.id, labels(node)]] as const),
     ["the cluster's settings", cluster.spec] as const,
     ["the join tokens", cluster.rootCa?.joinTokens] as const,
+    // Docker's state has none of these.
+    ...(backups?.targets ?? []).map(({ name }) => [`backup target ${name}`, true] as const),
+    ...(ingress?.settings?.isEnabled ? [["the ingress", true] as const] : []),
+    ...services.flatMap(cronjobLimits).map(({ what }) => [what, true] as const),
   ];
   return Object.fromEntries(entries.map(([name, part]) => [name, digest(part)]));
 }

@@ -59,14 +59,14 @@ export class OnlyHost implements Way {
     if (host.side === "tswarm") {
       // Nothing is ended before the saved state is known to open.
       const { unlockKey } = await connection.call(CAService.getUnlockKey, {});
-      await this.#prove(unlockKey.length > 0 ? formatUnlockKey(unlockKey) : undefined);
+      await this.#prove(folder.dockerState, unlockKey.length > 0 ? formatUnlockKey(unlockKey) : undefined);
       return leaveTswarm(daemon);
     }
-    folder.removeSwarm();
     const objects = objectDigests(await takeSurvey(connection));
     const { Spec: spec } = await host.engine.json<{ readonly Spec: unknown }>({ path: "/swarm" });
-    await copyDockerState(host, folder.dockerState);
-    await this.#prove(await dockerUnlockKey(host));
+    // An earlier copy stays until this one is proven: the request of a killed command may be emptying the original.
+    await copyDockerState(host, folder.newDockerState);
+    await this.#prove(folder.newDockerState, await dockerUnlockKey(host));
     folder.saveSwarm({ spec, objects });
     await leaveDocker(host, true);
   }
@@ -75,7 +75,7 @@ export class OnlyHost implements Way {
     const { daemon, folder } = this.options;
     const saved = folder.swarm();
     if (!saved) throw new FatalError(`this host has left its swarm by another command: remove ${folder.path}`);
-    const unlockKey = this.#rememberedKey() ?? (await this.#prove(undefined));
+    const unlockKey = this.#rememberedKey() ?? (await this.#prove(folder.dockerState, undefined));
     if (goal === "docker") {
       await leaveTswarm(daemon);
       const keyFile = unlockKey ? await unlockedKeyFile(folder.dockerState, unlockKey) : undefined;
@@ -92,22 +92,22 @@ export class OnlyHost implements Way {
   }
 
   /**
-   * Reads the whole saved state, and remembers the key that opens it.
+   * Reads a whole copy of Docker's state, and remembers the key that opens it.
    * @param present the cluster's unlock key, which may have been rotated since the state was saved
    * @returns that key; "" for a state that is not locked
    */
-  async #prove(present: string | undefined): Promise<string> {
-    const { folder, secretFolder } = this.options;
-    const key = readDockerKeyFile(folder.dockerState).isLocked ? await this.#keyThatOpens(present) : "";
-    const { store } = await checkDockerState(folder.dockerState, key || undefined);
+  async #prove(copy: string, present: string | undefined): Promise<string> {
+    const { secretFolder } = this.options;
+    const key = readDockerKeyFile(copy).isLocked ? await this.#keyThatOpens(copy, present) : "";
+    const { store } = await checkDockerState(copy, key || undefined);
     if (store.isTorn) throw new ClientError("Docker was writing its log while it was copied");
     await makeFolder(secretFolder);
     replaceFileSync(join(secretFolder, "unlock-key"), key);
     return key;
   }
 
-  async #keyThatOpens(present: string | undefined): Promise<string> {
-    const open = (key: string) => unlockedKeyFile(this.options.folder.dockerState, key).then(() => key);
+  async #keyThatOpens(copy: string, present: string | undefined): Promise<string> {
+    const open = (key: string) => unlockedKeyFile(copy, key).then(() => key);
     const known = present === undefined ? undefined : await open(present).catch(() => undefined);
     return known ?? open(await this.options.askForUnlockKey());
   }

@@ -7,9 +7,9 @@ import { returnFindings } from "../check/back.js";
 import { type Finding, isRefusal, refusal, warning } from "../check/findings.js";
 import { readinessFindings } from "../check/readiness.js";
 import { connectAsManager } from "../own-manager.js";
-import { type Side, type Survey, takeSurvey } from "../survey.js";
+import { type Side, type Survey, sideOf, takeSurvey } from "../survey.js";
 import { type ThisHost, trustedRoots } from "../this-host.js";
-import { firstRecord } from "./first-record.js";
+import { firstRecord, withFinalRole } from "./first-record.js";
 import type { MoveFolder, MoveRecord } from "./move-folder.js";
 import { changedObjects, objectDigests } from "./object-digests.js";
 import type { Way } from "./way.js";
@@ -33,15 +33,27 @@ export async function prepareMove(
   hostByHost: Way,
 ): Promise<PreparedMove> {
   const { goal } = request;
-  // A move that has begun was assessed then, and its cluster is half way through a change now. Only a return can lose something new.
-  if (host.record && (host.record.goal === goal || goal === "tswarm" || host.side !== "tswarm")) {
+  if (host.record && !needsAssessment(host.record, host.side, goal))
     return { record: { ...host.record, goal }, findings: [] };
-  }
   const survey = await surveyFrom(host, hostByHost);
   const record = host.record ? { ...host.record, goal } : firstRecord(survey, host.nodeId, goal, trustedRoots(host)!);
-  const findings = host.record ? await assessReversal(survey, host) : await assessMove(survey, host, goal);
+  const findings = host.record
+    ? [...reversalFindings(survey, record), ...(await assessHost(host, goal))]
+    : await assessMove(survey, host, goal);
   const isRestore = record.isOnlyHost && goal === "docker";
   return { record, findings: [...findings, ...(isRestore ? restoreFindings(survey, folder, request) : [])] };
+}
+
+/**
+ * A move that has begun was assessed then, and its cluster is half way through a change now. Only a return can lose something new: one that reverses
+ * a move, and that of an only host, which loses whatever has changed since it was interrupted.
+ */
+export function needsAssessment(
+  begun: Pick<MoveRecord, "goal" | "isOnlyHost">,
+  side: Side | undefined,
+  goal: Side,
+): boolean {
+  return goal === "docker" && side === "tswarm" && (begun.goal !== goal || begun.isOnlyHost);
 }
 
 /**
@@ -67,9 +79,14 @@ async function surveyFrom(host: ThisHost, hostByHost: Way): Promise<Survey> {
   }
 }
 
-async function assessReversal(survey: Survey, host: ThisHost): Promise<readonly Finding[]> {
-  const node = survey.nodes.find(({ id }) => id === host.nodeId);
-  return [...returnFindings(survey, node), ...(await assessHost(host, "docker"))];
+/** A demoted manager counts as one where its promotion could be refused. Beside a Docker leader it changes nothing. */
+export function reversalFindings(
+  survey: Survey,
+  record: Pick<MoveRecord, "nodeId" | "wasManager">,
+): readonly Finding[] {
+  const node = survey.nodes.find(({ id }) => id === record.nodeId);
+  const isDockerLeading = survey.nodes.some((one) => one.managerStatus?.leader && sideOf(one) === "docker");
+  return returnFindings(survey, node && !isDockerLeading ? withFinalRole(node, record) : node);
 }
 
 /** No other manager could hand the present state to Docker, so the only host returns to the state that it has saved. */

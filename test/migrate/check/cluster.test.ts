@@ -136,9 +136,13 @@ test("the host itself knows the names of standalone containers, and the volumes 
     status: { state: TaskState.RUNNING },
     spec: { runtime: { $case: "attachment", value: { containerId: "c0ffee" } } },
   });
-  const containers = { names: new Map([["c0ffee", "desk"]]), withImageVolumes: new Set([cluster.tasks[0]!.id]) };
+  const containers = {
+    names: new Map([["c0ffee", "desk"]]),
+    withImageVolumes: new Set([cluster.tasks[0]!.id]),
+    withSocket: ["portainer"],
+  };
   const found = hostInterruptions({ ...cluster, tasks: [...cluster.tasks, attachment] }, cluster.nodes[0]!, containers);
-  t.regex(lines(found), /anonymous volumes is lost: db\n.*created anew: desk$/);
+  t.regex(lines(found), /anonymous volumes is lost: db\n.*created anew: desk\n.*Docker's socket.*: portainer$/);
 });
 
 test("the report gives a text once for all its subjects, wraps, and ends with the refusals", (t) => {

@@ -7,7 +7,7 @@ import {
 import { objectFindings } from "../../../src/migrate/check/objects.js";
 import type { Survey } from "../../../src/migrate/survey.js";
 import { PREDEFINED_LABEL } from "../../../src/model/node-local-networks.js";
-import { DOCKER_HOSTS, lines, survey, volume, type Workload } from "../surveys.js";
+import { DOCKER_HOSTS, lines, survey, TSWARM_HOSTS, volume, type Workload } from "../surveys.js";
 
 const network = (name: string, driver: string, more: object = {}, labels = {}) =>
   Network.fromPartial({ id: name, spec: { annotations: { name, labels }, driverConfig: { name: driver }, ...more } });
@@ -16,6 +16,8 @@ const withObjects = (more: Partial<Survey>) => survey([], DOCKER_HOSTS, more);
 const withService = (workload: Workload) => survey([workload], DOCKER_HOSTS, { networks: NETWORKS });
 const publishing = (port: object) => ({ spec: { endpoint: { ports: [{ targetPort: 80, ...port }] } } });
 const subnets = (...texts: readonly string[]) => ({ ipam: { configs: texts.map((subnet) => ({ subnet })) } });
+const SOCKET = volume("/var/run/docker.sock", { type: MountType.BIND });
+const PRIVILEGED = { container: { labels: { "com.tswarm.privileged": "true" } } };
 
 const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   ["an ordinary service", withService({ mounts: [volume("data")], task: { networks: [{ target: "shop" }] } }), /^$/],
@@ -65,6 +67,23 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
     "a setting without effect",
     withService({ task: { networks: [{ target: "shop", driverAttachmentOpts: { speed: "1" } }] } }),
     /^warning service db: network shop: the driver option speed/,
+  ],
+  ["Traefik", withService({ mounts: [SOCKET] }), /^warning service db: .*gets tswarm's in its place[^\n]*$/],
+  [
+    "swarm-cronjob",
+    withService({ on: ["a"], mounts: [SOCKET], container: { image: "crazymax/swarm-cronjob:1.14" } }),
+    /\nwarning service db: .*"tsctl job cronjob-labels on"$/,
+  ],
+  [
+    "a label that Docker has ignored",
+    withService(PRIVILEGED),
+    /^warning service db: .*privileged mode.*prevents a return/,
+  ],
+  ["such a label under tswarm's managers", survey([PRIVILEGED], [...TSWARM_HOSTS, "d"]), /^$/],
+  [
+    "a label that would close all ports",
+    withService({ ...publishing({ publishedPort: 80 }), labels: { "tswarm.publish-on": "127.0.0.1:81" } }),
+    /^refusal service db: .*close all its ports.*tswarm.publish-on/,
   ],
 ];
 

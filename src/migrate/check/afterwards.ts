@@ -1,0 +1,32 @@
+/** Says what becomes of a service that depends on Docker's socket, or has labels of tswarm that Docker has ignored. The module is pure. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { serviceName } from "../../client/objects.js";
+import { serviceLimits } from "../../model/docker-limits.js";
+import { chosenSocket, isSocketMount } from "../../model/docker-socket.js";
+import { restrictionOf } from "../../model/publish-label.js";
+import { isCronjobScheduler } from "../../model/schedules/cronjob-labels.js";
+import { containerOf } from "../../model/workload.js";
+import { type Finding, refusal, warning } from "./findings.js";
+
+const SOCKET = "it mounts Docker's socket, and gets tswarm's in its place, which has the swarm's API";
+const CRONJOB = `tswarm leaves the labels swarm.cronjob.* to it: to let the managers run the jobs after the migration, remove it, and run "tsctl job cronjob-labels on"`;
+
+/** @param service of a cluster that has a Docker manager, so that it was written for Docker */
+export function afterwardsFindings(service: Service): readonly Finding[] {
+  const { spec } = service;
+  const subject = `service ${serviceName(service)}`;
+  const { problem } = restrictionOf(spec);
+  if (problem !== undefined) return [refusal(subject, `tswarm would close all its ports because of the ${problem}`)];
+  const container = containerOf(spec?.task);
+  const getsSocket = container?.mounts.some(isSocketMount) && chosenSocket(container.labels) !== "engine";
+  // Holds announce the pins.
+  const features = serviceLimits(spec).filter(({ volume }) => volume === undefined);
+  return [
+    ...(getsSocket ? [SOCKET] : []),
+    ...(isCronjobScheduler(spec) ? [CRONJOB] : []),
+    ...features.map(
+      ({ what, isHarmless }) =>
+        `it uses ${what}, which takes effect only under tswarm${isHarmless ? "" : ", and prevents a return to Docker"}`,
+    ),
+  ].map((text) => warning(subject, text));
+}
