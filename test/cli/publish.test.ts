@@ -70,3 +70,18 @@ test("nodes without the address are named", (t) => {
     "db is not published on h3: 10.0.0.0/24, wg0 needs this release of tswarm",
   ]);
 });
+
+test("a leader that cannot restrict ports is named", (t) => {
+  const warnings = (engine: object, publish = "127.0.0.1:80:80") => {
+    const spec = created(publish);
+    const leader = Node.fromPartial({ description: { hostname: "h1", engine }, managerStatus: { leader: true } });
+    return portWarnings(spec.endpoint!.ports, spec, [leader]).at(-1);
+  };
+  t.is(
+    warnings({ engineVersion: "29.7.2" }),
+    "its ports may be open on all addresses, because the leader, h1, runs Docker",
+  );
+  t.regex(warnings({ engineVersion: "0.1.0" })!, /h1, runs an earlier release of tswarm$/);
+  t.is(warnings({ engineVersion: "0.1.0" }, "80:80"), undefined);
+  t.is(warnings({ labels: { "tswarm.features": "publish-address" } }), undefined);
+});

@@ -125,6 +125,10 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     ["volume release rows", 1, /upgrade all managers/],
     ["node update --availability drain --move-volumes host1", 1, /upgrade all managers.*node host1 was not drained/],
     ["service update -d --at-most-one web", 1, /tswarm.at-most-one=true is not possible .* upgrade all managers/],
+    ["service update -d --publish-add 127.0.0.1:5432:5432 web", 1, /on one address is not possible/],
+    ["service create -d --publish 127.0.0.1:5432:5432 -- true", 1, /on one address is not possible/],
+    ["service update -d --label-add tswarm.backup.schedule=@daily web", 1, /a label of backups is not possible/],
+    ["service update -d --pre-start migrate web", 1, /tswarm.pre-start is not possible/],
   ];
   for (const [line, status, message] of cases) {
     const outcome = await tsctl(t.context.peer, ...line.split(" "));
@@ -132,7 +136,10 @@ test("wrong command lines, and a leader of an earlier release, get one line", as
     t.regex(outcome.stderr, message);
     t.is(outcome.stderr.split("\n").length, 2, line);
   }
-  t.deepEqual([...t.context.peer.requests("updateNode"), ...t.context.peer.requests("updateService")], []);
+  t.deepEqual(
+    ["updateNode", "updateService", "createService"].flatMap((method) => t.context.peer.requests(method)),
+    [],
+  );
 });
 
 test("--move-volumes drains after the moves, and then moves what was pinned meanwhile", async (t) => {

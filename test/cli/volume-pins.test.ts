@@ -135,7 +135,7 @@ test("doctor lists the volumes and services that need the operator", async (t) =
       "warn: volume gone is missing on node host1",
       "warn: volume lost is on node host4, which was removed",
       "warn: volume rows is on node host2, which is drained",
-      "warn: running an older release, which ignores pins when it is the leader: host2",
+      "warn: running an older release, which as the leader ignores pins, schedules, backups, routes and the addresses of ports: host2",
       "warn: an update of web runs two tasks on one volume",
     ],
   );

@@ -105,6 +105,10 @@ function unsafeCommands(): readonly (readonly string[])[] {
     ["volume", "move", "db", "--to", HOSTS.find((host) => host !== database.host)!],
     ["service", "create", "--detach", "--name", "single", "--label", label, "--", ...SLEEP],
     ["service", "update", "--detach", "--label-add", label, "db"],
+    ["service", "update", "--detach", "--label-add", "tswarm.backup.schedule=@daily", "db"],
+    ["service", "create", "--detach", "--publish", "127.0.0.1:6000:80", "--", ...SLEEP],
+    ["service", "create", "--detach", "--http-host", "shop.example.test", "--http-port", "80", "--", ...SLEEP],
+    ["service", "create", "--detach", "--mode", "replicated-job", "--schedule", "@daily", "--", "true"],
   ];
 }
 
@@ -122,7 +126,7 @@ async function leadBy(...hosts: readonly string[]): Promise<void> {
   });
 }
 
-test.serial("moves and at-most-one are refused while the release leads", async (t) => {
+test.serial("what the release would ignore is refused while it leads", async (t) => {
   t.timeout(LIMIT_MS);
   await install(["host1"]);
   await leadBy("host2", "host3");
@@ -133,7 +137,7 @@ test.serial("moves and at-most-one are refused while the release leads", async (
   }
 });
 
-test.serial("moves and at-most-one are refused while a manager of the release could become the leader", async (t) => {
+test.serial("what the release would ignore is refused while one of its managers could become the leader", async (t) => {
   t.timeout(LIMIT_MS);
   await install(["host2"]);
   await leadBy("host1", "host2");

@@ -70,15 +70,16 @@ function checkPins({ volumes, nodes, pins }: KnownListing, nowMs: number): reado
   );
 }
 
-function checkManagers({ pins, outdatedManagers }: Pins): readonly SecurityResult[] {
-  if (pins.length === 0 || outdatedManagers.length === 0) return [];
+/** No check keeps an older release from joining with the manager token, or from being installed on a manager. */
+function checkManagers({ outdatedManagers }: Pins): readonly SecurityResult[] {
+  if (outdatedManagers.length === 0) return [];
   const names = outdatedManagers.join(", ");
   return [
     {
       name: "managers",
-      describe: "every manager keeps tasks with their volumes",
+      describe: "every manager runs this release",
       state: "warn",
-      reason: `running an older release, which ignores pins when it is the leader: ${names}`,
+      reason: `running an older release, which as the leader ignores pins, schedules, backups, routes and the addresses of ports: ${names}`,
       remedy: `upgrade tswarm on ${names}`,
     },
   ];

@@ -13,7 +13,7 @@ import type { Connection } from "../../client/connection.js";
 import { listNetworks, listNodes, nodeName } from "../../client/objects.js";
 import { isInterface } from "../../model/host-address.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
-import { LISTENERS_LABEL } from "../../model/labels/node-labels.js";
+import { hasFeature, isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
 import { portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
 import { openAddresses } from "../../model/publish-nodes.js";
 import { isInternalOnly } from "../../model/service-spec.js";
@@ -52,7 +52,16 @@ export function portWarnings(
       const what = isInterface(address) ? "the interface" : address.includes("/") ? "an address in" : "the address";
       return `no node has ${what} ${address}: ports open there once one does`;
     }),
+    ...(named.size > 0 ? leaderWarnings(nodes) : []),
   ];
+}
+
+/** A leader that cannot restrict ports has the label only after a downgrade, or from a client that went past the checks of this release. */
+function leaderWarnings(nodes: readonly Node[]): readonly string[] {
+  const leader = nodes.find(({ managerStatus }) => managerStatus?.leader);
+  if (!leader?.description || hasFeature(leader.description, "publish-address")) return [];
+  const runs = isDockerNode(leader.description) ? "Docker" : "an earlier release of tswarm";
+  return [`its ports may be open on all addresses, because the leader, ${nodeName(leader)}, runs ${runs}`];
 }
 
 /** Returns a line for each port in host mode when the service is only on internal networks, whose tasks have no route to or from the host. */

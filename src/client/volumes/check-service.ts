@@ -5,10 +5,11 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
 import { dockerWarnings } from "../docker-warnings.js";
+import { unknownToOlderLeader } from "../older-leader.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
 
 /** A service that is about to be created or changed. */
@@ -29,7 +30,7 @@ export interface CheckOptions {
 const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL];
 
 /**
- * Returns the warnings about a change. The leader is asked only about services with volumes or their labels.
+ * Returns the warnings about a change. The leader is asked only about services with volumes, or with new settings that it may not know.
  * @throws RpcError when the change would be refused, or needs what the leader does not have
  */
 export async function volumeWarnings(
@@ -50,7 +51,8 @@ async function askLeader(
   { current, spec, isRollback }: ServiceChange,
   { timeoutMs }: CheckOptions,
 ): Promise<readonly string[]> {
-  if (!concernsVolumes(spec) && !concernsVolumes(current?.spec)) return [];
+  const unknown = unknownToOlderLeader(spec, current?.spec);
+  if (unknown === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return [];
   const call = connection.call(VolumePinsService.checkService, { serviceId: current?.id ?? "", spec }, timeoutMs);
   const answer = await unlessOutdated(call).catch((error: unknown) => {
     // The leader checks the specification as that of an update; whether it may be rolled back to is decided with the rollback.
@@ -58,10 +60,9 @@ async function askLeader(
     throw error;
   });
   if (answer) return answer.warnings;
-  if (atMostOneSetting(spec) === true && atMostOneSetting(current?.spec) !== true) {
-    throw outdatedError(`the label ${AT_MOST_ONE_LABEL}=true`);
-  }
-  return [];
+  if (unknown === undefined) return [];
+  if (isRollback) return [outdatedError(unknown).message];
+  throw outdatedError(unknown);
 }
 
 function concernsVolumes(spec: ServiceSpec | undefined): boolean {

@@ -1,0 +1,30 @@
+/**
+ * Finds the settings of a service that a leader of an earlier release would store as any label, and then ignore. A newer manager forwards writes to it
+ * unchecked, so the client has to refuse them. Routes and schedules have calls of their own. The module is pure.
+ */
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { usesBackupLabels } from "../model/backups/labels.js";
+import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
+import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
+import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
+import { PUBLISH_LABEL } from "../model/publish-label.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
+import { containerOf } from "../model/workload.js";
+
+/** Each has the subject of a sentence, and reads a value that is truthy where the service has the setting. */
+const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | undefined) => unknown])[] = [
+  ["publishing a port on one address", (spec) => spec?.annotations?.labels[PUBLISH_LABEL]],
+  ["a label of backups", usesBackupLabels],
+  [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
+  [`the label ${PRE_START_LABEL}`, preStartLabel],
+  [
+    `the label ${READ_ONLY_SOCKET_LABEL}`,
+    (spec) => chosenSocket(containerOf(spec?.task)?.labels ?? {}) === "read-only",
+  ],
+  [`the label ${ALGORITHM_LABEL}`, (spec) => algorithmOf(spec) !== "round-robin" && algorithmOf(spec)],
+];
+
+/** Names the first such setting that a change adds or alters. @param before undefined for a new service */
+export function unknownToOlderLeader(spec: ServiceSpec, before: ServiceSpec | undefined): string | undefined {
+  return SETTINGS.find(([, read]) => read(spec) && read(spec) !== read(before))?.[0];
+}
