@@ -24,6 +24,7 @@ import { checkReferences } from "./services.js";
 import { checkAlgorithm } from "./validation/load-balancing.js";
 import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
 import { checkConfigSpec, checkSecretSpec } from "./validation/payload.js";
+import { checkPublishAddresses } from "./validation/publish-addresses.js";
 import { checkServiceSpec } from "./validation/service-spec.js";
 import { checkWireguardPortIsFree } from "./validation/wireguard-port.js";
 
@@ -103,6 +104,7 @@ function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: C
   checkScheduleSupport(read, service.id, service.spec!, nodeId);
   checkReadOnlySocket(read, service.id, service.spec!, nodeId);
   checkAlgorithm(read, service.id, service.spec!, nodeId);
+  checkPublishAddresses(read, service.id, service.spec!, nodeId);
   checkBackupLabels(read, service.id, service.spec!, nodeId);
   const spec = checkReferences(service.id, service.spec!, read);
   put(read, { ...service, spec, endpoint: undefined });

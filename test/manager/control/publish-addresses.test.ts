@@ -7,6 +7,9 @@ import {
   NodeRole,
   PortConfig_PublishMode as PublishMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { CheckChangesRequest } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { specForDockerLeader } from "../../../src/manager/control/docker-leader.js";
+import { checkChanges } from "../../../src/manager/control/dry-run.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
@@ -39,7 +42,14 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
     [database(ONLY, 5432, inContainer({}, "host")), /ports on network host cannot be limited/],
     [database(ONLY, 5432, inContainer({}, "bridge")), /ports on network bridge cannot be limited/],
   ] as const;
-  for (const [spec, text] of refused) await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
+  const { store } = cluster.manager;
+  for (const [spec, text] of refused) {
+    await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
+    t.throws(() => store.view((read) => specForDockerLeader(read, "", spec)), { message: text });
+    const deployment = CheckChangesRequest.fromPartial({ services: [{ id: "new", spec }] });
+    const { refusals } = store.view((read) => checkChanges(deployment, read, { clusterPorts: [] }));
+    t.regex(refusals.map(({ reason }) => reason).join(), text);
+  }
   const { id } = await cluster.createService(database(ONLY));
   await refusedAs(
     t,
@@ -47,7 +57,7 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
     INVALID_ARGUMENT,
     /does not publish/,
   );
-  await cluster.manager.store.update((tx) => {
+  await store.update((tx) => {
     tx.update("service", { ...tx.get("service", id)!, spec: database({ [PUBLISH_LABEL]: "nonsense" }) });
   });
   await t.notThrowsAsync(cluster.updateService(id, () => database({ [PUBLISH_LABEL]: "nonsense", team: "a" })));
