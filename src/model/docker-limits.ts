@@ -141,7 +141,7 @@ function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   if (atMostOneSetting(spec) === true) {
     yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");
   }
-  if (usesBackupLabels(spec)) yield harmful("manager", "a label of backups", "Docker's managers make no backups");
+  if (usesBackupLabels(spec)) yield harmful("node", "a label of backups", "Docker makes no backups");
   if (restrictsPorts(spec)) yield RESTRICTED_PORTS;
   if (algorithmOf(spec) !== "round-robin") {
     yield harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin");

@@ -29,6 +29,8 @@ test("a service is limited by what only tswarm has", (t) => {
     [service({}, { mounts: [{ volumeOptions: { driverConfig: { name: "com.tswarm.image" } } }] }), "node cannot"],
     [service({ "tswarm.pre-start": "migrate" }), "manager cannot"],
     [service({ "tswarm.at-most-one": "true" }), "manager cannot"],
+    [service({ "tswarm.backup.schedule": "@daily" }), "node cannot"],
+    [service({ "tswarm.http.host": "shop.example.com", "tswarm.http.port": "80" }), "node cannot"],
     [service({ "tswarm.load-balancer.algorithm": "source-hash" }), "caller cannot"],
     [service({ "tswarm.placement.strategy": "binpack", "tswarm.drain-timeout": "1m" }), "manager ignores,node ignores"],
     [service({}, {}, ["node.platform.arch == amd64"]), "manager cannot"],

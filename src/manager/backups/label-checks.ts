@@ -14,15 +14,18 @@ import {
   usesBackupLabels,
 } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
+import { nodeMatches } from "../../model/constraint.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { slotUser, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
+import { readConstraints } from "../scheduler/requirements.js";
 import { PINS } from "../volumes/records.js";
 import type { Survey } from "../volumes/survey.js";
 import { slotsOf } from "../volumes/users.js";
+import { backupAgentProblem } from "./node-steps.js";
 import { chosenTarget, volumePolicies, whyNotCovered } from "./policies.js";
 import { wantedSubjects } from "./subjects.js";
 import { timetableProblem } from "./timetable.js";
@@ -110,6 +113,8 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
     const policy = policies.get(name)?.policy;
     const problem = subjects.get(name)?.problem || (policy?.target ? chosenTarget(read, policy.target).problem : "");
     if (problem) return [`volume ${name} will not be backed up: ${problem}`];
+    const risk = policy?.schedule && !PINS.get(read, name)?.nodeId && unfitCandidate(read, service);
+    if (risk) return [`volume ${name} may get a node that cannot back it up, unless a constraint excludes it: ${risk}`];
     if (before.get(name)?.policy?.schedule && !policy?.schedule) return [`volume ${name} will no longer be backed up`];
     const { found } = survey(name);
     const copy = found.get(PINS.get(read, name)?.nodeId ?? "") ?? [...found.values()][0];
@@ -123,4 +128,11 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
     ];
   });
   return warnings.slice(0, MAX_WARNINGS);
+}
+
+/** Returns the problem of a node that a service's constraints allow, and that makes no backups. The scheduler does not avoid it, since it may have the data. */
+function unfitCandidate(read: StoreReader, { spec }: Service): string | undefined {
+  const constraints = readConstraints(spec?.task?.placement?.constraints ?? []);
+  const nodes = read.all("node").filter((node) => node.description && constraints && nodeMatches(constraints, node));
+  return nodes.map(backupAgentProblem).find((problem) => problem !== undefined);
 }

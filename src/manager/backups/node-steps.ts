@@ -43,8 +43,12 @@ const MAX_ERROR_LENGTH = 1000;
 
 /** Says why a node cannot run restic for the leader; undefined when it can. */
 export function backupNodeProblem(node: Node): string | undefined {
+  return node.status?.state === NodeState.DOWN ? `node ${hostnameOf(node)} is down` : backupAgentProblem(node);
+}
+
+/** Says why a node's agent makes no backups, which no later attempt would change; undefined when it does. */
+export function backupAgentProblem(node: Node): string | undefined {
   const name = `node ${hostnameOf(node)}`;
-  if (node.status?.state === NodeState.DOWN) return `${name} is down`;
   if (isDockerNode(node.description)) return `${name} runs Docker: run "tsctl migrate host" there first`;
   return hasFeature(node.description, "backups") ? undefined : `${name} runs an older tswarm: upgrade it first`;
 }

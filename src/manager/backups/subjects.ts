@@ -5,6 +5,7 @@ import { BACKUP_LABELS } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
+import { backupAgentProblem } from "./node-steps.js";
 import { chosenTarget, type VolumePolicy, volumePolicies } from "./policies.js";
 import { type Subject, TARGETS } from "./records.js";
 import { type Timetable, timetableProblem } from "./timetable.js";
@@ -34,11 +35,13 @@ function volumeSubject(volume: string, labels: VolumePolicy, read: StoreReader):
   const choice = named === "" && TARGETS.all(read).length > 1 ? ` with the label ${BACKUP_LABELS.target}` : "";
   const ofTimes = timetableProblem({ schedule, timeZone });
   const pin = PINS.get(read, volume);
+  const holder = read.get("node", pin?.nodeId ?? "");
   const isUndecided = pin?.nodeId === "" && !pin.isReleased && pin.copies.some(({ kind }) => kind === CopyKind.LOCAL);
   const problem =
     labels.problem ||
     (ofTimes && `label ${BACKUP_LABELS[ofTimes.setting]}: ${ofTimes.reason}`) ||
     (ofTarget && ofTarget + choice) ||
+    (holder && backupAgentProblem(holder)) ||
     (isUndecided ? undecidedReason(pin) : "");
   return { volume, target, schedule: ofTimes ? "" : schedule, timeZone, problem, labels };
 }

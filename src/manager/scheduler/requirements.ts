@@ -131,7 +131,7 @@ function neededEncryptions({ networks }: Task): readonly Encryption[] {
 }
 
 /** Parses constraints. The API rejects invalid ones, but a Raft log from elsewhere may contain them all the same. */
-function readConstraints(expressions: readonly string[]): readonly Constraint[] | undefined {
+export function readConstraints(expressions: readonly string[]): readonly Constraint[] | undefined {
   try {
     return parseConstraints(expressions);
   } catch (error) {

@@ -13,7 +13,7 @@ import { runEvent } from "../../../src/manager/history/backup-events.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { specOf, type Wish } from "../volumes/volume-world.js";
-import { BackupWorld, KEY, labelled, mount } from "./backup-world.js";
+import { BackupWorld, HOUR_MS, KEY, labelled, MINUTE_MS, mount } from "./backup-world.js";
 
 const NIGHTLY = labelled({ schedule: "0 3 * * *" });
 const NFS = { source: "far", volumeOptions: { driverConfig: { options: { type: "nfs" } } } };
@@ -140,7 +140,12 @@ test("a node of an earlier release makes no backup, and backups and such a manag
   const { store } = world.volumes;
   const engine = { engineVersion: "", plugins: [], labels: { [FEATURES_LABEL]: "volume-pins" } };
   await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...node.description!, engine } }));
-  await t.throwsAsync(world.start(), { message: "node b runs an older tswarm: upgrade it first" });
+  const problem = "node b runs an older tswarm: upgrade it first";
+  await t.throwsAsync(world.start(), { message: problem });
+  t.deepEqual(await check(world, { labels: NIGHTLY }, "db"), [`volume data will not be backed up: ${problem}`]);
+  const fresh = { labels: NIGHTLY, volumes: ["fresh"] };
+  t.regex((await check(world, fresh)).join(), /^volume fresh may get a node that cannot back it up.*: node b runs/);
+  t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
   t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!)), {
     message: /the backups to target nas/,
   });
@@ -148,6 +153,19 @@ test("a node of an earlier release makes no backup, and backups and such a manag
   const message = /needs this release of tswarm on all managers: upgrade b first$/;
   await t.throwsAsync(world.putTarget({}, true), { message });
   await t.throwsAsync(check(world, { labels: NIGHTLY }, "db"), { message });
+});
+
+test("a schedule says at once that its node makes no backups, and catches up when it does", async (t) => {
+  const world = await BackupWorld.of(t, { labels: labelled({ schedule: "@hourly", live: "true" }) });
+  const { description } = world.volumes.store.view((read) => read.get("node", "b")!);
+  const engine = { engineVersion: "29.7.2", plugins: [], labels: {} };
+  await world.volumes.changeNode("b", (node) => ({ ...node, description: { ...description!, engine } }));
+  t.like(world.status(), { problem: 'node b runs Docker: run "tsctl migrate host" there first', next: undefined });
+  await world.pass(HOUR_MS);
+  t.is(world.count("live copy"), 0);
+  await world.volumes.changeNode("b", (node) => ({ ...node, description }));
+  await world.pass(MINUTE_MS);
+  t.is(world.count("live copy"), 1);
 });
 
 test("the history tells how each run ends", (t) => {
