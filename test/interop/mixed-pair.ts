@@ -34,6 +34,8 @@ export interface Route {
   readonly from: PairHost | "client";
   readonly address: string;
   readonly port: number;
+  /** The request's Host header. */
+  readonly host?: string;
 }
 
 export class MixedPair {
@@ -131,7 +133,7 @@ export class MixedPair {
   }
 
   /** Sends one request on a new connection. @returns the page, or "error: …" */
-  async get({ from, address, port }: Route, path = "/"): Promise<string> {
+  async get({ from, address, port, host }: Route, path = "/"): Promise<string> {
     using namespace =
       from === "client"
         ? openNamespace(this.#cluster.host(from).namespace)
@@ -140,7 +142,7 @@ export class MixedPair {
     const timer = setTimeout(() => connection.destroy(new Error("no answer")), REQUEST_TIMEOUT_MS);
     try {
       await once(connection, "connect");
-      connection.write(`GET ${path} HTTP/1.0\r\n\r\n`);
+      connection.write(`GET ${path} HTTP/1.0\r\n${host ? `Host: ${host}\r\n` : ""}\r\n`);
       return (await text(connection)).trim().split("\n").at(-1)!;
     } catch (error) {
       return `error: ${(error as Error).message}`;
