@@ -11,7 +11,7 @@ export function RouteName({ name, url }: RouteLink) {
   );
 }
 
-/** Lets a narrow column break a name before its dots and slashes, rather than anywhere. */
+/** Lets a narrow column break a name before its dots and slashes and after its underscores, rather than anywhere. */
 export function breakable(name: string): ComponentChildren {
-  return name.split(/(?=[./])/).flatMap((part, at) => (at === 0 ? [part] : [<wbr key={at} />, part]));
+  return name.split(/(?=[./])|(?<=_)/).flatMap((part, at) => (at === 0 ? [part] : [<wbr key={at} />, part]));
 }

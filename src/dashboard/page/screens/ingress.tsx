@@ -51,7 +51,8 @@ const ROUTE_COLUMNS: readonly Column<RouteLine>[] = [
     width: "19%",
     cell: ({ share: { id, name, percent } }) => (
       <>
-        <Link to={{ view: "service", id }}>{name}</Link> {percent !== undefined && <span class="tag">{percent} %</span>}
+        <Link to={{ view: "service", id }}>{breakable(name)}</Link>{" "}
+        {percent !== undefined && <span class="tag">{percent} %</span>}
       </>
     ),
   },
@@ -88,9 +89,9 @@ const ROUTE_COLUMNS: readonly Column<RouteLine>[] = [
 
 const CERTIFICATE_COLUMNS: readonly Column<CertificateRow>[] = [
   { title: "Host", cell: ({ host }) => <span class="name">{breakable(host)}</span> },
-  { title: "Status", width: "19%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
+  { title: "Status", width: "22%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "Source", width: "13%", optional: true, cell: ({ source }) => source },
-  { title: "Issuer", width: "22%", optional: true, cell: ({ issuer }) => <span class="muted">{issuer || "–"}</span> },
+  { title: "Issuer", width: "19%", optional: true, cell: ({ issuer }) => <span class="muted">{issuer || "–"}</span> },
   { title: "Expires", width: "10%", cell: ({ expiresMs }) => (expiresMs > 0 ? <When ms={expiresMs} /> : "–") },
   {
     title: "Next order",

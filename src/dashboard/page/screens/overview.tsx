@@ -139,7 +139,7 @@ function Stack({ name, services, running, wanted, shown }: StackOverview) {
           {name || "No stack"}
         </Link>
         <p class="muted number">
-          {formatCount(running)} of {counted(wanted, "task")}
+          {wanted > 0 ? `${formatCount(running)} of ${counted(wanted, "task")}` : counted(services, "service")}
         </p>
       </div>
       <div class="chips">
@@ -147,9 +147,11 @@ function Stack({ name, services, running, wanted, shown }: StackOverview) {
           <Link key={id} class={`chip ${status.tone}`} to={{ view: "service", id }}>
             <StatusIcon tone={status.tone} label={status.text} />
             {name && service.startsWith(`${name}_`) ? service.slice(name.length + 1) : service}
-            <span class="muted number">
-              {formatCount(ready)}/{formatCount(wanted)}
-            </span>
+            {wanted > 0 && (
+              <span class="muted number">
+                {formatCount(ready)}/{formatCount(wanted)}
+              </span>
+            )}
           </Link>
         ))}
         {services > shown.length && <Link to={to}>{formatCount(services - shown.length)} more</Link>}

@@ -29,7 +29,8 @@ export function ServiceScreen() {
 
 function Service(service: ServiceData) {
   const { name, stack, status, mode, ready, wanted, isJob, problems, rollout } = service;
-  const detail = `${formatCount(ready)} of ${formatCount(wanted)} ${isJob ? "complete" : "running"} · ${mode}`;
+  const count = `${formatCount(ready)} of ${formatCount(wanted)} ${isJob ? "complete" : "running"}`;
+  const detail = isJob && wanted === 0 ? mode : `${count} · ${mode}`;
   const parent = stack ? { title: `Stack ${stack}`, to: { view: "services", stack } } : SERVICES;
   return (
     <>
@@ -97,7 +98,7 @@ function Tasks(service: ServiceData) {
           ]}
         />
       </div>
-      <Slots wanted={wanted} />
+      <Slots wanted={wanted} isScheduled={schedule !== ""} />
     </>
   );
 }

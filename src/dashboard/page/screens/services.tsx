@@ -31,12 +31,15 @@ const COLUMNS: readonly Column<ServiceRow>[] = [
     title: "Tasks",
     width: "14%",
     numeric: true,
-    cell: ({ ready, wanted, status }) => (
-      <span class="gauge">
-        {formatCount(ready)} / {formatCount(wanted)}
-        <Meter value={ready} max={wanted} tone={status.tone} />
-      </span>
-    ),
+    cell: ({ ready, wanted, status, isJob }) =>
+      isJob && wanted === 0 ? (
+        "–"
+      ) : (
+        <span class="gauge">
+          {formatCount(ready)} / {formatCount(wanted)}
+          <Meter value={ready} max={wanted} tone={status.tone} />
+        </span>
+      ),
   },
   { title: "Runs", width: "30%", optional: true, cell: ({ runs }) => <Runs text={runs} /> },
   { title: "Ports", optional: true, cell: ({ ports }) => <Tags texts={ports} /> },
@@ -102,5 +105,6 @@ function Services({ page, stacks, total }: ServicesData) {
 }
 
 function summaryText({ services, running, wanted }: StackSummary): string {
-  return `${counted(services, "service")} · ${formatCount(running)} of ${counted(wanted, "task")} running`;
+  const tasks = wanted > 0 ? ` · ${formatCount(running)} of ${counted(wanted, "task")} running` : "";
+  return counted(services, "service") + tasks;
 }

@@ -29,11 +29,12 @@ export function TaskLink({ id, name }: TaskRow) {
   );
 }
 
-export function Slots({ wanted }: { readonly wanted: number }) {
+export function Slots({ wanted, isScheduled }: { readonly wanted: number; readonly isScheduled: boolean }) {
   const { q } = useRoute();
+  const idle = isScheduled ? "The tasks of its next run appear here." : "The service wants no tasks at present.";
   const none = (
     <Empty icon="services" title="No tasks">
-      {wanted === 0 ? "The service wants no tasks at present." : "The cluster has not created them yet."}
+      {wanted === 0 ? idle : "The cluster has not created them yet."}
     </Empty>
   );
   return (

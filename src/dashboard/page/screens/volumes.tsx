@@ -4,6 +4,7 @@ import { Card, Empty, PageHeader } from "../components/layout.js";
 import { Link } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
+import { breakable } from "../components/route-name.js";
 import { State } from "../components/status.js";
 import { type Column, Table } from "../components/table.js";
 import { Ago, When } from "../components/time.js";
@@ -14,7 +15,7 @@ import { useRoute } from "../route.js";
 const VOLUMES = { title: "Volumes", to: { view: "volumes" } };
 
 const COLUMNS: readonly Column<VolumeRow>[] = [
-  { title: "Volume", cell: ({ name }) => <span class="name">{name}</span> },
+  { title: "Volume", cell: ({ name }) => <span class="name">{breakable(name)}</span> },
   { title: "State", width: "15%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "Node", width: "15%", cell: ({ node }) => <Link to={{ view: "node", id: node.id }}>{node.name}</Link> },
   {
@@ -25,7 +26,7 @@ const COLUMNS: readonly Column<VolumeRow>[] = [
       <span class="tags">
         {services.map(({ id, name }) => (
           <Link key={id} to={{ view: "service", id }}>
-            {name}
+            {breakable(name)}
           </Link>
         ))}
       </span>
@@ -42,15 +43,17 @@ const COLUMNS: readonly Column<VolumeRow>[] = [
 
 function backupColumns<Row>(backupOf: (row: Row) => BackupRow | undefined): readonly Column<Row>[] {
   return [
-    { title: "Last backup", width: "16%", cell: (row) => <LastBackup backup={backupOf(row)} /> },
-    { title: "Next", width: "13%", optional: true, cell: (row) => <NextBackup backup={backupOf(row)} /> },
+    { title: "Last backup", width: "15%", cell: (row) => <LastBackup backup={backupOf(row)} /> },
+    { title: "Next", width: "10%", optional: true, cell: (row) => <NextBackup backup={backupOf(row)} /> },
   ];
 }
 
-/** The backups take the room of the driver, and on a narrow screen that of the size. */
+/** The backups take the room of the driver, and on a narrow screen that of the node and the size. */
 const WITH_BACKUPS = [
   ...COLUMNS.filter(({ title }) => title !== "Driver").map((column) =>
-    column.width ? { ...column, width: "12%", optional: column.optional || column.numeric === true } : column,
+    column.width
+      ? { ...column, width: column.title === "Services" ? "18%" : "11%", optional: column.title !== "State" }
+      : column,
   ),
   ...backupColumns<VolumeRow>(({ backup }) => backup),
 ];
