@@ -18,8 +18,8 @@ export const HIDDEN = "(hidden)";
 
 type Values = Readonly<Record<string, string>>;
 
-/** The history keeps these for operators: where backups are, a CA's URL, which may hold a token, and a dump command, which may hold a password. */
-const PRIVATE_FIELD = /^(repository|acme-directory)$|label tswarm\.backup\.dump$/;
+/** The history keeps these for operators: where backups are, and a CA's URL, which may hold a token. */
+const PRIVATE_FIELD = /^(repository|acme-directory)$/;
 /** Matches a location in restic's syntax, a path or a URL. That of a REST server has the user's name from a secret. */
 const LOCATION =
   /(?<=^|[\s"(])(?:\/|(?:local|sftp|rest|s3|swift|b2|azure|gs|rclone|https?):)[^\s"]+?(?=:?(?:[\s"]|$))/g;

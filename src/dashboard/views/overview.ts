@@ -3,6 +3,7 @@ import {
   NodeStatus_State as NodeState,
   RaftMemberStatus_Reachability as Reachability,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { leaderGaps } from "../../client/diagnosis/leader-gaps.js";
 import { byName } from "../../client/objects.js";
 import type { Route } from "../protocol.js";
 import { isBackedUp } from "./backups.js";
@@ -33,6 +34,8 @@ export interface StackOverview extends StackSummary {
 
 export interface OverviewData {
   readonly problems: Page<ProblemRow>;
+  /** What the leader has not reported on, so that its problems would be missing: "backups". */
+  readonly unchecked: readonly string[];
   readonly services: Share;
   readonly tasks: Share;
   readonly nodes: Share;
@@ -55,6 +58,7 @@ export function overviewData(assessment: Assessment, route: Route): OverviewData
   const stacks = stacksOf(assessment);
   return {
     problems: mapPage(pageOf(assessment.problems, route, MAX_PROBLEMS), problemRow),
+    unchecked: leaderGaps(assessment.snapshot).map(({ source }) => source),
     services: shareOf(
       services,
       ({ status, ready, wanted, isJob }) => !isTrouble(status.tone) && (isJob || ready >= wanted),

@@ -10,7 +10,7 @@ import {
 import { TaskUsageRow } from "../../../src/api/generated/tswarm/v1/access.js";
 import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
-import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { eventFilter } from "../../../src/dashboard/views/history.js";
@@ -70,6 +70,12 @@ for (const [expected, service, tasks, nodes, problems] of SERVICES) {
     t.is(`${status.text} ${ready}/${wanted}`, expected);
   });
 }
+
+test("the overview names what the leader has not reported on", (t) => {
+  const unchecked = (objects: ClusterObjects) => overviewData(assessmentOf(snapshotOf(objects), []), {}).unchecked;
+  t.deepEqual(unchecked({}), ["volumes", "backups"]);
+  t.deepEqual(unchecked({ pins: ListPinsResponse.fromPartial({}), backups: { targets: [], statuses: [] } }), []);
+});
 
 test("a rollout counts the slots that run the new specification", (t) => {
   const updateStatus = { state: UpdateState.UPDATING, startedAt: { seconds: 100 } };

@@ -2,7 +2,7 @@ import type { OverviewData, Share, StackOverview } from "../../views/overview.js
 import type { Tone } from "../../views/tone.js";
 import { Command } from "../components/command.js";
 import { RecentEvents } from "../components/events.js";
-import { Card, Empty, PageHeader, Stat } from "../components/layout.js";
+import { Card, Empty, Notice, PageHeader, Stat } from "../components/layout.js";
 import { Link } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { Pager } from "../components/paging.js";
@@ -24,7 +24,7 @@ export function OverviewScreen() {
 }
 
 function Overview(data: OverviewData) {
-  const { problems, rollouts, stacks, moreStacks } = data;
+  const { problems, unchecked, rollouts, stacks, moreStacks } = data;
   const lacking = problems.total > 0 ? "warning" : "busy";
   const headline = `${counted(problems.total, "problem needs", "problems need")} attention`;
   return (
@@ -40,6 +40,11 @@ function Overview(data: OverviewData) {
       </div>
       <div class="overview">
         <div class="sections">
+          {unchecked.length > 0 && (
+            <Notice tone="idle">
+              Not checked, because the leader has not reported on them: {unchecked.join(", ")}.
+            </Notice>
+          )}
           {problems.total === 0 ? (
             <AllWell {...data} />
           ) : (
