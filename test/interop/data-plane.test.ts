@@ -102,8 +102,10 @@ test.serial("routes, ports on one address, schedules and backups work beside Doc
 
     t.log("a port that was open everywhere");
     const { address } = cluster.host("t");
-    const dockerListens = () => cluster.run("d", ["ss", "-ltn"]).includes(`:${PUBLISHED_PORT} `);
-    t.true(dockerListens());
+    // Without IPVS Docker opens no port at all, so what counts is which ones it has learnt by gossip.
+    const portsOnDocker = () =>
+      swarm.docker("d", ["network", "inspect", "--verbose", "--format", "{{.Services.web.Ports}}", "ingress"]);
+    t.is(await portsOnDocker(), `[Target: 80, Publish: ${PUBLISHED_PORT}]`);
     await tsctl(`service update --update-monitor 1s --publish-add ${address}:${PUBLISHED_PORT}:80 web`);
     await pair.until(
       "Docker has stopped its task",
@@ -111,8 +113,7 @@ test.serial("routes, ports on one address, schedules and backups work beside Doc
     );
     t.is(await nodesOf("web"), "t");
     await pair.until("only our task answers", async () => (await pair.answers(pair.published("t"), 4)).join() === "t");
-    t.regex(await pair.get(pair.published("d")), /^error/);
-    await pair.until("Docker does not listen", () => !dockerListens());
+    await pair.until("Docker knows the service without its port", async () => (await portsOnDocker()) === "[]");
 
     t.regex(await tsctl("node promote d", [], 1), /node d runs Docker, and cannot be a manager/);
     t.regex(await tsctl("service history web"), /publish/);
