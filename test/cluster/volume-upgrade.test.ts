@@ -141,6 +141,10 @@ test.serial("what the release would ignore is refused while one of its managers 
   t.timeout(LIMIT_MS);
   await install(["host2"]);
   await leadBy("host1", "host2");
+  // A node stays ready while its agent restarts, and has the release's description until the new one registers.
+  await cluster.until("host2 has registered", () =>
+    cluster.control(["node", "inspect", "--format", "json", "host2"]).includes("volume-pins"),
+  );
   for (const command of unsafeCommands()) {
     const { status, stderr } = cluster.outcome(command);
     t.not(status, 0, command.join(" "));
