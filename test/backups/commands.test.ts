@@ -8,9 +8,11 @@ import { createInterface } from "node:readline";
 import test from "ava";
 import { BUILD } from "../../scripts/fabric/programs.js";
 import { withCluster } from "../cluster/with-cluster.js";
+import { grafanaQueries } from "../daemon/metrics/shipped-files.js";
 import { launchBrowser, openLink, openSection } from "../dashboard/browser/browser.js";
+import { METRICS_PORT, Prometheus } from "../monitoring/prometheus.js";
 
-const METRICS = "127.0.0.1:9323";
+const METRICS = `0.0.0.0:${METRICS_PORT}`;
 
 test("a backup that succeeds, and one that fails, show in the commands, the metrics and the dashboard", async (t) => {
   await withCluster(t, "bc", { hosts: ["host1"], daemonArguments: ["--metrics-addr", METRICS] }, async (cluster) => {
@@ -37,9 +39,14 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
     t.regex(tsctl("volume ls"), /^local +data .* pinned +failed$/m);
     t.regex(tsctl("why"), /^Warning.*: volume data: its backup has failed$/m);
     t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), /volume backup data .*state.new=failed/);
-    const metrics = cluster.run("host1", ["curl", "--silent", "--noproxy", "*", `http://${METRICS}/metrics`]);
-    t.regex(metrics, /^tswarm_backup_failed\{volume="data",target="nas"\} 1$/m);
-    t.regex(metrics, /^tswarm_backup_failed\{volume="",target="nas"\} 0$/m);
+    const prometheus = await Prometheus.start(cluster, "host1");
+    await prometheus.untilFiring("TswarmVolumeBackupFailed: tsctl volume inspect data");
+    t.deepEqual(prometheus.values('tswarm_backup_failed{volume="",target="nas"}'), [0]);
+    t.deepEqual(
+      grafanaQueries().filter((query) => query.includes("tswarm_backup_") && !prometheus.hadResult(query)),
+      [],
+      "panels without data",
+    );
 
     const command = [join(BUILD, "src/cli/main.js"), "-s", cluster.socket, "dashboard", "--read-only"];
     const server = spawn(process.execPath, command, { stdio: ["ignore", "pipe", "ignore"] });

@@ -96,8 +96,8 @@ test.serial("faults of services, tunnels, managers and nodes", async (t) => {
     );
     t.deepEqual(prometheus.values("tswarm_service_replicas_running"), [], "nobody speaks for the cluster");
     t.deepEqual(
-      // Those of the ingress are run in test/https.
-      grafanaQueries().filter((query) => !query.includes("tswarm_ingress_") && !prometheus.hadResult(query)),
+      // Those of the ingress and of backups are run in test/https and test/backups.
+      grafanaQueries().filter((query) => !/tswarm_(ingress|backup)_/.test(query) && !prometheus.hadResult(query)),
       [],
       "panels without data",
     );
