@@ -11,6 +11,7 @@ const SERIES = {
     "at-most-one",
     "identity-rotation",
     "identity-storm",
+    "ipv6",
     "leader-loss",
     "manager-life",
     "net-check",
@@ -24,7 +25,8 @@ const SERIES = {
     .map((name) => `build/test/cluster/${name}.test.js`)
     .concat(
       "build/test/{backups,deployments,https,interop,monitoring}/*.test.js",
-      "build/test/{daemon/copied-machine,packaging/lifecycle}.test.js",
+      "build/test/{daemon/copied-machine,packaging/lifecycle,packaging/npm-package}.test.js",
+      "build/test/{simulation,simulation-cluster}/planted.test.js",
     ),
   systems: ["build/test/systems/**/*.test.js"],
   engines: ["build/test/{docker-tools,interop-kernel}/*.test.js"],
@@ -78,7 +80,6 @@ const replaced = process.env.TSWARM_TEST_RUN ? joinedFiles().originals : [`${JOI
 const FIRST = [
   "bed/bed",
   "cluster/database",
-  "cluster/ipv6",
   "daemon/flows",
   "cluster/cluster",
   "cluster/logs",
