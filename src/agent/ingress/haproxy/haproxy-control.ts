@@ -165,22 +165,27 @@ export class HaproxyControl {
   async #round(session: ApiSession, worker: Worker, wanted: ProxyWanted): Promise<Layout | undefined> {
     if (worker.template !== this.#config.template) {
       this.#write(wanted, FIRST_POOL);
-      await this.#reload(session, worker);
-      return undefined;
+      return this.#reloadOrFollowTasks(session, worker, wanted);
     }
     const served = this.#known?.workerId === worker.id ? this.#known.served : await observe(session, this.#paths);
-    const layout = this.#write(wanted, { size: served.poolSize, owners: served.maps.services });
-    if (needsReload(served, layout)) {
-      await this.#reload(session, worker).catch(async (error: unknown) => {
-        await unlessSilent(this.#run(session, planServersOnly(served, layout)));
-        throw error;
-      });
-      return undefined;
-    }
+    const layout = this.#write(wanted, poolOf(served));
+    if (needsReload(served, layout)) return this.#reloadOrFollowTasks(session, worker, wanted);
     const steps = plan(served, layout);
     await this.#run(session, steps);
     this.#known = { workerId: worker.id, served: servedAfter(served, layout, steps) };
     return layout;
+  }
+
+  /** When the reload fails, the old worker serves on, and must not be left with tasks that are gone. */
+  async #reloadOrFollowTasks(session: ApiSession, worker: Worker, wanted: ProxyWanted): Promise<undefined> {
+    try {
+      await this.#reload(session, worker);
+    } catch (error) {
+      const served = await unlessSilent(observe(session, this.#paths));
+      const steps = served ? planServersOnly(served, this.#layOut(wanted, this.#checked, poolOf(served))) : [];
+      await unlessSilent(this.#run(session, steps));
+      throw error;
+    }
   }
 
   async #run(session: ApiSession, steps: readonly Step[]): Promise<void> {
@@ -229,4 +234,8 @@ export class HaproxyControl {
     this.#folder.writeLedger(ledger);
     return new Map(Object.entries(ledger.totals));
   }
+}
+
+function poolOf({ poolSize, maps }: Served): Pool {
+  return { size: poolSize, owners: maps.services };
 }

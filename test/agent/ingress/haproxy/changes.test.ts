@@ -161,6 +161,20 @@ test("a reload that fails is reported with HAProxy's alert, and tasks can still 
   t.is(await answerer(proxy, "http://h127.test"), "old");
 });
 
+test("tasks can still be replaced when HAProxy refuses the configuration of a new agent", async (t) => {
+  const [old, next, api] = [await Task.start(t, "old"), await Task.start(t, "next"), await Task.start(t, "api")];
+  const routes = [plain("api.test", "api"), ...SHOP];
+  const proxy = await RunningHaproxy.start(t, { routes: SHOP, servers: { web: [old] } });
+  await proxy.apply({ routes, servers: { web: [old], api: [api] } });
+  const workerId = await proxy.workerId();
+  const control = proxy.adopt({ listeners: { http: [999], https: [4] } });
+  await t.throwsAsync(control.apply(wantedOf({ routes, servers: { web: [next], api: [api] } })), {
+    message: /^HAProxy cannot reload: /,
+  });
+  t.is(await proxy.workerId(), workerId);
+  t.deepEqual([await answerer(proxy, URL), await answerer(proxy, "http://api.test")], ["next", "api"]);
+});
+
 test("a new agent adopts HAProxy as it finds it, and a new HAProxy starts with the last change", async (t) => {
   const [web, api] = [await Task.start(t, "web"), await Task.start(t, "api")];
   const proxy = await RunningHaproxy.start(t, { routes: [plain("gone.test", "gone")] });
