@@ -11,21 +11,11 @@ import { type Connection, TimeoutError } from "../connection.js";
 import { findSchedules } from "../jobs/calls.js";
 import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
 import { MirroredObjects } from "./mirrored-objects.js";
+import { type Answer, outdatedBy, WATCHED_KINDS } from "./outdated.js";
 
 const { WATCH_ACTION_CREATE, WATCH_ACTION_UPDATE, WATCH_ACTION_REMOVE } = WatchActionKind;
-const KINDS = [
-  "node",
-  "service",
-  "task",
-  "network",
-  "tswarm.volume-pin",
-  "tswarm.volume-move",
-  "tswarm.ingress-settings",
-  "tswarm.backup-target",
-  "tswarm.backup-run",
-];
 const WATCH: WatchRequest = {
-  entries: KINDS.map((kind) => ({
+  entries: WATCHED_KINDS.map((kind) => ({
     kind,
     action: WATCH_ACTION_CREATE | WATCH_ACTION_UPDATE | WATCH_ACTION_REMOVE,
     filters: [],
@@ -42,7 +32,7 @@ const LEADER_PAUSE_MS = 500;
 const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** Backups become overdue without a write, so they are polled likewise. */
 const BACKUPS_INTERVAL_MS = { on: 2000, off: 30_000 };
-/** A run begins with a change of its service, but ends without one. */
+/** The problem of a schedule also depends on the managers and the time, which its record does not show. */
 const SCHEDULES_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** The delay before the objects are listed again after an error. */
 const RETRY_MS = 1000;
@@ -59,10 +49,12 @@ export class ClusterMirror {
   readonly #connection: Connection;
   readonly #objects = new MirroredObjects();
   readonly #objectsChanged = new Wakeup();
-  readonly #pinsOutdated = new Wakeup();
-  readonly #ingressOutdated = new Wakeup();
-  readonly #backupsOutdated = new Wakeup();
-  readonly #schedulesOutdated = new Wakeup();
+  readonly #outdated: Readonly<Record<Answer, Wakeup>> = {
+    pins: new Wakeup(),
+    ingress: new Wakeup(),
+    backups: new Wakeup(),
+    schedules: new Wakeup(),
+  };
   readonly #snapshotTaken = new Wakeup();
   #snapshot: ClusterSnapshot | undefined;
   #isListed = false;
@@ -124,12 +116,7 @@ export class ClusterMirror {
       isFirst = false;
       for (const event of events) {
         this.#objects.apply(event);
-        // The list of pins also names the services of each volume, and the managers that are too old.
-        const kind = event.object?.Object?.$case;
-        if (kind !== "task") this.#pinsOutdated.wake();
-        if (kind === "resource" || (kind === "service" && this.#isIngressOn)) this.#ingressOutdated.wake();
-        if (kind === "resource") this.#backupsOutdated.wake();
-        if (kind === "service") this.#schedulesOutdated.wake();
+        for (const answer of outdatedBy(event, this.#isIngressOn)) this.#outdated[answer].wake();
       }
       this.#objectsChanged.wake();
     }
@@ -154,26 +141,26 @@ export class ClusterMirror {
     this.#objects.setSchedules(schedules);
     this.#isListed = true;
     this.#watchProblem = "";
-    if (schedules?.length !== 0) this.#schedulesOutdated.wake();
-    if (!pins) this.#pinsOutdated.wake();
-    if (!ingress || ingress.settings?.isEnabled) this.#ingressOutdated.wake();
-    if (!backups || backups.targets.length > 0) this.#backupsOutdated.wake();
+    if (schedules?.length !== 0) this.#outdated.schedules.wake();
+    if (!pins) this.#outdated.pins.wake();
+    if (!ingress || ingress.settings?.isEnabled) this.#outdated.ingress.wake();
+    if (!backups || backups.targets.length > 0) this.#outdated.backups.wake();
   }
 
   async #followPins(signal: AbortSignal): Promise<void> {
     for (let seen = 0; ; ) {
-      seen = await this.#pinsOutdated.after(seen, signal);
+      seen = await this.#outdated.pins.after(seen, signal);
       if (signal.aborted) return;
       const pins = await askForPins(this.#connection).catch(() => undefined);
       if (this.#objects.setPins(pins)) this.#objectsChanged.wake();
-      if (!pins) this.#pinsOutdated.wake();
+      if (!pins) this.#outdated.pins.wake();
       await pause(pins ? LEADER_PAUSE_MS : RETRY_MS, signal);
     }
   }
 
   async #followIngress(signal: AbortSignal): Promise<void> {
     for (let seen = 0; ; ) {
-      seen = await this.#ingressOutdated.after(seen, signal, INGRESS_INTERVAL_MS[this.#isIngressOn ? "on" : "off"]);
+      seen = await this.#outdated.ingress.after(seen, signal, INGRESS_INTERVAL_MS[this.#isIngressOn ? "on" : "off"]);
       if (signal.aborted) return;
       const ingress = await askForIngress(this.#connection).catch(() => undefined);
       if (ingress) this.#isIngressOn = ingress.settings?.isEnabled ?? false;
@@ -184,7 +171,7 @@ export class ClusterMirror {
 
   async #followBackups(signal: AbortSignal): Promise<void> {
     for (let seen = 0; ; ) {
-      seen = await this.#backupsOutdated.after(seen, signal, BACKUPS_INTERVAL_MS[this.#hasBackups ? "on" : "off"]);
+      seen = await this.#outdated.backups.after(seen, signal, BACKUPS_INTERVAL_MS[this.#hasBackups ? "on" : "off"]);
       if (signal.aborted) return;
       const backups = await findBackups(this.#connection).catch(() => undefined);
       if (backups) this.#hasBackups = backups.targets.length > 0;
@@ -196,7 +183,7 @@ export class ClusterMirror {
   async #followSchedules(signal: AbortSignal): Promise<void> {
     for (let seen = 0; ; ) {
       const intervalMs = SCHEDULES_INTERVAL_MS[this.#objects.hasSchedules ? "on" : "off"];
-      seen = await this.#schedulesOutdated.after(seen, signal, intervalMs);
+      seen = await this.#outdated.schedules.after(seen, signal, intervalMs);
       if (signal.aborted) return;
       const schedules = await findSchedules(this.#connection).catch(() => undefined);
       if (this.#objects.setSchedules(schedules)) this.#objectsChanged.wake();
