@@ -32,7 +32,6 @@ export async function commit(job: Job, change: (tx: Transaction) => void, event?
     },
     event && { events: [event] },
   );
-  if (event) job.log(event.message, event.warning ? "warning" : "info");
 }
 
 /** @throws the signal's reason */

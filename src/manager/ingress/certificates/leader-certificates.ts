@@ -218,9 +218,7 @@ export class LeaderCertificates implements Certificates {
     this.#running.start(key, action, async (signal) => {
       const setback = await this.#attempt(key, signal, () => jobs.run(action, facts, signal));
       if (setback?.count !== RECORDED_SETBACK) return;
-      const event = failedEvent(facts.host, setback.problem!.text);
-      log(event.message, "warning");
-      void recordEvent(store, () => event, log);
+      void recordEvent(store, () => failedEvent(facts.host, setback.problem!.text), log);
     });
   }
 
