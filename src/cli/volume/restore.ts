@@ -126,7 +126,7 @@ function printRestore(invocation: Invocation, restore: VolumeRestore): void {
 export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
   configure(command) {
     command
-      .option("--at <time>", "Use the newest backup up to a timestamp (2026-01-31T12:00:00Z) or a relative time (2h)")
+      .option("--at <time>", "Use the newest backup up to a timestamp (2026-01-31T12:00:00Z) or a relative time (3d)")
       .option("--backup <id>", "Use the backup with this ID")
       .option("--target <backup-target>", "Backup target (default: the volume's, or the only one)")
       .option("--to <node>", "Destination node (default: the volume's node if it is up, or a suitable one)")

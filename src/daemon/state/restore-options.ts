@@ -1,6 +1,7 @@
 /** Defines the command line of `tswarmd restore`, which reads a file or a backup target. */
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import { calendarTimeMs } from "../../model/text/calendar-time.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import { hostPort } from "../flag-values.js";
 
@@ -27,7 +28,7 @@ export interface TargetRestoreFlags {
 type Pairs = Readonly<Record<string, string>>;
 
 const COMMON_FLAGS = ["stateDir", "keyFile"];
-const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/;
+const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?$/;
 
 export function addRestoreFlags(command: Command): void {
   command
@@ -82,9 +83,7 @@ function withPair(text: string, before: Pairs = {}): Pairs {
 
 /** Parses a time of RFC 3339; without an offset it is local. */
 function timeMs(text: string): number {
-  const day = TIME.exec(text)?.[1];
-  const ms = Date.parse(text.replace(" ", "T"));
-  // Date.parse takes 30 February for a day in March.
-  if (day !== undefined && !Number.isNaN(ms) && new Date(day).toISOString().startsWith(day)) return ms;
+  const ms = calendarTimeMs(text.replace(" ", "T"));
+  if (TIME.test(text) && !Number.isNaN(ms)) return ms;
   throw new InvalidArgumentError("Must be a time such as 2026-12-20T03:00:00Z.");
 }

@@ -6,6 +6,7 @@ import { durationMs, timestampMs } from "../../api/time.js";
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { networkName } from "../../client/objects.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { calendarTimeMs } from "../../model/text/calendar-time.js";
 import { readDuration } from "../../model/text/duration.js";
 import { type ApiCall, ApiError } from "../route.js";
 import { type Filters, filtersOf } from "./filters.js";
@@ -94,7 +95,7 @@ function readTime(text: string, nowMs: number): number {
   if (age) return nowMs - durationMs(age, 0) * (text.startsWith("-") ? -1 : 1);
   const [, day, hour = "00", minute = "00", second = "00", zone = ""] =
     /^(\d{4}-\d\d-\d\d)(?:T(\d\d)(?::(\d\d)(?::(\d\d(?:\.\d+)?))?)?)?(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
-  const ms = day === undefined ? Number.NaN : Date.parse(`${day}T${hour}:${minute}:${second}${zone}`);
+  const ms = day === undefined ? Number.NaN : calendarTimeMs(`${day}T${hour}:${minute}:${second}${zone}`);
   if (!Number.isNaN(ms)) return ms;
   throw new ApiError(
     400,

@@ -19,6 +19,8 @@ test("points in time, as Docker reads them", (t) => {
     ["0", 0, 0],
     ["10m", NOW_MS / 1000 - 600, 0],
     ["1h30m", NOW_MS / 1000 - 5400, 0],
+    ["3d", NOW_MS / 1000 - 259_200, 0],
+    ["2024-02-29T00:00:00Z", at(2024, 1, 29), 0],
     ["500ms", NOW_MS / 1000 - 1, 500_000_000],
   ];
   for (const [text, seconds, nanos] of table)
@@ -26,7 +28,8 @@ test("points in time, as Docker reads them", (t) => {
   const zoneless = parseSince("2013-01-02T13:23", "--since", NOW_MS);
   t.is(zoneless.seconds * 1000, new Date(2013, 0, 2, 13, 23).getTime(), "the zone of this host");
   t.is(parseSince("2013-01-02", "--since", NOW_MS).seconds * 1000, new Date(2013, 0, 2).getTime());
-  for (const text of ["", "yesterday", "-5m", "2013-13-02T00:00:00Z", "10 m", "12345678901234567890"]) {
+  const impossible = ["2013-13-02T00:00:00Z", "2026-02-29T00:00:00Z", "2026-04-31"];
+  for (const text of ["", "yesterday", "-5m", "10 m", "d", "12345678901234567890", ...impossible]) {
     t.throws(() => parseSince(text, "--since", NOW_MS), { message: /^--since: / }, text);
   }
 });
