@@ -1,7 +1,7 @@
 /**
  * The manager status reconciler keeps each manager's status in the store up to date: its id in the log, its address, whether it leads, and whether it
- * is reachable. While one of the managers is Docker's, it stores none: a Docker leader never changes them, and would show a manager that it has
- * demoted as one for ever. They are then computed for each request (`computed-statuses.ts`).
+ * is reachable. While one of the managers is Docker's, or is about to be, it stores none: a Docker leader never changes them, and would show a
+ * manager that it has demoted as one for ever. They are then computed for each request (`computed-statuses.ts`).
  */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -13,7 +13,10 @@ import type { Raft, RaftStatus } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
+import { dockerManagers } from "../docker-support.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { dockerMembers } from "./docker-members.js";
 
@@ -49,12 +52,19 @@ export class ManagerStatusReconciler implements Reconciler {
 
 /** Writes only the statuses that differ. */
 export async function writeStatuses(store: Store, raft: Raft<unknown>): Promise<void> {
-  const members = dockerMembers(store, raft).length > 0 ? [] : raft.status().members;
-  const isDue = store.view((read) => changedStatuses(read.all("node"), members).length > 0);
-  if (!isDue) return;
+  const hasDockerMember = dockerMembers(store, raft).length > 0;
+  const { members } = raft.status();
+  const changes = (read: StoreReader) =>
+    changedStatuses(read.all("node"), hasDockerMember || dockerManagers(read).length > 0 ? [] : members);
+  if (store.view(changes).length === 0) return;
   await store.update((tx) => {
-    for (const node of changedStatuses(tx.all("node"), members)) tx.update("node", node);
+    for (const node of changes(tx)) tx.update("node", node);
   });
+}
+
+/** Must be committed before one of Docker's managers joins, which may lead at any moment from then on. */
+export function clearStatuses(tx: Transaction): void {
+  for (const node of changedStatuses(tx.all("node"), [])) tx.update("node", node);
 }
 
 /** A Raft member as the leader sees it. */

@@ -21,7 +21,7 @@ import { checkDockerManager } from "../docker-support.js";
 import { nodeNameOf } from "../volumes/records.js";
 import { writing } from "../write-error.js";
 import { dockerMembers } from "./docker-members.js";
-import { writeStatuses } from "./manager-status-reconciler.js";
+import { clearStatuses, writeStatuses } from "./manager-status-reconciler.js";
 import { checkRemovable } from "./removable.js";
 
 export interface MembershipServiceOptions {
@@ -70,7 +70,7 @@ export class MembershipService {
     const address = peerAddress(addr, peer);
     // The role manager would remove a member again whose node is not supposed to be a manager.
     const hasEmptyLog = context.metadata.get(EMPTY_LOG_KEY)[0] === "true";
-    await this.#checkWanted(nodeId, !hasEmptyLog && !raft.members().some((member) => member.nodeId === nodeId));
+    await this.#admit(nodeId, !hasEmptyLog && !raft.members().some((member) => member.nodeId === nodeId));
     const isMixed = dockerMembers(store, raft).length > 0;
     const options = hasEmptyLog ? { hasEmptyLog, ...(isMixed && { asLearner: false }) } : { isSwarmKit: true };
     const { id, members, removed } = await raft.join(nodeId, address, options);
@@ -81,11 +81,11 @@ export class MembershipService {
   }
 
   /**
-   * Checks that the node's desired role is manager.
+   * Checks that the node's desired role is manager, and prepares the store for one of Docker's.
    * @param isNewDocker whether it is one of Docker's, and no member yet
    * @throws StatusError (PERMISSION_DENIED, FAILED_PRECONDITION) for a node that the cluster does not want as a manager at this moment
    */
-  #checkWanted(nodeId: string, isNewDocker: boolean): Promise<void> {
+  #admit(nodeId: string, isNewDocker: boolean): Promise<void> {
     return this.#options.store.update((tx) => {
       if (isRemoved(tx, nodeId)) throw permissionDenied(`node ${nodeId} was removed from the cluster`);
       const node = tx.get("node", nodeId);
@@ -93,7 +93,9 @@ export class MembershipService {
       if (node.spec?.desiredRole !== NodeRole.MANAGER) {
         throw permissionDenied(`node ${nodeId} has the worker role: promote it first`);
       }
-      if (isNewDocker) checkDockerManager(tx, node);
+      if (!isNewDocker) return;
+      checkDockerManager(tx, node);
+      clearStatuses(tx);
     });
   }
 
