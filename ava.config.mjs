@@ -25,7 +25,7 @@ const SERIES = {
     .map((name) => `build/test/cluster/${name}.test.js`)
     .concat(
       "build/test/{backups,deployments,https,interop,monitoring}/*.test.js",
-      "build/test/{daemon/copied-machine,packaging/lifecycle,packaging/npm-package}.test.js",
+      "build/test/{daemon/copied-machine,packaging/lifecycle,packaging/migration,packaging/npm-package}.test.js",
       "build/test/{simulation,simulation-cluster}/planted.test.js",
     ),
   systems: ["build/test/systems/**/*.test.js"],

@@ -7,7 +7,8 @@
 #   setup.sh demo    that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test    that, and what the tests and the bench need
-#   setup.sh engines that, and what prepares other engines and boots Debian's kernel
+#   setup.sh soak    that, and the applications and servers of the long tests
+#   setup.sh engines what the tests need, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems what the tests need, and what boots whole machines
 #   setup.sh ipvs    what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
 set -euo pipefail
@@ -23,7 +24,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in build | run | demo | migrate | ipvs | test | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, engines or systems" ;; esac
+case $mode in build | run | demo | migrate | ipvs | test | soak | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, soak, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
@@ -94,6 +95,9 @@ modprobe kmod'
 packages_of_user_mode_linux='
 linux.uml user-mode-linux
 busybox busybox-static'
+
+packages_of_soak='
+ssh openssh-client'
 
 packages_of_engines='
 patchelf patchelf
@@ -166,9 +170,9 @@ ipvs)
   install "$packages_to_run$packages_of_ipvs"
   unshare --net ipvsadm -ln >/dev/null 2>&1 || install "$packages_of_user_mode_linux"
   ;;
-test | engines)
+test | soak | engines)
   install "$packages_to_run$packages_of_engine$packages_of_test"
-  [ "$mode" = test ] || install "$packages_of_engines"
+  [ "$mode" != engines ] || install "$packages_of_engines"
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
   bash scripts/setup/fetch-package.sh prometheus usr/bin/prometheus 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
@@ -176,10 +180,19 @@ test | engines)
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
 
-case $mode in migrate | test | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
+if [ "$mode" = soak ]; then
+  install "$packages_of_soak"
+  bash scripts/setup/fetch-miniflux.sh 9>&-
+  # The servers of backup targets. An installed sshd would listen on this machine.
+  bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
+  bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd 9>&-
+  bash scripts/setup/fetch-package.sh libwrap0 usr/lib 9>&-
+fi
+
+case $mode in migrate | test | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
-case $mode in ipvs | test | engines | systems) mkdir -p /lib/modules ;; esac
+case $mode in ipvs | test | soak | engines | systems) mkdir -p /lib/modules ;; esac
 
 wait "$building"
 say "ready"

@@ -6,6 +6,5 @@ cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
-bash scripts/setup.sh test
-bash scripts/setup/fetch-miniflux.sh
+bash scripts/setup.sh soak
 TEST_SERIES=soak exec node_modules/.bin/ava "$@"

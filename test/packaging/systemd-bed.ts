@@ -3,7 +3,7 @@ import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_pro
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { ExecutionContext } from "ava";
@@ -16,6 +16,8 @@ const BOOT_LIMIT_MS = 60_000;
 const COMMAND_LIMIT_MS = 120_000;
 /** The only address of the host in the test bed. */
 export const BED_ADDRESS = "10.77.0.1";
+/** The address of the second host of a pair. */
+export const PEER_ADDRESS = "10.77.0.2";
 
 export class SystemdBed {
   /** The folder that is mounted at /bed inside the test bed. */
@@ -29,7 +31,7 @@ export class SystemdBed {
     this.#root = mkdtempSync(join(tmpdir(), "tswarm-bed-"));
     this.shared = mkdtempSync(join(tmpdir(), "tswarm-bed-shared-"));
     // A dedicated cgroup contains all cgroups that systemd creates, so that they can be removed.
-    this.#cgroup = join(unifiedHierarchy(), `tswarm-bed-${process.pid}`);
+    this.#cgroup = join(unifiedHierarchy(), basename(this.#root));
     mkdirSync(this.#cgroup);
     const kinds = ["--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child"];
     const script = 'echo 0 >"$1/cgroup.procs" && shift && exec unshare "$@"';
@@ -51,6 +53,17 @@ export class SystemdBed {
     return bed;
   }
 
+  /** Boots the machines host1 and host2, whose interfaces `eth0` are the two ends of one cable. */
+  static async bootPair(t: ExecutionContext): Promise<readonly [SystemdBed, SystemdBed]> {
+    const [first, second] = await Promise.all([SystemdBed.boot(t), SystemdBed.boot(t)]);
+    await second.run("hostname host2; ip link delete eth0");
+    await first.run("hostname host1; ip link set peer0 down");
+    const move = ["link", "set", "peer0", "netns", `${second.#init}`, "name", "eth0"];
+    await run("nsenter", [`--target=${first.#init}`, "--net", "ip", ...move]);
+    await second.run(`ip addr add ${PEER_ADDRESS}/24 dev eth0; ip link set eth0 up`);
+    return [first, second];
+  }
+
   /** Runs a shell script as root inside. @returns what it printed @throws Error with its output when it fails */
   async run(script: string): Promise<string> {
     const kinds = ["--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--root", "--wd"];
@@ -66,9 +79,9 @@ export class SystemdBed {
     return stdout;
   }
 
-  /** Tries again until the script succeeds. */
+  /** Tries again until the script succeeds. @returns what that attempt printed */
   async until(script: string): Promise<string> {
-    const attempts = 'for _ in $(seq 300); do if eval "$1"; then exit 0; fi; sleep 0.1; done >/tmp/answer 2>&1';
+    const attempts = 'for _ in $(seq 300); do if eval "$1" >/tmp/answer 2>&1; then exit 0; fi; sleep 0.1; done';
     writeFileSync(join(this.shared, "until"), script);
     return await this.run(`set -- "$(cat /bed/until)"; (${attempts}; cat /tmp/answer >&2; exit 1); cat /tmp/answer`);
   }
