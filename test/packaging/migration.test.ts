@@ -78,10 +78,8 @@ test.serial("a locked swarm of one host moves there and back, and its backup is 
   await serves("active");
 
   await bed.run("cp -a /var/lib/docker/swarm /root/backup; docker swarm leave --force");
-  t.log(
-    await bed.run(`systemctl stop tswarmd; tswarmd import --docker-state /root/backup --unlock-key-file /root/key
-    systemctl start tswarmd`),
-  );
+  await bed.run(`systemctl stop tswarmd; tswarmd import --docker-state /root/backup --unlock-key-file /root/key
+    systemctl start tswarmd`);
   await bed.until("tsctl unlock </root/key");
   await serves("inactive");
 });
