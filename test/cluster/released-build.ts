@@ -5,10 +5,12 @@ import { join } from "node:path";
 import { PROJECT } from "../sources.js";
 
 const COMMIT = "b1ce8b26";
+/** Not build/released, which the npm package ships. */
+export const EARLIER_BUILDS = join(PROJECT, "build/earlier");
 
 /** @returns the release's build folder */
 export function releasedBuild(): string {
-  const folder = join(PROJECT, "build/released", COMMIT);
+  const folder = join(EARLIER_BUILDS, COMMIT);
   if (!existsSync(folder)) {
     const work = `${folder}.work`;
     buildCommit(COMMIT, work);

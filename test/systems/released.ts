@@ -1,16 +1,15 @@
 /** The package of the released version, built from its own commit once. */
 import { existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { buildCommit } from "../cluster/released-build.js";
-import { PROJECT } from "../sources.js";
+import { buildCommit, EARLIER_BUILDS } from "../cluster/released-build.js";
 
 export const RELEASED = "ae3b577";
 
 /** @returns the package's path @throws Error where the repository was cloned without its history */
 export function releasedPackage(): string {
-  const path = join(PROJECT, "build/released", `${RELEASED}.deb`);
+  const path = join(EARLIER_BUILDS, `${RELEASED}.deb`);
   if (existsSync(path)) return path;
-  const work = join(PROJECT, "build/released/work");
+  const work = join(EARLIER_BUILDS, "work");
   const pack = "SOURCE_DATE_EPOCH=1700000000 node build/scripts/package/main.js --compression none --output out";
   buildCommit(RELEASED, work, pack);
   renameSync(join(work, "out", readdirSync(join(work, "out"))[0]!), path);
