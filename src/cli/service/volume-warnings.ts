@@ -4,7 +4,7 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { routeWarnings } from "../../client/route-warnings.js";
 import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
-import { openingWarnings } from "../../model/publish-opening.js";
+import { specWarnings } from "../../model/spec-warnings.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 
@@ -15,7 +15,7 @@ export async function warnOfVolumes(
   change: ServiceChange,
 ): Promise<readonly string[]> {
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = [...(await Promise.all(found)).flat(), ...openingWarnings(change.current?.spec, change.spec)];
+  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec)];
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

@@ -17,8 +17,8 @@ import { volumeWarnings } from "../../client/volumes/check-service.js";
 import { unlessOutdated } from "../../client/volumes/pins.js";
 import { familiarText } from "../../model/image-reference.js";
 import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { openingWarnings } from "../../model/publish-opening.js";
 import { specChanges } from "../../model/spec-changes.js";
+import { specWarnings } from "../../model/spec-warnings.js";
 import { containerOf } from "../../model/workload.js";
 import type { Action, ActionPlan } from "../protocol.js";
 import { HIDDEN } from "../server/hidden-values.js";
@@ -151,7 +151,7 @@ async function plan(
     command,
     changes: [...rebuilt, ...written.map(shownChange)],
     effects,
-    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...openingWarnings(service.spec, spec)],
+    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...specWarnings(service.spec, spec)],
   };
 }
 

@@ -5,7 +5,7 @@ import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { routeWarnings } from "../../client/route-warnings.js";
 import { type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import { parseImage } from "../../model/image-reference.js";
-import { openingWarnings } from "../../model/publish-opening.js";
+import { specWarnings } from "../../model/spec-warnings.js";
 import type { ApiCall } from "../route.js";
 import type { Cluster } from "./handlers.js";
 import { credentialsOf } from "./registry-auth.js";
@@ -38,7 +38,7 @@ export async function warningsOf(
       }),
   });
   const warnings = [...ofVolumes, ...(await routeWarnings(cluster.manager(), change))];
-  warnings.push(...openingWarnings(change.current?.spec, change.spec));
+  warnings.push(...specWarnings(change.current?.spec, change.spec));
   if (resumes(change.current?.spec, change.spec)) warnings.push(resumedText(change.spec.annotations?.name ?? ""));
   return warnings.length > 0 ? warnings : null;
 }

@@ -6,6 +6,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
 import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
+import { specWarnings } from "../../model/spec-warnings.js";
 import { type Dependency, IMAGE_LABEL, type StackService } from "../stack.js";
 import { readContainer, type StackContext } from "./container.js";
 import { readMode, readPlacement, readResources, readRestart, readUpdate } from "./deploy.js";
@@ -75,6 +76,7 @@ export function readService(name: string, service: Field, context: StackContext)
     networks: [],
     endpoint: { mode: endpointMode, ports: published.ports },
   };
+  for (const text of specWarnings(undefined, spec)) notes.warn(`service ${name}: ${text}`);
   const dependsOn = readDependencies(service.get("depends_on"));
   const rightsKeys = isProcess ? [] : rightsKeysOf(service);
   return { name, spec, hasReplicas, dependsOn, ...(rightsKeys.length > 0 && { rightsKeys }) };
