@@ -1,5 +1,5 @@
 /**
- * Checks which folders may import from which, each rule with its reason. A layer may import from the layers that it lists and from itself. The
+ * Checks which folders may import from which, each rule with its reason. A layer may import from the layers and files that it lists and from itself. The
  * generated wire types are part of src/api.
  */
 import test from "ava";
@@ -12,7 +12,9 @@ interface Layer {
 }
 
 const KERNEL = ["native-bindings", "netns", "ipsec", "ipvs", "overlay", "wireguard"];
-const BASE = ["src/collections", "src/async", "src/log", "src/api", "src/rpc"];
+const BASE = ["src/async", "src/log", "src/api", "src/rpc"];
+/** The pure modules of the kernel's layers from which a network's MTU follows. */
+const PACKET_SIZES = ["ipsec/overhead.ts", "overlay/ipv6.ts", "overlay/mtu.ts", "wireguard/wanted.ts"];
 
 const LAYERS: readonly Layer[] = [
   { folder: "native-bindings", imports: [], reason: "system calls and codecs do not depend on what they are used for" },
@@ -37,27 +39,20 @@ const LAYERS: readonly Layer[] = [
     imports: ["native-bindings", "netns"],
     reason: "a WireGuard device works without a cluster",
   },
-  { folder: "src/collections", imports: [], reason: "maps do not depend on what they hold" },
-  { folder: "src/async", imports: [], reason: "timers and queues do not depend on what waits in them" },
+  { folder: "src/async", imports: [], reason: "timers, queues and maps do not depend on what they hold" },
   { folder: "src/log", imports: [], reason: "every daemon writes the same log" },
-  { folder: "src/help", imports: [], reason: "tsctl and tswarmd format their help in the same way" },
   { folder: "src/api", imports: [], reason: "every other layer uses the wire types" },
   { folder: "src/rpc", imports: ["src/api", "src/log"], reason: "all servers and clients use gRPC in the same way" },
   { folder: "src/security", imports: [...BASE], reason: "agent, manager and clients all use certificates" },
   {
     folder: "src/model",
-    imports: [...BASE],
+    imports: [...BASE, ...PACKET_SIZES],
     reason: "clients, managers and agents must read a specification in the same way",
-  },
-  {
-    folder: "src/mtu",
-    imports: [...KERNEL, "src/model"],
-    reason: "managers check a network's MTU by the rules that agents apply",
   },
   {
     folder: "src/host",
     imports: KERNEL,
-    reason: "the daemon and tsctl check hosts with the same code",
+    reason: "the daemon and tsctl check hosts and format their help with the same code",
   },
   {
     folder: "src/raft",
@@ -71,12 +66,12 @@ const LAYERS: readonly Layer[] = [
   },
   {
     folder: "src/agent",
-    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/mtu", "src/security"],
+    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/security"],
     reason: "agents and managers communicate by gRPC only: an agent knows only its own tasks",
   },
   {
     folder: "src/manager",
-    imports: [...KERNEL, ...BASE, "src/model", "src/mtu", "src/security", "src/raft", "src/store"],
+    imports: [...KERNEL, ...BASE, "src/model", "src/security", "src/raft", "src/store"],
     reason: "agents and managers communicate by gRPC only: they run on different hosts and may have different versions",
   },
   {
@@ -106,7 +101,6 @@ const LAYERS: readonly Layer[] = [
       "src/host",
       ...BASE,
       "src/model",
-      "src/mtu",
       "src/security",
       "src/raft",
       "src/store",
@@ -119,7 +113,6 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/cli",
     imports: [
-      "src/help",
       "src/migrate",
       ...KERNEL,
       "src/host",
@@ -138,12 +131,10 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/daemon",
     imports: [
-      "src/help",
       ...KERNEL,
       "src/host",
       ...BASE,
       "src/model",
-      "src/mtu",
       "src/security",
       "src/raft",
       "src/store",
@@ -184,7 +175,7 @@ for (const layer of LAYERS) {
     const wrong = own.flatMap((path) =>
       importsOf(path)
         .map((one) => one.target)
-        .filter((target) => /\.tsx?$/.test(target))
+        .filter((target) => /\.tsx?$/.test(target) && !layer.imports.includes(target))
         .filter((target) => {
           const folder = layerOf(target)?.folder;
           return folder === undefined || (folder !== layer.folder && !layer.imports.includes(folder));
@@ -231,7 +222,7 @@ const PACKAGES: readonly PackageRule[] = [
   },
   {
     name: "commander",
-    allowed: ["src/cli/", "src/compat/", "src/daemon/", "src/help/", "scripts/manual/", "test/cli/"],
+    allowed: ["src/cli/", "src/compat/", "src/daemon/", "src/host/wrapping-command.ts", "scripts/manual/", "test/cli/"],
     reason: "only programs with a command line parse options",
   },
   { name: "yaml", allowed: ["src/stacks/", "test/stacks/"], reason: "only stack files are YAML" },
@@ -262,9 +253,9 @@ for (const { name, allowed, reason } of PACKAGES) {
   });
 }
 
-test("the manager never reaches libc: it runs without rights on the host, and must not need a kernel", (t) => {
-  const managers = files.filter((path) => path.startsWith("src/manager/"));
-  t.deepEqual(wayTo("native-bindings/libc.ts", managers, NOTIFIER), []);
+test("the manager and the model never reach libc: they run without rights on the host, and must not need a kernel", (t) => {
+  const unprivileged = files.filter((path) => /^src\/(manager|model)\//.test(path));
+  t.deepEqual(wayTo("native-bindings/libc.ts", unprivileged, NOTIFIER), []);
 });
 
 test("the manager loads the code that notifies systemd only when systemd has started it", (t) => {

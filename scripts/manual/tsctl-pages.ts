@@ -1,6 +1,6 @@
 /** Generates tsctl.1, and tsctl-GROUP.1 for each group of commands, from the command tree. */
 import type { Command, Option } from "commander";
-import { WrappingCommand } from "../../src/help/wrapping-command.js";
+import { WrappingCommand } from "../../src/host/wrapping-command.js";
 import { bold, definition, escaped, literal, page } from "./roff.js";
 import { commandsFrom, isRunnable, ownFlags, pathOf, sentencesOf, TSCTL, usageOf } from "./tsctl-commands.js";
 

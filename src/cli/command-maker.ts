@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { WrappingCommand } from "../help/wrapping-command.js";
+import { WrappingCommand } from "../host/wrapping-command.js";
 import type { Action } from "./invocation.js";
 import { LeafCommand } from "./leaf-command.js";
 import { addGlobalFlags } from "./settings.js";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { WrappingCommand } from "../help/wrapping-command.js";
+import { WrappingCommand } from "../host/wrapping-command.js";
 
 /** A command whose flags without a value may also be given one, as with Docker: `--detach=false`, `--init=true`. */
 export class LeafCommand extends WrappingCommand {

@@ -3,7 +3,7 @@ import type { BackupOverview } from "../api/generated/tswarm/v1/backups.js";
 import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
 import type { ScheduleStatus } from "../api/generated/tswarm/v1/schedules.js";
 import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { findBackups } from "./backups/calls.js";
 import type { Connection } from "./connection.js";
 import { ClientError } from "./failure.js";

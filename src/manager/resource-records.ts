@@ -1,6 +1,6 @@
 /** Stores records as Resource objects. Managers of earlier releases keep those without reading them, but could not decode a new kind of object. */
 import type { Resource } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Transaction } from "../store/transaction.js";
 

@@ -2,8 +2,8 @@
 import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../api/generated/tswarm/v1/volume_pins.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { createdMs } from "../client/objects.js";
-import { getOrAdd } from "../collections/get-or-add.js";
 import { isWanted, stateOf } from "../manager/task-life.js";
 import { isUnpinned } from "../manager/volumes/slot-rules.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../model/constraint.js";

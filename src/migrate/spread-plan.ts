@@ -6,7 +6,7 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
   TaskState,
 } from "../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { ClusterState } from "../manager/scheduler/cluster-state.js";
 import { rulesOf } from "../manager/scheduler/pending-group.js";
 import { plannedTask } from "../manager/scheduler/plan-placement.js";

@@ -6,7 +6,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { bracketed, combineAddresses, parseHostAddress } from "./host-address.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "./ports.js";
 

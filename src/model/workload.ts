@@ -4,7 +4,7 @@
  */
 import type { ContainerSpec, ContainerSpec_DNSConfig, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../api/generated/tswarm/v1/process.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 
 export type Workload = ProcessWorkload | ContainerWorkload | OtherWorkload;
 

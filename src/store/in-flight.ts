@@ -3,7 +3,7 @@
  * that state and does not need to wait: it follows them in the log, so it takes effect only if they do.
  */
 
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { Overlay } from "./overlay.js";
 import type { Proposal } from "./proposer.js";
 import type { Kind, StoreReader } from "./tables.js";

@@ -2,7 +2,7 @@
 import type { Meta } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Timestamp } from "../api/generated/google/protobuf/timestamp.js";
 import { timestampOf } from "../api/time.js";
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { type Change, type ChangeAction, type StoreEvent, versionOf } from "./change.js";
 import { StoreError } from "./errors.js";
 import { Overlay } from "./overlay.js";

@@ -3,7 +3,7 @@
  * concerns, not on the total number of watchers.
  */
 
-import { getOrAdd } from "../collections/get-or-add.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import type { Log } from "../log/log.js";
 import { stackOf } from "../log/stack-trace.js";
 import type { Commit, StoreEvent } from "./change.js";

@@ -37,7 +37,7 @@ test("the list of commands is loaded without the wire types and the native bindi
       "commander",
       "src/client/failure.js",
       "src/client/socket-address.js",
-      "src/help/wrapping-command.js",
+      "src/host/wrapping-command.js",
       "src/log/stack-trace.js",
       "src/model/local-sockets.js",
       "src/model/text/amount.js",

@@ -6,7 +6,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { type JoinClusterResponse, NodeIdentityService } from "../../src/api/generated/tswarm/v1/identity.js";
-import { getOrAdd } from "../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../src/async/get-or-add.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { parseJoinToken, rootDigest } from "../../src/security/pki/join-token.js";
 

@@ -12,7 +12,7 @@ import type { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/o
 import type { NodeSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LocalManagerService } from "../../src/api/generated/tswarm/v1/manager.js";
-import { getOrAdd } from "../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../src/async/get-or-add.js";
 import { Manager } from "../../src/manager/manager.js";
 import type { ManagerOptions } from "../../src/manager/manager-options.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";

@@ -1,6 +1,6 @@
 /** Simulated store clients inside the managers. They record their requests and results, and check the invariants that apply at once. */
 import { Config } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { getOrAdd } from "../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../src/async/get-or-add.js";
 import { RaftError } from "../../src/raft/node/raft.js";
 import { versionOf } from "../../src/store/change.js";
 import { StoreError } from "../../src/store/errors.js";

@@ -1,6 +1,6 @@
 /** The simulated network. It drops, duplicates, delays and reorders messages, and links can be cut in one or both directions. */
 
-import { getOrAdd } from "../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../src/async/get-or-add.js";
 import { SeededRandom } from "./random.js";
 import type { VirtualTime } from "./virtual-time.js";
 

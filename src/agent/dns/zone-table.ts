@@ -1,6 +1,6 @@
 /** The zones of all networks that this node knows rows of, kept in sync with the cluster view. */
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterView } from "../cluster-view.js";
 import { NetworkZone, type ZoneCapabilities } from "./zone.js";
 

@@ -14,7 +14,7 @@
  * without tasks; it is never forwarded upstream.
  */
 import { EndpointKind, EndpointState, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type ClusterView, type Endpoint, preferReachable, type ServiceRow } from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";

@@ -6,8 +6,8 @@ import type {
   ProxyRoute,
 } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { nameList } from "../../client/name-list.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { timestampText } from "../render/time-ago.js";
 import { problemLines } from "./wait.js";
 

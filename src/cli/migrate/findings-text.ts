@@ -1,5 +1,5 @@
 /** Formats findings by level, in as few lines as keep them readable. The module is pure. */
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Finding } from "../../migrate/check/findings.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";

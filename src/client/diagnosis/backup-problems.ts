@@ -2,7 +2,7 @@
 import { type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand } from "../backups/wording.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";

@@ -1,7 +1,7 @@
 /** Finds the host names whose certificates are missing, not renewed or about to expire. An order that is under way is no problem. This module is pure. */
 import { CertificateCause, type CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { certificateState, expiresSoon, secretOf } from "../../model/host-certificate.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";

@@ -1,6 +1,6 @@
 /** Finds what is wrong in a cluster. A cause that many objects suffer from is one problem. This module is pure. */
 
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";

@@ -1,7 +1,7 @@
 /** Looks up the HTTP routes of a snapshot. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/http-routes.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { byName } from "../objects.js";

@@ -3,7 +3,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { isScheduled } from "../../model/schedules/labels.js";

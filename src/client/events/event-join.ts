@@ -2,7 +2,7 @@
  * Joins the two accounts of a change. The watch reports every change under any leader, but knows no authors or reasons; the history knows them, but
  * folds like events of tasks, and has events that are no change of an object. The class is pure.
  */
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterEvent } from "./describe.js";
 
 export type Source = "watch" | "history";

@@ -4,7 +4,7 @@ import { isIPv4 } from "node:net";
 import { NetlinkError, RouteSocket } from "../../../native-bindings/index.js";
 import { underlayPath } from "../../../overlay/underlay.js";
 import { scopeOf } from "../../model/address.js";
-import { hostPathMtu } from "../../mtu/network-mtu.js";
+import { hostPathMtu } from "../../model/network-mtu.js";
 import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort, systemAddress } from "./choose.js";
 import { type AddressSettings, followInterfaces } from "./follow.js";
 import { type HostInterface, hostInterfaces } from "./interfaces.js";

@@ -2,7 +2,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { wrapText } from "../../help/wrapping-command.js";
+import { wrapText } from "../../host/wrapping-command.js";
 import { type Finding, isRefusal } from "../../migrate/check/findings.js";
 import { objectFindings } from "../../migrate/check/objects.js";
 import type { Takeover } from "../../migrate/docker-state/takeover.js";

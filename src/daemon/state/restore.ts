@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { wrapText } from "../../help/wrapping-command.js";
+import { wrapText } from "../../host/wrapping-command.js";
 import { isLogLocked } from "../../manager/member/log-keys.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";

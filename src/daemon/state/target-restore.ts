@@ -8,7 +8,7 @@ import { ResticError } from "../../agent/backups/restic-errors.js";
 import { STATE_FILE } from "../../agent/backups/snapshots.js";
 import type { Repository, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { wrapText } from "../../help/wrapping-command.js";
+import { wrapText } from "../../host/wrapping-command.js";
 import { markRestored } from "../../manager/member/restored-mark.js";
 import { repositoryAt } from "../../model/backups/repository.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";

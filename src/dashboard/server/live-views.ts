@@ -1,10 +1,10 @@
 /** Runs the parts of views for the tabs that show them. One mirror serves all tabs, and runs only while somebody may look. */
 import { setMaxListeners } from "node:events";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { pause } from "../../async/timeout.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { ClusterMirror } from "../../client/mirror/cluster-mirror.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { stackOf } from "../../log/stack-trace.js";
 import type { Role, Route } from "../protocol.js";
 import type { ComputedPart, FollowedPart, View, ViewContext } from "../views/view.js";

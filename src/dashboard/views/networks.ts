@@ -1,7 +1,7 @@
 /** The list of networks. */
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { byName, networkName } from "../../client/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { encryptionOf } from "../../model/network-encryption.js";
 import { networkDriver, nodeLocalDriver, predefinedNetwork } from "../../model/node-local-networks.js";
 import { pathNotesOf } from "../../model/path-notes.js";

@@ -1,8 +1,9 @@
 /** The cluster's problems, found once for all views of a snapshot. */
+
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 import { findProblems } from "../../client/diagnosis/problems.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { cut } from "./objects.js";
 import type { ComputedPart, ViewContext } from "./view.js";
 

@@ -8,6 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { slotKey } from "../../client/convergence/view.js";
 import { isBackupWarning, stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
@@ -16,7 +17,6 @@ import type { Problem } from "../../client/diagnosis/problem.js";
 import { hasRuns } from "../../client/diagnosis/slots.js";
 import { idleState } from "../../client/jobs/wording.js";
 import { createdMs, serviceMode } from "../../client/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { addressesPrefix } from "../../model/host-address.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";

@@ -1,8 +1,8 @@
 /** The list of services, by stack. */
 
+import { getOrAdd } from "../../async/get-or-add.js";
 import { routesOf, siteName } from "../../client/diagnosis/routes.js";
 import { byName } from "../../client/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import type { Route } from "../protocol.js";
 import { type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess } from "./problems.js";

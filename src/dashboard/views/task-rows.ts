@@ -3,11 +3,11 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isStopping, slotKey } from "../../client/convergence/view.js";
 import { createdMs } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { bareAddress } from "../../model/address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";

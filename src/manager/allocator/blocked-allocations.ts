@@ -1,6 +1,6 @@
 /** Tracks which objects wait, why they do, and what must change before they are worth a retry. */
 
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { AllocationError, Blocker } from "./allocation-error.js";
 
 interface Wait {

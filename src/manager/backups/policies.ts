@@ -1,6 +1,6 @@
 /** Finds the labels that hold for each volume, among those of all services that mount it. The functions read the store and nothing else. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import {
   BACKUP_LABELS,
   type BackupPolicy,

@@ -1,7 +1,7 @@
 /** Decides when a backup is due or overdue, which runs begin, and which records have had their time. The functions read the store and nothing else. */
 import { type BackupRecord, type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { StoreReader } from "../../store/tables.js";
 import { volumeGroup } from "../volumes/move-start.js";
 import { PINS } from "../volumes/records.js";

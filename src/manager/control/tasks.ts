@@ -8,7 +8,7 @@ import type {
   RemoveTaskResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { runtimeName } from "../../model/workload.js";
 import { notFound } from "../../rpc/status-error.js";

@@ -11,7 +11,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { withoutRestrictedHostPorts } from "../../model/publish-rows.js";
 import type { StoreReader } from "../../store/tables.js";
 import { stateOf } from "../task-life.js";

@@ -5,7 +5,7 @@
  */
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { DEFAULT_PERIOD_MS, type HeartbeatSettings } from "./node-sessions.js";
 import { countLosses, maxLosses, nextLossCheckMs } from "./partition-guard.js";
 

@@ -2,7 +2,7 @@
 import type { Config, Secret, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { specDependencies, type TaskDependency } from "../task-references.js";

@@ -1,5 +1,5 @@
 /** Keeps the history within its limits while this manager leads. Every transaction adds a small page, and the compactor joins them. */
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";

@@ -2,7 +2,7 @@
 
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { Author, HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
 import type { Cause, NewEvent, Recorder } from "../../store/cause.js";

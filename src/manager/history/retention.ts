@@ -2,7 +2,7 @@
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { HistoryEvent, HistoryPage } from "../../api/generated/tswarm/v1/history.js";
 import { compareTimes } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type LaneLimits, likenessOf, subjectOf } from "./lanes.js";
 
 /** Larger pages would mean fewer objects, and more bytes to write when one of them changes. */

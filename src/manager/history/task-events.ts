@@ -6,7 +6,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { taskAction, taskAttributes } from "../../model/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";

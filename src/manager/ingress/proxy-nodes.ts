@@ -1,7 +1,7 @@
 /** Decides which nodes run the proxy. The module is pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 
 const PARSED = new WeakMap<IngressSettings, readonly Constraint[]>();

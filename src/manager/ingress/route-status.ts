@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { taskTarget } from "../../model/http-targets.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";

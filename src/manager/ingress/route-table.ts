@@ -6,7 +6,7 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import {
   type CertificateSource,
   formatCertificateSource,

@@ -6,7 +6,7 @@
  * both stopped at the same time.
  */
 import type { BrokenPath, PathReport } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 
 /** A host is dead after this much silence. An outage of three seconds, and the second that ARP may add, must stay below it. */
 const DEAD_AFTER_MS = 5000;

@@ -13,7 +13,7 @@ import {
   type TrafficQuery,
   type TrafficReport,
 } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";

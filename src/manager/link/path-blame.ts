@@ -3,7 +3,7 @@
  * end that has more of them. The functions are pure.
  */
 import { type BrokenPath, PathKind } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { wireguardPort } from "../../model/data-path.js";
 import { NOTE_SEPARATOR, pathNote } from "../../model/path-notes.js";
 

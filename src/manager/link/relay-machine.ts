@@ -9,7 +9,7 @@ import type {
   RowUpdate,
   ServiceRow,
 } from "../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { Acknowledgements, type AppliedRow } from "./acknowledgements.js";
 import { RelayRows, serviceKey } from "./relay-rows.js";
 

@@ -3,7 +3,7 @@
  * old successes, and remembers an old one for ever. This module does no I/O.
  */
 import type { RequestCounts, ServiceRequests } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 
 /** As often as a proxy reports. */
 const STEP_MS = 5000;

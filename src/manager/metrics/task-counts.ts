@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { StoreEvent } from "../../store/change.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { isMadeByUpdate } from "../orchestrator/task-marks.js";

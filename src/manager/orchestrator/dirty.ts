@@ -5,7 +5,7 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import type { EndpointSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets.js";

@@ -1,7 +1,7 @@
 /** Runs the reconcilers of the services that have changed, and writes what they decide to the store. */
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { TimerQueue } from "../../async/timer-queue.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";

@@ -5,7 +5,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type GenericResource, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { LargeMap } from "../../store/large-map.js";
 import { isOnNode, stateOf } from "../task-life.js";
 import { isStaying, startsAfter } from "../task-succession.js";

@@ -4,7 +4,7 @@
  */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PlacementPreference } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 
 /** A label such as `node.labels.zone` or `engine.labels.zone`. */
 export interface SpreadLabel {

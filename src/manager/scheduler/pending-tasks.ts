@@ -1,6 +1,6 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { startsAfter } from "../task-succession.js";
 import { mayHaveDemand } from "../volumes/task-demand.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";

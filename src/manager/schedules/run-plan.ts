@@ -3,7 +3,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { NodeSpec_Availability as Availability, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { JobRun } from "../../api/generated/tswarm/v1/schedules.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Action, Outcome, Step } from "../orchestrator/action.js";
 import { mustLeave } from "../orchestrator/global.js";
 import type { JobPhase } from "../orchestrator/job-tally.js";

@@ -1,7 +1,7 @@
 /** Creates the tasks of runs. */
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { DEFAULT_RUN_RESTARTS } from "../../model/schedules/labels.js";
 import { type NewTaskOptions, newTask } from "../orchestrator/new-task.js";

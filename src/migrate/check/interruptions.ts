@@ -6,8 +6,8 @@ import {
   RestartPolicy_RestartCondition as RestartCondition,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { byName, nodeName, serviceName } from "../../client/objects.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
 import { demandOf } from "../../manager/scheduler/demand.js";
 import { ACCEPTED, FilterSet } from "../../manager/scheduler/filters.js";
 import { NodeEntry } from "../../manager/scheduler/node-entry.js";

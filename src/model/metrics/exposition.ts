@@ -2,7 +2,7 @@
  * Writes samples in Prometheus' text format. Each scrape starts with an empty page, so that the series of removed objects disappear, and what is not
  * known is left out: a 0 could raise an alert.
  */
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { type LabelsOf, METRICS, type MetricName } from "./catalog.js";
 
 /** The labels are required where the metric has any. */

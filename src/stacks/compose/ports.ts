@@ -5,7 +5,7 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../collections/get-or-add.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { combineAddresses, isEveryAddress, parseHostAddress } from "../../model/host-address.js";
 import {
   type AskedPort,

@@ -4,7 +4,7 @@ import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
 import { tunnelNeeds } from "../../../src/agent/network/encryption/tunnel-wanted.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
-import { networkMtu } from "../../../src/mtu/network-mtu.js";
+import { networkMtu } from "../../../src/model/network-mtu.js";
 import { endpoint, update } from "./rows.js";
 
 const HERE = { nodeId: "here", tunnelAddress: "192.0.2.1", vxlanPort: 4789 };

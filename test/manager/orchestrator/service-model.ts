@@ -5,7 +5,7 @@ import {
   TaskSpec,
 } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../../src/async/get-or-add.js";
 import type { Action, Step } from "../../../src/manager/orchestrator/action.js";
 import { type Pass, ServiceReconciler } from "../../../src/manager/orchestrator/service-reconciler.js";
 import { ServiceRules } from "../../../src/manager/orchestrator/service-rules.js";

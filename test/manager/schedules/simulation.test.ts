@@ -6,7 +6,7 @@ import test from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, utcText } from "../../../src/api/time.js";
-import { getOrAdd } from "../../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../../src/async/get-or-add.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-orchestrator.js";
 import { SCHEDULES } from "../../../src/manager/schedules/records.js";

@@ -1,7 +1,7 @@
 /** Decides which members' entries count as rows. The module is pure. */
 
 import type { DockerNodes_Node } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { isDockerMember } from "../../../model/gossip-member.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
 import type { TableChange } from "./messages.js";

@@ -8,7 +8,7 @@ import {
   NodeEvent_Type,
   TableEvent_Type,
 } from "../../../api/generated/docker/libnetwork/networkdb.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { isDockerMember } from "../../../model/gossip-member.js";
 import type { GroupMember } from "../group.js";
 import { MemberEntries, type Room } from "./member-entries.js";

@@ -3,7 +3,7 @@
  * module is pure.
  */
 import { EndpointKind, EndpointState, PathKind } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { LocalTask } from "../../network/local-task.js";
 import type { NetworkFacts } from "../../network/network-facts.js";

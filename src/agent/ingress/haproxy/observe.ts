@@ -1,7 +1,7 @@
 /** Reads the state of HAProxy's worker through its run-time API. */
 
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { oneLine } from "../../../log/one-line.js";
 import type { ApiSession } from "./api-session.js";
 import { HaproxyError } from "./haproxy-error.js";

@@ -3,7 +3,7 @@
  * may arrive out of order; of two with the same id, the one with the higher revision counts.
  */
 import { EndpointState, type RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { ClusterView, Endpoint, ServiceRow } from "../../cluster-view.js";
 
 export function serviceKey(row: { readonly serviceId: string; readonly networkId: string }): string {

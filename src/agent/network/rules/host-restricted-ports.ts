@@ -8,7 +8,7 @@ import type {
   PacketRule,
   TransportProtocol,
 } from "../../../../netns/packet-filter/rules.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { formatRange, includes, rangeOf } from "../../../model/address.js";
 import { addressRange, isInterface } from "../../../model/host-address.js";
 

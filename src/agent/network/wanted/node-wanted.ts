@@ -15,8 +15,8 @@ import type {
 } from "../../../../overlay/wanted.js";
 import { tunnelNamespace } from "../../../../wireguard/wanted.js";
 import { bareAddress } from "../../../model/address.js";
+import { linkMtu } from "../../../model/network-mtu.js";
 import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/sandbox-sysctls.js";
-import { linkMtu } from "../../../mtu/network-mtu.js";
 import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";

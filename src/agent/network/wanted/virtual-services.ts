@@ -4,7 +4,7 @@ import type { Destination, VirtualService } from "../../../../ipvs/load-balancer
 import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import { isBackend, type RowTable, serviceKey } from "../rows/row-table.js";

@@ -2,8 +2,8 @@
 
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { byName } from "../../../client/objects.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
 import { algorithmOf } from "../../../model/load-balancing.js";
 import { addAmounts, bytesOf } from "../../../model/traffic.js";
 import { byUrgency, isTrouble, type Status, type Tone } from "../tone.js";

@@ -2,8 +2,8 @@
 import type { Network, Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type Drift, type NodeTraffic, PathKind, type TrafficFlow } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
 import { encryptionOf } from "../../../model/network-encryption.js";
 import type { Tone } from "../tone.js";
 import type { TrafficAnswer } from "../traffic/traffic-source.js";

@@ -6,9 +6,9 @@ import type {
   TrafficRequest,
   TrafficResponse,
 } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { nameList } from "../../../client/name-list.js";
 import { readTraffic } from "../../../client/traffic.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
 import { bytesOf, NO_AMOUNTS } from "../../../model/traffic.js";
 import type { ViewContext } from "../view.js";
 

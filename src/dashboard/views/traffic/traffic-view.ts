@@ -1,9 +1,9 @@
 /** Traffic by service over the last minutes, for the cluster and for one service. */
 
 import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { byName } from "../../../client/objects.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
 import { addressesPrefix } from "../../../model/host-address.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import { serviceRow } from "../../../model/service-row.js";

@@ -18,8 +18,8 @@ import {
   rangeAround,
 } from "../../../model/address.js";
 import { encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
+import { leastMtuOfIpv6, MTU_OPTION } from "../../../model/network-mtu.js";
 import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
-import { leastMtuOfIpv6, MTU_OPTION } from "../../../mtu/network-mtu.js";
 import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../rpc/status-error.js";
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";

@@ -1,7 +1,7 @@
 /** Reads the certificates that people keep in secrets. */
 import { CertificateCause, type CertificateProblem } from "../../../api/generated/tswarm/v1/ingress.js";
 import { utcText } from "../../../api/time.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
 import { coversHost, readServerBundle } from "../../../security/pki/server-bundle.js";
 import { BACKDATE_MS } from "../../../security/pki/sign-certificate.js";

@@ -1,6 +1,6 @@
 /** Chooses the certificate that each host is served with. */
 import type { CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
-import { getOrAdd } from "../../../collections/get-or-add.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import type { CertificateSource } from "../../../model/http-routes.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { directoryOf } from "../acme/directory-url.js";

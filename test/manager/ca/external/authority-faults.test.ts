@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { getOrAdd } from "../../../../src/collections/get-or-add.js";
+import { getOrAdd } from "../../../../src/async/get-or-add.js";
 import { freshRoot, type SigningResult } from "../../../../src/manager/ca/cluster-root.js";
 import { ExternalAuthority } from "../../../../src/manager/ca/external/external-authority.js";
 import { checkChain } from "../../../../src/security/pki/chain.js";

@@ -7,7 +7,7 @@ import { BEET_OVERHEAD_BYTES } from "../../ipsec/overhead.js";
 import { IPV6_MTU_MIN } from "../../overlay/ipv6.js";
 import { overlayMtu, VXLAN_OVERHEAD_IPV4_BYTES, VXLAN_OVERHEAD_IPV6_BYTES } from "../../overlay/mtu.js";
 import { tunnelMtu } from "../../wireguard/wanted.js";
-import type { Encryption } from "../model/network-encryption.js";
+import type { Encryption } from "./network-encryption.js";
 
 /** The driver option that replaces the MTU of the path between hosts. */
 export const MTU_OPTION = "com.docker.network.driver.mtu";
