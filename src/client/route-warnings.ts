@@ -12,13 +12,18 @@ import type { ServiceChange } from "./volumes/check-service.js";
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
+  if (!hasHost(change.spec)) return [];
+  const answer = await tryChange(connection, change);
+  return answer.refusals.length > 0 ? [] : (answer.routes?.warnings ?? []);
+}
+
+/** Has the leader try the change of one service, as {@link tryChanges} does. */
+export function tryChange(connection: Connection, change: ServiceChange): Promise<CheckChangesResponse> {
   const { current, spec, isRollback = false } = change;
-  if (!hasHost(spec)) return [];
   // No object's id has a space in it.
   const services = [{ ...Service.fromPartial({ id: current?.id ?? "new service" }), spec }];
   const request = { ...CheckChangesRequest.fromPartial({ isRollback }), services };
-  const answer = await tryChanges(connection, request, !isRollback && asksForRoutes(spec, current?.spec));
-  return answer.refusals.length > 0 ? [] : (answer.routes?.warnings ?? []);
+  return tryChanges(connection, request, !isRollback && asksForRoutes(spec, current?.spec));
 }
 
 /** Returns whether a specification has routes that differ from the stored ones. */

@@ -1,4 +1,5 @@
 /** Released exports of the manager, on top of their successors. */
+
 import { setImmediate } from "node:timers/promises";
 import type { WeightedPeer } from "../api/generated/docker/swarmkit/v1/types.js";
 import { TimerQueue } from "../async/timer-queue.js";
@@ -10,11 +11,14 @@ import {
 } from "../manager/allocator/address-allocations.js";
 import type { Allocation } from "../manager/allocator/allocation.js";
 import type { NetworkPools } from "../manager/allocator/network-pools.js";
+import { checkLabels } from "../manager/control/validation/service-labels.js";
 import { AgentSession, type AgentSessionOptions } from "../manager/dispatcher/agent-session.js";
 import { SessionUpdates } from "../manager/dispatcher/session-updates.js";
+import { LABELS } from "../manager/labels.js";
 import { nodeCondition } from "../manager/orchestrator/node-condition.js";
 import { type Pass as CurrentPass, ServiceReconciler } from "../manager/orchestrator/service-reconciler.js";
 import type { ServiceStoreView } from "../manager/orchestrator/service-store-view.js";
+import { labelsAt } from "../model/labels/label-faults.js";
 import type { Clock } from "../store/clock.js";
 import type { Store } from "../store/store.js";
 import type { ObjectTypes, StoreReader } from "../store/tables.js";
@@ -144,4 +148,8 @@ export class ServiceDesk extends ServiceReconciler {
     const pass = yield* super.pass(cluster);
     return { ...pass, alarms: pass.timers };
   }
+}
+
+export function checkServiceLabels(labels: Readonly<Record<string, string>> | undefined): void {
+  checkLabels(labelsAt("service", labels), [], LABELS);
 }

@@ -7,12 +7,11 @@ import { posix } from "node:path";
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
+import { containerLabel, internalLabel, type Label, oneOf } from "./labels/label.js";
 import { isMadeByDocker } from "./labels/task-label.js";
 import { containerOf } from "./workload.js";
 
-/** A container label that chooses the socket: `tswarm` or `engine`. */
 export const SOCKET_LABEL = "com.tswarm.docker-socket";
-/** A container label: with "true" the socket is tswarm's, and permits reading only. */
 export const READ_ONLY_SOCKET_LABEL = "com.tswarm.docker-socket.read-only";
 /** The manager's mark. It is a label of the service, so that it never replaces a task. */
 export const SOCKET_MARK_LABEL = "tswarm.docker-socket-default";
@@ -24,10 +23,17 @@ export type SocketChoice = "tswarm" | "read-only" | "engine";
 type Labels = Readonly<Record<string, string>>;
 
 const PATHS = ["/var/run/docker.sock", "/run/docker.sock"];
-const VALUES: Readonly<Record<string, readonly string[]>> = {
-  [SOCKET_LABEL]: ["tswarm", "engine"],
-  [READ_ONLY_SOCKET_LABEL]: ["true", "false"],
-};
+/** A misspelled label for read-only access would leave all rights in place. */
+const GUARDED = { restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i };
+
+export const SOCKET_LABELS: readonly Label[] = [
+  containerLabel(SOCKET_LABEL, "whose socket it gets for docker.sock", {
+    ...GUARDED,
+    ...oneOf("tswarm", "engine", ""),
+  }),
+  containerLabel(READ_ONLY_SOCKET_LABEL, "permits reading only", { ...GUARDED, ...oneOf("true", "false", "") }),
+  internalLabel(SOCKET_MARK_LABEL, "service"),
+];
 
 export function isSocketMount({ type, source }: Mount): boolean {
   return type === MountType.BIND && PATHS.includes(posix.resolve("/", source));
@@ -77,27 +83,14 @@ export function withoutSocketMark(spec: ServiceSpec): ServiceSpec {
 
 /** Lists the labels about the socket that would not do what they say, each in one line. */
 export function* socketProblems(spec: ServiceSpec): Iterable<string> {
-  for (const name of Object.keys(spec.annotations?.labels ?? {}).filter(isAboutSocket)) {
-    yield `label ${name} belongs on the container: use --container-label, or "labels" outside of "deploy"`;
-  }
   const labels = containerOf(spec.task)?.labels ?? {};
-  for (const [name, value] of Object.entries(labels)) {
-    if (!isAboutSocket(name) || value === "") continue;
-    const values = VALUES[name];
-    if (!values) yield `label ${name} is unknown: use ${SOCKET_LABEL} or ${READ_ONLY_SOCKET_LABEL}`;
-    else if (!values.includes(value)) yield `label ${name}: ${JSON.stringify(value)} is not ${values.join(" or ")}`;
-    else if (value !== "false" && !mountsSocket(spec)) {
-      yield `label ${name} has no effect: mount ${PATHS[0]} of the host, or remove the label`;
-    }
+  for (const name of [SOCKET_LABEL, READ_ONLY_SOCKET_LABEL]) {
+    if ((labels[name] || "false") === "false" || mountsSocket(spec)) continue;
+    yield `label ${name} has no effect: mount ${PATHS[0]} of the host, or remove the label`;
   }
   if (labels[SOCKET_LABEL] === "engine" && chosenSocket(labels) === "read-only") {
     yield `label ${READ_ONLY_SOCKET_LABEL}: the engine's own socket cannot be read-only: remove ${SOCKET_LABEL}=engine`;
   }
-}
-
-/** Also matches near misses, since a misspelled label for read-only access would leave all rights in place. */
-function isAboutSocket(name: string): boolean {
-  return /^(com\.)?tswarm\.docker[-_.]?sock/i.test(name) && name !== SOCKET_MARK_LABEL;
 }
 
 function mountsSocket(spec: ServiceSpec | undefined): boolean {

@@ -2,7 +2,7 @@
 
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
-import { BACKUP_LABELS } from "./backups/labels.js";
+import { BACKUP_LABEL } from "./backups/labels.js";
 import { PRE_START_LABEL } from "./pre-start.js";
 import { formatDuration } from "./text/duration.js";
 import { withoutUrlPasswords } from "./text/url-passwords.js";
@@ -39,7 +39,7 @@ export class Fields {
     for (const [key, value] of Object.entries(labels)) {
       // Pre-start steps have environment variables, and a dump command logs in to its database.
       if (key === PRE_START_LABEL) this.hide("pre-start", value);
-      else if (key === BACKUP_LABELS.dump || SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
+      else if (key === BACKUP_LABEL.dump || SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
       else this.set(`${prefix} ${key}`, value || '""');
     }
   }

@@ -3,26 +3,31 @@
 import { isIP } from "node:net";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
+import { type Label, serviceLabel } from "./labels/label.js";
+import { labelFaults, labelsAt } from "./labels/label-faults.js";
 import { isJob } from "./service-spec.js";
 
 export const HTTP_LABEL_PREFIX = "tswarm.http.";
-/** Host names and wildcards, separated by commas. */
 export const HTTP_HOST_LABEL = "tswarm.http.host";
-/** The port on which the tasks listen. */
 export const HTTP_PORT_LABEL = "tswarm.http.port";
-/** Path prefixes, separated by commas; by default "/". */
 export const HTTP_PATH_LABEL = "tswarm.http.path";
-/** What the tasks speak: "http", or "h2c" as gRPC servers do. */
 export const HTTP_PROTOCOL_LABEL = "tswarm.http.protocol";
-/** The service's part of a route's requests, from 0 to 100. Only services with this label can share a route. */
 export const HTTP_WEIGHT_LABEL = "tswarm.http.weight";
-/** Where the certificates come from: "acme", "private", "secret:NAME", or "none" for plain HTTP. */
 export const HTTP_CERTIFICATE_LABEL = "tswarm.http.certificate";
 
-const KNOWN_LABELS: readonly string[] = [
-  ...[HTTP_HOST_LABEL, HTTP_PORT_LABEL, HTTP_PATH_LABEL],
-  ...[HTTP_PROTOCOL_LABEL, HTTP_WEIGHT_LABEL, HTTP_CERTIFICATE_LABEL],
-];
+export const HTTP_LABELS: readonly Label[] = [
+  serviceLabel(HTTP_HOST_LABEL, "the hosts that are routed to it", "names and wildcards, separated by commas"),
+  serviceLabel(HTTP_PORT_LABEL, "the port on which its tasks listen", "a number from 1 to 65535"),
+  serviceLabel(HTTP_PATH_LABEL, "the paths that are routed to it; by default /", "prefixes, separated by commas"),
+  serviceLabel(HTTP_PROTOCOL_LABEL, "what its tasks speak; by default http", "http, or h2c for gRPC"),
+  serviceLabel(HTTP_WEIGHT_LABEL, "its part of a shared route; all that share it need one", "a number from 0 to 100"),
+  serviceLabel(
+    HTTP_CERTIFICATE_LABEL,
+    "the source of certificates; by default acme",
+    "acme, private, secret:NAME or none",
+  ),
+].map((label) => ({ ...label, reserves: /^tswarm\.http\./ }));
+
 export const MAX_HOSTS = 100;
 export const MAX_PATHS = 20;
 export const MAX_WEIGHT = 100;
@@ -56,13 +61,10 @@ export class HttpLabelError extends Error {}
 
 /** @returns undefined when there is none of the labels @throws HttpLabelError */
 export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
-  const present = Object.keys(labels).filter((name) => name.startsWith(HTTP_LABEL_PREFIX));
+  const present = labelsAt("service", labels).filter(([, name]) => name.startsWith(HTTP_LABEL_PREFIX));
   if (present.length === 0) return undefined;
-  const unknown = present.find((name) => !KNOWN_LABELS.includes(name));
-  if (unknown !== undefined) {
-    const known = KNOWN_LABELS.map((name) => name.slice(HTTP_LABEL_PREFIX.length)).join(", ");
-    throw new HttpLabelError(`label ${quoted(unknown)} is unknown: ${HTTP_LABEL_PREFIX}* has ${known}`);
-  }
+  const [unknown] = labelFaults(present, [], HTTP_LABELS);
+  if (unknown) throw new HttpLabelError(unknown.text);
   const hosts = listOf(HTTP_HOST_LABEL, required(labels, HTTP_HOST_LABEL, "shop.example.com"), MAX_HOSTS, parseHost);
   const port = numberOf(HTTP_PORT_LABEL, required(labels, HTTP_PORT_LABEL, "8000"), 1, 65_535);
   const weight = labels[HTTP_WEIGHT_LABEL];

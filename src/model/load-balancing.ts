@@ -1,18 +1,23 @@
 /** Reads the labels that choose the cluster's load balancer and a service's algorithm, and what nodes report about both. */
+
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
+import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { ALGORITHMS_LABEL } from "./labels/node-labels.js";
 
-/** The label of the cluster that chooses the driver of all nodes. Docker's clients and earlier releases keep labels that they do not know. */
 export const DRIVER_LABEL = "tswarm.load-balancer";
 export const DRIVER_CHOICES = ["ipvs", "nftables", "auto"] as const;
 export type DriverChoice = (typeof DRIVER_CHOICES)[number];
 
-/** The label of a service that says how a task is chosen for a new connection. A change replaces no task. */
 export const ALGORITHM_LABEL = "tswarm.load-balancer.algorithm";
 export const ALGORITHMS = ["round-robin", "source-hash", "least-connections"] as const;
 export type Algorithm = (typeof ALGORITHMS)[number];
+
+export const LOAD_BALANCING_LABELS: readonly Label[] = [
+  { name: DRIVER_LABEL, places: ["cluster"], description: "the driver of all nodes", ...oneOf(...DRIVER_CHOICES) },
+  serviceLabel(ALGORITHM_LABEL, "how a task is chosen for a connection; by default round-robin", oneOf(...ALGORITHMS)),
+];
 
 /** Parses the value of {@link DRIVER_LABEL}. @returns undefined for anything but {@link DRIVER_CHOICES} */
 export function parseDriverChoice(text: string | undefined): DriverChoice | undefined {

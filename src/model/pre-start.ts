@@ -1,18 +1,24 @@
 /** Reads and writes the service label with the steps that run before the tasks of a new version start. This module is pure. */
+
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { imageProblem, parseImage } from "./image-reference.js";
+import { internalLabel, type Label, serviceLabel } from "./labels/label.js";
 import { isJob } from "./service-spec.js";
 import { splitWords } from "./text/split-words.js";
 
-/** Its value is one command line, or a JSON list of steps with the keys of Compose's `pre_start`. */
 export const PRE_START_LABEL = "tswarm.pre-start";
 /** The label of the job that runs a service's steps. Its value is the id of that service. */
 export const PRE_START_OF_LABEL = "tswarm.pre-start.of";
 /** While steps hold an update back, the message of its status begins with these words. */
 export const PRE_START_MESSAGE = "pre-start step";
 export const MAX_PRE_START_STEPS = 16;
+
+export const PRE_START_LABELS: readonly Label[] = [
+  serviceLabel(PRE_START_LABEL, "what runs before the tasks of a new version", "a command, or a JSON list of steps"),
+  internalLabel(PRE_START_OF_LABEL, "service"),
+];
 
 export interface PreStartStep {
   /** The arguments of the image's entrypoint; without them, the image's own command runs. */

@@ -3,14 +3,24 @@
  * `127.0.0.1:5432, [::1]:5432, 10.0.0.0/24:8000-8010/udp, wg0::80`. The last form names, by its target, a port whose number the cluster chooses.
  * The module is pure.
  */
+
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
 import { getOrAdd } from "../async/get-or-add.js";
 import { bracketed, combineAddresses, parseHostAddress } from "./host-address.js";
+import { type Label, serviceLabel } from "./labels/label.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "./ports.js";
 
 export const PUBLISH_LABEL = "tswarm.publish-on";
+
+export const PUBLISH_LABELS: readonly Label[] = [
+  serviceLabel(PUBLISH_LABEL, "the only addresses on which ports are published", {
+    form: "a list such as 127.0.0.1:5432,wg0:8000-8010/udp",
+    restrictsAccess: true,
+    reserves: /^(?:com\.)?tswarm[._-]publish/i,
+  }),
+];
 
 /** Each address of a port costs every node rules, and a place in the service's row. */
 const MAX_ADDRESSES = 16;

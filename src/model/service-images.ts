@@ -3,16 +3,24 @@
  * of every release follow it; a label tells how to show clients the tag that they wrote. An image that no registry has keeps its tag, and another label
  * lists the ids under which the nodes had it. The module is pure.
  */
+
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import { withoutSocketMark } from "./docker-socket.js";
-import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
+import { containerLabel, internalLabel, type Label } from "./labels/label.js";
+import { IMAGE_VOLUME_DRIVER, PULL_LABEL } from "./labels/spec-labels.js";
 import { containerOf } from "./workload.js";
 
 /** A label of the stored service: a JSON object that maps each tag as it was written to the reference with its digest. */
 export const RESOLVED_IMAGES_LABEL = "tswarm.resolved-images";
 /** A label of the stored container, so that a change replaces the tasks: a JSON object that maps tags to image ids, separated by commas. */
 export const IMAGE_IDS_LABEL = "com.tswarm.image-ids";
+
+export const IMAGE_LABELS: readonly Label[] = [
+  containerLabel(PULL_LABEL, "when a node pulls the image; by default when it lacks it", "always, missing or never"),
+  internalLabel(RESOLVED_IMAGES_LABEL, "service"),
+  internalLabel(IMAGE_IDS_LABEL, "container"),
+];
 
 /** What a tag stood for when it was resolved. */
 export interface ImageRecord {

@@ -7,9 +7,7 @@ import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { durationMs } from "../api/time.js";
 import { readDuration } from "./text/duration.js";
 
-/** How long the connections of a task that is to stop may finish, while another task serves: a duration such as "90s". */
 export const DRAIN_TIMEOUT_LABEL = "tswarm.drain-timeout";
-/** The value "true" puts tasks into DNS before they are healthy, as `publishNotReadyAddresses` does in Kubernetes. */
 export const DNS_STARTING_TASKS_LABEL = "tswarm.dns.starting-tasks";
 
 /** A client's pooled connection looks like a request in progress and costs each task all of this time, so it allows for slow requests and no more. */

@@ -1,8 +1,11 @@
 /** Finds what every client says about a service's specification that it writes, without asking the cluster. The module is pure. */
+
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { labelFaults, labelsOfService } from "./labels/label-faults.js";
 import { openingWarnings } from "./publish-opening.js";
 
 /** Returns a line for each warning that is new. @param before undefined for a new service, and for each service of a Compose file */
 export function specWarnings(before: ServiceSpec | undefined, spec: ServiceSpec): readonly string[] {
-  return [...openingWarnings(before, spec)];
+  const ofLabels = labelFaults(labelsOfService(spec), labelsOfService(before)).map(({ text }) => text);
+  return [...new Set(ofLabels), ...openingWarnings(before, spec)];
 }

@@ -1,20 +1,28 @@
 /** Reads which named volumes the tasks of a service use, and which of them tie a task to a node. This module is pure. */
+
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
+import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
 import { readWorkload } from "./workload.js";
 
-/** A label of a service or a volume. With {@link PER_NODE}, each node has a copy of its own and no task is pinned. */
 export const VOLUME_SCOPE_LABEL = "tswarm.volume.scope";
 export const PER_NODE = "per-node";
 /** The default value of {@link VOLUME_SCOPE_LABEL}. */
 export const PINNED = "pinned";
-/** A label of a service. With "true" a slot never has two live tasks; with "false" it may, even on a pinned volume. */
 export const AT_MOST_ONE_LABEL = "tswarm.at-most-one";
+
+export const VOLUME_LABELS: readonly Label[] = [
+  serviceLabel(VOLUME_SCOPE_LABEL, "per-node gives each node a copy of a volume, and pins no task", {
+    ...oneOf(PINNED, PER_NODE),
+    places: ["service", "mount", "volume"],
+  }),
+  serviceLabel(AT_MOST_ONE_LABEL, "whether a slot never has two live tasks, pinned or not", oneOf("true", "false")),
+];
 
 /** Where the data of a volume is: on its node, somewhere else, or on each node separately. */
 export type VolumeKind = "local" | "remote" | "per-node";

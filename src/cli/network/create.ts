@@ -3,6 +3,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { IPAMConfig_AddressFamily as Family } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { listNodes, nodeName } from "../../client/objects.js";
+import { labelWarnings } from "../../model/labels/label-faults.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { canEncrypt, encryptionAdvice } from "../../model/node-encryption.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -10,7 +11,7 @@ import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { type Cidr, parseAddressIn, parseSubnet } from "../values/address.js";
 import { parseLabels } from "../values/pair.js";
 import { parseName } from "../values/text.js";
@@ -23,7 +24,7 @@ export const createNetwork: Action = async (invocation) => {
   printChanged(invocation, [{ id: network?.id ?? "", name: spec.annotations?.name ?? "" }], "id");
   const encryption = encryptionOf(spec.driverConfig?.options);
   const gap = encryption && encryptionGap(encryption, spec.ingress, await listNodes(connection));
-  if (gap) invocation.terminal.writeError(`tsctl: warning: ${visible(gap)}\n`);
+  printWarnings(invocation.terminal, [...(gap ? [gap] : []), ...labelWarnings("network", spec.annotations?.labels)]);
   return undefined;
 };
 

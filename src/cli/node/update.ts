@@ -3,6 +3,7 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { changeNode } from "../../client/nodes/change-node.js";
 import { strandedByUpdate } from "../../client/nodes/stranded.js";
 import { findNode, nodeName } from "../../client/objects.js";
+import { labelWarnings } from "../../model/labels/label-faults.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -32,6 +33,8 @@ export const updateNodeCommand: Action = async (invocation) => {
     }
     changed.push({ id: node.id, name: nodeName(node) });
   });
+  const added = parseLabels(new FlagReader(invocation.flags).texts("--label-add"), "--label-add");
+  if (changed.length > 0) printWarnings(invocation.terminal, labelWarnings("node", added));
   printChanged(invocation, changed, "name");
   return failed ? ExitCode.failure : ExitCode.success;
 };

@@ -1,11 +1,12 @@
 import { ConfigSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { labelWarnings } from "../../model/labels/label-faults.js";
 import { utf16Order } from "../../model/text/decode.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
-import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 import { readBytes } from "../values/bytes.js";
 import { parseLabels } from "../values/pair.js";
@@ -40,10 +41,9 @@ export function createPayload(kind: PayloadKind): Action {
     const data = await readBytes(path, "FILE", invocation.terminal.input.bytes, kind.maxBytes - 1);
     if (data.length === 0) throw new UsageError(`FILE: ${path === "-" ? "standard input" : path} is empty`);
     const warning = encodingWarning(data);
-    if (warning) {
-      const file = path === "-" ? "standard input" : path;
-      invocation.terminal.writeError(`tsctl: warning: ${visible(file)} ${warning}; it is stored unchanged\n`);
-    }
+    const file = path === "-" ? "standard input" : path;
+    if (warning) printWarnings(invocation.terminal, [`${file} ${warning}; it is stored unchanged`]);
+    printWarnings(invocation.terminal, labelWarnings(kind.name, labels));
     const driver = flags.value("--template-driver", oneOf("golang"));
     const templating = driver === undefined ? undefined : { name: driver };
     const spec = ConfigSpec.fromPartial({ annotations: { name, labels }, data, templating });

@@ -2,7 +2,7 @@
 
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { routeWarnings } from "../../client/route-warnings.js";
+import { routeWarnings, tryChange } from "../../client/route-warnings.js";
 import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Invocation } from "../invocation.js";
@@ -15,7 +15,11 @@ export async function warnOfVolumes(
   change: ServiceChange,
 ): Promise<readonly string[]> {
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec)];
+  const warnings = (await Promise.all(found)).flat();
+  const own = specWarnings(change.current?.spec, change.spec);
+  // What is going to be refused is said once, as the error.
+  const refusals = own.length > 0 ? (await tryChange(connection, change)).refusals : [];
+  warnings.push(...own.filter((text) => !refusals.some(({ reason }) => reason === text)));
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

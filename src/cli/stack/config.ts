@@ -6,9 +6,11 @@ import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { addStackFileFlags, readOrRefuse, readRequest } from "./load.js";
+import { watchWarnings } from "./strict.js";
 
 /** Implements `tsctl stack config`, which asks no cluster. */
-const showStackConfig: Action = async (invocation) => {
+const showStackConfig: Action = async (given) => {
+  const { invocation, checkStrict } = watchWarnings(given);
   const request = await readRequest(invocation);
   const notes = new ComposeWarnings();
   const content = readOrRefuse(() => {
@@ -17,10 +19,14 @@ const showStackConfig: Action = async (invocation) => {
     return mergedFile(request, notes);
   });
   printWarnings(invocation.terminal, notes.warnings());
+  checkStrict("nothing was printed");
   if (invocation.settings.format === "json") printJson(invocation, content);
   else invocation.terminal.write(fileText(content));
   return undefined;
 };
 
 /** Defines `tsctl stack config` and its flags. */
-export const STACK_CONFIG_COMMAND: CommandDefinition = { configure: addStackFileFlags, run: showStackConfig };
+export const STACK_CONFIG_COMMAND: CommandDefinition = {
+  configure: (command) => addStackFileFlags(command).option("--strict", "Fail on any warning"),
+  run: showStackConfig,
+};

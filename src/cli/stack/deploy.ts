@@ -18,9 +18,11 @@ import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines } from "./plan-text.js";
+import { watchWarnings } from "./strict.js";
 
 /** Implements `tsctl stack deploy STACK`. */
-const deployStack: Action = async (invocation) => {
+const deployStack: Action = async (given) => {
+  const { invocation, checkStrict } = watchWarnings(given);
   const flags = new FlagReader(invocation.flags);
   const waiting = readWaitFlags(invocation.flags);
   const rollsBack = flags.isSet("--rollback-on-failure");
@@ -36,6 +38,7 @@ const deployStack: Action = async (invocation) => {
   const rights = newRights(plan, live);
   if (!flags.isSet("--allow-privileges")) refusePrivileges(rights);
   for (const line of [...driftLines(plan), ...rightsLines(rights), ...pauseLines(plan)]) display.warn(line);
+  checkStrict("nothing was changed");
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {
@@ -54,7 +57,6 @@ const deployStack: Action = async (invocation) => {
     await deploy(connection, plan, live, options);
     await prune(connection, plan, flags.isSet("--prune"), options);
     display.conclude(summary(plan.stack, display, waiting.detach));
-    return ExitCode.success;
   } catch (error) {
     if (interrupt.signal.aborted) {
       display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"`);
@@ -73,6 +75,8 @@ const deployStack: Action = async (invocation) => {
     restore();
     display.end();
   }
+  checkStrict("the stack was deployed");
+  return ExitCode.success;
 };
 
 /** Defines `tsctl stack deploy` and its flags. */
@@ -82,6 +86,7 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
     addStackImageFlags(command, "deploy");
     command
       .option("--prune", "Remove services, networks, secrets and configs that are no longer in the files")
+      .option("--strict", "Fail on any warning, and change nothing if it is known beforehand")
       .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
       .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");

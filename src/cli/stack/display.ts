@@ -1,10 +1,12 @@
 /** Shows what a deployment does, and how far each service is. */
+
 import type { Change } from "../../stacks/deploy/deploy.js";
 import type { ServiceState } from "../../stacks/deploy/rollout.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { Redraw } from "../render/redraw.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { fitToScreen, progressText } from "../service/progress/display.js";
 
 export class StackDisplay {
@@ -33,7 +35,7 @@ export class StackDisplay {
 
   warn(text: string): void {
     this.#screen?.draw([]);
-    this.#invocation.terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
+    printWarnings(this.#invocation.terminal, [text]);
   }
 
   /** Prints a status message, unless --quiet was given. */

@@ -18,7 +18,6 @@ import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
-import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
@@ -32,7 +31,7 @@ const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
 export async function readStack(invocation: Invocation): Promise<Stack> {
   const request = await readRequest(invocation);
   const stack = readOrRefuse(() => loadStack(request));
-  for (const warning of stack.warnings) invocation.terminal.writeError(`tsctl: warning: ${visible(warning)}\n`);
+  printWarnings(invocation.terminal, stack.warnings);
   return stack;
 }
 
@@ -127,7 +126,7 @@ export async function planStack(invocation: Invocation, connection: Connection, 
     withAuth: flags.isSet("--with-registry-auth"),
     env: terminal.env,
     timeoutMs: settings.timeoutMs,
-    warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
+    warn: (text) => printWarnings(terminal, [text]),
     preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
   const plan = withRebuilds(planDeployment(stack, live, images.specs), images);

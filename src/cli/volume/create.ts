@@ -2,6 +2,7 @@ import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm
 import { findNode, nodeName, SELF } from "../../client/objects.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { isBackupLabel } from "../../model/backups/labels.js";
+import { labelWarnings } from "../../model/labels/label-faults.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -39,6 +40,7 @@ const createVolume: Action = async (invocation) => {
   const { volume } = await connection.call(VolumeAccessService.create, { nodeId: node.id, ...draft });
   const { name: made } = volume as NodeVolume;
   printWarnings(terminal, unmetWishes(draft, volume as NodeVolume, nodeName(node)));
+  printWarnings(terminal, labelWarnings("volume", draft.labels));
   if (pin?.nodeId && pin.nodeId !== node.id) {
     printWarnings(terminal, [
       `volume ${name} is pinned to node ${pin.nodeName}, so tasks do not use this copy: "tsctl volume move" moves the data, and "tsctl volume pin" chooses a copy`,

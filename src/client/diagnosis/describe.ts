@@ -20,6 +20,7 @@ import type { Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import { nodeFindings, serviceFindings, taskFindings, taskSummary } from "./findings.js";
+import { nodeLabelProblems, serviceLabelProblems } from "./label-problems.js";
 import { moveProblems } from "./move-problems.js";
 import { nodeDiagnosis, quorumProblems } from "./node-problems.js";
 import type { Problem } from "./problem.js";
@@ -78,6 +79,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...routeWayProblems(snapshot, routes, nowMs),
       ...problemsOf(moveProblems(snapshot, nowMs), id),
       ...serviceBackupProblems(the),
+      ...serviceLabelProblems(service),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),
@@ -144,11 +146,12 @@ function describeNode(snapshot: ClusterSnapshot, node: Node, nowMs: number): Des
   const running = (snapshot.tasksByNode.get(id) ?? []).filter((task) => stateOf(task) === TaskState.RUNNING).length;
   // The cluster's list knows what a problem does to services, but joins those that many nodes have.
   const withEffects = new Map(findProblems(snapshot, nowMs).map((problem) => [problem.key, problem]));
+  const own = nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => withEffects.get(problem.key) ?? problem);
   return {
     subject: { ...nodeSubject(node), kind: "node" },
     summary:
       state === NodeState.READY ? `ready, with ${counted(running, "running task")}` : formatEnum(NodeState, state),
-    problems: nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => withEffects.get(problem.key) ?? problem),
+    problems: [...own, ...nodeLabelProblems(node)],
     findings: nodeFindings(snapshot, node, nowMs),
     isChanging: state !== NodeState.READY,
     driftScope: state === NodeState.READY ? { nodeId: id } : undefined,

@@ -1,11 +1,13 @@
 /** Finds what is wrong in a cluster. A cause that many objects suffer from is one problem. This module is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
+import { labelsAt } from "../../model/labels/label-faults.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
 import { backupProblems } from "./backup-problems.js";
 import { ingressProblems } from "./ingress-problems.js";
+import { labelProblems, nodeLabelProblems, serviceLabelProblems } from "./label-problems.js";
 import { moveProblems } from "./move-problems.js";
 import { type NodeProblem, type NodeTrouble, nodeDiagnosis, quorumProblems } from "./node-problems.js";
 import type { Problem, Subject } from "./problem.js";
@@ -47,7 +49,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
     const the = { snapshot, service, nowMs };
     const diagnosis = diagnoseService(the);
-    own.push(...routeProblems(the, diagnosis));
+    own.push(...routeProblems(the, diagnosis), ...serviceLabelProblems(service));
     for (const found of diagnosis.problems) {
       const { blames } = found;
       if (blames && (blames.kind === "network" || outages.has(blames.id)))
@@ -65,8 +67,11 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
     ...joinAlike(withEffects.filter(({ hasVictims }) => !hasVictims)),
     ...[...snapshot.networks.values()].flatMap((network) => {
       const hurt = victims.get(network.id);
-      return hurt ? networkProblem({ kind: "network", id: network.id, name: networkName(network) }, hurt) : [];
+      const subject: Subject = { kind: "network", id: network.id, name: networkName(network) };
+      const ofLabels = labelProblems(subject, labelsAt("network", network.spec?.annotations?.labels));
+      return hurt ? [networkProblem(subject, hurt), ...ofLabels] : ofLabels;
     }),
+    ...[...snapshot.nodes.values()].flatMap(nodeLabelProblems),
     ...moveProblems(snapshot, nowMs),
     ...backupProblems(snapshot, nowMs),
     ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),

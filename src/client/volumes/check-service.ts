@@ -4,7 +4,6 @@ import { posix } from "node:path";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { HTTP_HOST_LABEL } from "../../model/http-routes.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
@@ -43,7 +42,7 @@ export async function volumeWarnings(
     imageWarnings(change, options),
     dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return [...ofLeader, ...ofImage, ...ofDocker, ...misplacedLabels(change)];
+  return [...ofLeader, ...ofImage, ...ofDocker];
 }
 
 async function askLeader(
@@ -98,16 +97,4 @@ function targetsOf(spec: ServiceSpec | undefined): readonly string[] {
 
 function plainPath(path: string): string {
   return posix.resolve("/", path);
-}
-
-/** Warns of labels that were given to the containers, where they mean nothing. */
-function misplacedLabels({ spec }: ServiceChange): readonly string[] {
-  const ofContainers = containerOf(spec.task)?.labels ?? {};
-  const ofService = spec.annotations?.labels ?? {};
-  return [...LABELS, HTTP_HOST_LABEL]
-    .filter((label) => Object.hasOwn(ofContainers, label) && !Object.hasOwn(ofService, label))
-    .map(
-      (label) =>
-        `${label} has no effect as a container label: make it a service label (deploy.labels in a Compose file)`,
-    );
 }

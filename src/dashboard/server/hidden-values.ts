@@ -8,7 +8,7 @@ import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js"
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
-import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { stepValues, withoutValues } from "../../model/hidden-values.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
@@ -183,9 +183,9 @@ function viewerAnnotations(annotations: Annotations | undefined): Annotations | 
 
 /** The label with the pre-start steps holds their environment, and a dump command may hold a password. */
 function viewerLabels(labels: Values): Values {
-  const { [PRE_START_LABEL]: steps, [BACKUP_LABELS.dump]: dump } = labels;
+  const { [PRE_START_LABEL]: steps, [BACKUP_LABEL.dump]: dump } = labels;
   const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
-  return dump === undefined ? shown : { ...shown, [BACKUP_LABELS.dump]: HIDDEN };
+  return dump === undefined ? shown : { ...shown, [BACKUP_LABEL.dump]: HIDDEN };
 }
 
 function viewerSteps(text: string): string {

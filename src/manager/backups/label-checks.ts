@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
-  BACKUP_LABELS,
+  BACKUP_LABEL,
   backupLabelsOf,
   hasBackupLabels,
   type Labels,
@@ -43,7 +43,7 @@ export function checkBackupLabels(read: StoreReader, serviceId: string, spec: Se
     !isSameTask(spec.task, stored?.spec?.task) || !isDeepStrictEqual(labelsOf(spec), labelsOf(stored?.spec));
   if (isChanged && dumped.length > Math.max(1, stored ? dumpedVolumes(read, stored).length : 0)) {
     throw invalidArgument(
-      `label ${BACKUP_LABELS.dump}: one dump cannot stand for the volumes ${dumped.join(" and ")}: put the label on the mount of the volume that it dumps`,
+      `label ${BACKUP_LABEL.dump}: one dump cannot stand for the volumes ${dumped.join(" and ")}: put the label on the mount of the volume that it dumps`,
     );
   }
   const labels = labelsOf(spec);
@@ -61,7 +61,7 @@ function labelsOf(spec: ServiceSpec | undefined) {
 function checkValues(labels: Labels, where: string): void {
   try {
     const problem = timetableProblem(parseBackupLabels(labels));
-    if (problem) throw new BackupSettingError(`label ${BACKUP_LABELS[problem.setting]}: ${problem.reason}`);
+    if (problem) throw new BackupSettingError(`label ${BACKUP_LABEL[problem.setting]}: ${problem.reason}`);
   } catch (error) {
     throw error instanceof BackupSettingError ? invalidArgument(where + error.message) : error;
   }
@@ -92,9 +92,9 @@ function checkCoverage(read: StoreReader, service: Service): void {
 /** Lists the volumes of a task that the service's dump stands for. Their files are not backed up. */
 function dumpedVolumes(read: StoreReader, service: Service): readonly string[] {
   const { id, spec } = service;
-  if (spec?.annotations?.labels[BACKUP_LABELS.dump] === undefined) return [];
+  if (spec?.annotations?.labels[BACKUP_LABEL.dump] === undefined) return [];
   const isExempt = ({ labels }: VolumeUse) =>
-    BACKUP_LABELS.dump in labels || BACKUP_LABELS.live in labels || labels[BACKUP_LABELS.schedule] === NO_SCHEDULE;
+    BACKUP_LABEL.dump in labels || BACKUP_LABEL.live in labels || labels[BACKUP_LABEL.schedule] === NO_SCHEDULE;
   const uses = volumeUses(slotUser(id, spec, 1)).filter((use) => !isExempt(use) && !whyNotCovered(use, service, read));
   return [...new Set(uses.map(({ name }) => name))];
 }

@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import {
-  BACKUP_LABELS,
+  BACKUP_LABEL,
   type BackupPolicy,
   backupLabelsOf,
   hasBackupLabels,
@@ -84,8 +84,8 @@ function policyOf(name: string, all: readonly LabelledUse[], read: StoreReader):
   );
   const { labels } = ofServices;
   const dumper =
-    users.find(({ use }) => BACKUP_LABELS.dump in use.labels) ??
-    users.find(({ service }) => service.spec?.annotations?.labels[BACKUP_LABELS.dump] !== undefined);
+    users.find(({ use }) => BACKUP_LABEL.dump in use.labels) ??
+    users.find(({ service }) => service.spec?.annotations?.labels[BACKUP_LABEL.dump] !== undefined);
   const serviceIds = [...new Set(users.map(({ service }) => service.id))];
   const found = { labels, serviceIds, dumpServiceId: dumper?.service.id ?? "" };
   const conflict = ofMounts.conflict ?? ofServices.conflict;

@@ -2,7 +2,7 @@
 import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
-import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { BackupSettingError, repositoryAt } from "../../model/backups/repository.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
@@ -16,7 +16,7 @@ import { BACKUPS, TARGETS } from "./records.js";
  */
 export function targetFor(read: StoreReader, volume: string, asked = ""): BackupTarget {
   const used = BACKUPS.all(read).filter((record) => record.volume === volume && record.last);
-  const labelled = volumePolicies(read).get(volume)?.labels[BACKUP_LABELS.target]?.trim();
+  const labelled = volumePolicies(read).get(volume)?.labels[BACKUP_LABEL.target]?.trim();
   const named = asked || labelled || (used.length === 1 ? used[0]!.target : "");
   const { target, problem } = chosenTarget(read, named);
   if (problem === "") return TARGETS.get(read, target)!;

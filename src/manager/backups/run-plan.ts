@@ -5,7 +5,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { humanDuration, timestampMs, timestampOf } from "../../api/time.js";
-import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import type { StoreReader } from "../../store/tables.js";
 import { createdMs } from "../orchestrator/slot.js";
@@ -103,7 +103,7 @@ export function usersOf({ nodeId, volume }: BackupRun, read: StoreReader): reado
 export function whyNoStop(run: BackupRun, read: StoreReader): string | undefined {
   const users = usersOf(run, read);
   const free = users.find((task) => !followsVolumes(task, [run.volume], read));
-  const otherwise = `set ${BACKUP_LABELS.dump} or ${BACKUP_LABELS.live}`;
+  const otherwise = `set ${BACKUP_LABEL.dump} or ${BACKUP_LABEL.live}`;
   if (free) {
     return `service ${free.serviceAnnotations?.name} uses the volume without being pinned to it, so it cannot be stopped for the backup: ${otherwise}`;
   }

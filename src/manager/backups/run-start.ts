@@ -3,7 +3,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampOf } from "../../api/time.js";
-import { BACKUP_LABELS, DEFAULT_KEEP, parseKeep } from "../../model/backups/labels.js";
+import { BACKUP_LABEL, DEFAULT_KEEP, parseKeep } from "../../model/backups/labels.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { RecordWriter } from "../resource-records.js";
@@ -87,7 +87,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     const name = serviceName(read.get("service", labels.dumpServiceId)!);
     if (task) return { ...run, taskId: task.id };
     return refused(
-      `service ${name} has no running task for the command of ${BACKUP_LABELS.dump}: see "tsctl why ${name}"`,
+      `service ${name} has no running task for the command of ${BACKUP_LABEL.dump}: see "tsctl why ${name}"`,
     );
   }
   if (!stopsTasks(run)) return run;

@@ -1,7 +1,7 @@
 /** Lists what the labels and the targets ask to be backed up. The functions read the store and nothing else. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { BACKUP_LABELS } from "../../model/backups/labels.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
@@ -30,16 +30,16 @@ export function wantedSubjects(read: StoreReader, services?: readonly Service[])
 
 function volumeSubject(volume: string, labels: VolumePolicy, read: StoreReader): WantedSubject {
   const { schedule = "", timeZone = "" } = labels.policy ?? {};
-  const named = labels.labels[BACKUP_LABELS.target]?.trim() ?? "";
+  const named = labels.labels[BACKUP_LABEL.target]?.trim() ?? "";
   const { target, problem: ofTarget } = chosenTarget(read, named);
-  const choice = named === "" && TARGETS.all(read).length > 1 ? ` with the label ${BACKUP_LABELS.target}` : "";
+  const choice = named === "" && TARGETS.all(read).length > 1 ? ` with the label ${BACKUP_LABEL.target}` : "";
   const ofTimes = timetableProblem({ schedule, timeZone });
   const pin = PINS.get(read, volume);
   const holder = read.get("node", pin?.nodeId ?? "");
   const isUndecided = pin?.nodeId === "" && !pin.isReleased && pin.copies.some(({ kind }) => kind === CopyKind.LOCAL);
   const problem =
     labels.problem ||
-    (ofTimes && `label ${BACKUP_LABELS[ofTimes.setting]}: ${ofTimes.reason}`) ||
+    (ofTimes && `label ${BACKUP_LABEL[ofTimes.setting]}: ${ofTimes.reason}`) ||
     (ofTarget && ofTarget + choice) ||
     (holder && backupAgentProblem(holder)) ||
     (isUndecided ? undecidedReason(pin) : "");

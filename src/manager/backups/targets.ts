@@ -6,7 +6,7 @@ import {
   type RemoveTargetRequest,
 } from "../../api/generated/tswarm/v1/backups.js";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
-import { BACKUP_LABELS, parseKeep, TARGET_NAME } from "../../model/backups/labels.js";
+import { BACKUP_LABEL, parseKeep, TARGET_NAME } from "../../model/backups/labels.js";
 import { BackupSettingError, checkLocation, repositoryLocation } from "../../model/backups/repository.js";
 import {
   alreadyExists,
@@ -142,7 +142,7 @@ function placeWarnings(read: StoreReader, { name, repository }: BackupTarget, ba
   if (open.length > 0) {
     const more = open.length > 1 ? ` and ${open.length - 1} more` : "";
     warnings.push(
-      `with ${name} there are several targets, so volume ${open[0]!.volume}${more} cannot be backed up until the label ${BACKUP_LABELS.target} names one`,
+      `with ${name} there are several targets, so volume ${open[0]!.volume}${more} cannot be backed up until the label ${BACKUP_LABEL.target} names one`,
     );
   }
   return warnings;

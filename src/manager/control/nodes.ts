@@ -14,6 +14,7 @@ import {
   type NodeSpec,
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { labelsAt } from "../../model/labels/label-faults.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
@@ -22,6 +23,7 @@ import { hasEnded, statusAt } from "../task-life.js";
 import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
+import { checkLabels } from "./validation/service-labels.js";
 
 export function nodeMethods(context: ControlContext): Methods {
   return {
@@ -67,6 +69,7 @@ async function updateNode(
     const node = tx.get("node", nodeId);
     if (!node) throw notFound(`node ${nodeId} not found`);
     checkNodeSpec(spec);
+    checkLabels(labelsAt("node", spec.annotations?.labels), labelsAt("node", node.spec?.annotations?.labels));
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
       checkDemotion(context, nodeId, tx);
     }

@@ -27,7 +27,7 @@ export function checkScheduleLabels(spec: ServiceSpec, stored: ServiceSpec | und
   const isNewExpression = changed.includes(SCHEDULE_LABEL);
   if (isNewExpression && !isJob(spec)) throw invalidArgument(ONLY_JOBS);
   // With a bad label that an earlier release has stored, the job would have no schedule, and would run at once.
-  const problem = scheduleLabelProblem(labels, isNewExpression ? {} : before);
+  const problem = isNewExpression ? scheduleLabelProblem(labels) : undefined;
   if (problem !== undefined) throw invalidArgument(problem);
   if (!hasSchedule(spec) && labels[CRONJOB_SCHEDULE_LABEL] === undefined) {
     throw invalidArgument(`label ${changed[0]} has no effect without a schedule: add the label ${SCHEDULE_LABEL}`);

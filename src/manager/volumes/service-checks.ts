@@ -2,16 +2,8 @@
 
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  AT_MOST_ONE_LABEL,
-  atMostOneSetting,
-  namesVolumes,
-  PER_NODE,
-  PINNED,
-  VOLUME_SCOPE_LABEL,
-} from "../../model/volume-use.js";
-import { readWorkload } from "../../model/workload.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
+import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { backupWarnings, checkBackupLabels } from "../backups/label-checks.js";
 import { checkManagers } from "../manager-support.js";
@@ -44,7 +36,6 @@ export class ServiceChecks {
   refuse(serviceId: string, spec: ServiceSpec): Promise<void> | undefined {
     const store = this.#store;
     const stored = store.view((read) => read.get("service", serviceId));
-    checkLabels(spec, stored?.spec);
     store.view((read) => checkBackupLabels(read, serviceId, spec, this.#selfId));
     if (atMostOneSetting(spec) === true && atMostOneSetting(stored?.spec) !== true) {
       store.view((read) => checkManagers(read, this.#selfId, "volume-pins", `the label ${AT_MOST_ONE_LABEL}=true`));
@@ -78,22 +69,4 @@ export class ServiceChecks {
 
 function proposed(stored: Service | undefined, spec: ServiceSpec): Service {
   return { ...(stored ?? Service.fromPartial({ id: PLANNED_ID })), spec, specVersion: undefined };
-}
-
-function checkLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  const check = (
-    label: string,
-    values: readonly string[],
-    read: (spec: ServiceSpec | undefined) => readonly string[],
-  ) => {
-    const wrong = read(spec).find((text) => !values.includes(text) && !read(stored).includes(text));
-    if (wrong !== undefined)
-      throw invalidArgument(`label ${label}: ${JSON.stringify(wrong)} is not ${values.join(" or ")}`);
-  };
-  const ofService = (one: ServiceSpec | undefined) => one?.annotations?.labels ?? {};
-  check(AT_MOST_ONE_LABEL, ["true", "false"], (one) => [ofService(one)[AT_MOST_ONE_LABEL] ?? []].flat());
-  check(VOLUME_SCOPE_LABEL, [PINNED, PER_NODE], (one) => {
-    const ofVolumes = readWorkload(one?.task).settings.mounts.map(({ volumeOptions }) => volumeOptions?.labels ?? {});
-    return [ofService(one), ...ofVolumes].flatMap((labels) => labels[VOLUME_SCOPE_LABEL] ?? []);
-  });
 }

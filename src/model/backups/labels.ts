@@ -1,23 +1,21 @@
 /** The labels that say how a volume is backed up. They are on a service, for all of its volumes, or on a volume in its mount. The module is pure. */
+
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Retention } from "../../api/generated/tswarm/v1/restic.js";
+import { type Label, serviceLabel } from "../labels/label.js";
+import { labelFaults, labelsAt } from "../labels/label-faults.js";
 import { PRE_START_OF_LABEL } from "../pre-start.js";
 import { readWorkload } from "../workload.js";
 import { BackupSettingError } from "./setting-error.js";
 
 const PREFIX = "tswarm.backup";
 
-export const BACKUP_LABELS = {
-  /** A cron expression, or {@link NO_SCHEDULE}. */
+export const BACKUP_LABEL = {
   schedule: `${PREFIX}.schedule`,
   timeZone: `${PREFIX}.time-zone`,
-  /** The name of a target. It may be left out while there is only one. */
   target: `${PREFIX}.target`,
-  /** See {@link parseKeep}. */
   keep: `${PREFIX}.keep`,
-  /** A shell line, or a JSON list of words. It runs in a task, and its output is backed up instead of the files. */
   dump: `${PREFIX}.dump`,
-  /** With "true", the files are read while they are in use. */
   live: `${PREFIX}.live`,
 } as const;
 
@@ -27,6 +25,15 @@ export const DEFAULT_KEEP = "last=10,daily=7,weekly=4,monthly=12";
 export const TARGET_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/;
 /** Each run records its command. A longer one belongs in a script. */
 const MAX_DUMP_LENGTH = 4096;
+
+export const BACKUP_LABELS: readonly Label[] = [
+  serviceLabel(BACKUP_LABEL.schedule, "when volumes are backed up", `a cron expression, or ${NO_SCHEDULE}`),
+  serviceLabel(BACKUP_LABEL.timeZone, "the time zone of that schedule; by default UTC", "a name such as Europe/Berlin"),
+  serviceLabel(BACKUP_LABEL.target, "where backups go, if there are several targets", "the name of a target"),
+  serviceLabel(BACKUP_LABEL.keep, `which backups stay; by default ${DEFAULT_KEEP}`, "such rules, or all"),
+  serviceLabel(BACKUP_LABEL.dump, "its output is backed up instead of files", "a shell line, or a JSON list of words"),
+  serviceLabel(BACKUP_LABEL.live, "reads the files while they are in use", "true or false"),
+].map((label) => ({ ...label, places: ["service", "mount"], reserves: /^tswarm\.backup/ }));
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -76,19 +83,15 @@ export function usesBackupLabels(spec: ServiceSpec | undefined): boolean {
 
 /** Returns the labels that hold for a volume. A dump and a live copy are two answers to one question, so either replaces both. */
 export function overridden(ofService: Labels, ofMount: Labels): Labels {
-  const { [BACKUP_LABELS.dump]: _dump, [BACKUP_LABELS.live]: _live, ...others } = ofService;
-  const hasOwnMethod = BACKUP_LABELS.dump in ofMount || BACKUP_LABELS.live in ofMount;
+  const { [BACKUP_LABEL.dump]: _dump, [BACKUP_LABEL.live]: _live, ...others } = ofService;
+  const hasOwnMethod = BACKUP_LABEL.dump in ofMount || BACKUP_LABEL.live in ofMount;
   return { ...(hasOwnMethod ? others : ofService), ...ofMount };
 }
 
 /** @param labels only those of backups @throws BackupSettingError */
 export function parseBackupLabels(labels: Labels): BackupPolicy {
-  const known: readonly string[] = Object.values(BACKUP_LABELS);
-  const unknown = Object.keys(labels).find((key) => !known.includes(key));
-  if (unknown !== undefined) {
-    const names = known.map((key) => key.slice(PREFIX.length)).join(", ");
-    throw new BackupSettingError(`label ${unknown} is unknown: use ${PREFIX} with one of ${names}`);
-  }
+  const [unknown] = labelFaults(labelsAt("service", labels), [], BACKUP_LABELS);
+  if (unknown) throw new BackupSettingError(unknown.text);
   const read = <T>(key: string, parse: (text: string) => T): T | undefined => {
     const text = labels[key]?.trim();
     try {
@@ -99,16 +102,16 @@ export function parseBackupLabels(labels: Labels): BackupPolicy {
     }
   };
   const policy = {
-    schedule: read(BACKUP_LABELS.schedule, (text) => (text === NO_SCHEDULE ? "" : text)) ?? "",
-    timeZone: read(BACKUP_LABELS.timeZone, String) ?? "",
-    target: read(BACKUP_LABELS.target, parseTarget) ?? "",
-    retention: BACKUP_LABELS.keep in labels ? read(BACKUP_LABELS.keep, parseKeep) : parseKeep(DEFAULT_KEEP),
-    dump: read(BACKUP_LABELS.dump, parseDump),
-    isLive: read(BACKUP_LABELS.live, parseSwitch) ?? false,
+    schedule: read(BACKUP_LABEL.schedule, (text) => (text === NO_SCHEDULE ? "" : text)) ?? "",
+    timeZone: read(BACKUP_LABEL.timeZone, String) ?? "",
+    target: read(BACKUP_LABEL.target, parseTarget) ?? "",
+    retention: BACKUP_LABEL.keep in labels ? read(BACKUP_LABEL.keep, parseKeep) : parseKeep(DEFAULT_KEEP),
+    dump: read(BACKUP_LABEL.dump, parseDump),
+    isLive: read(BACKUP_LABEL.live, parseSwitch) ?? false,
   };
   if (policy.dump && policy.isLive) {
     throw new BackupSettingError(
-      `the labels ${BACKUP_LABELS.dump} and ${BACKUP_LABELS.live} exclude each other: remove one`,
+      `the labels ${BACKUP_LABEL.dump} and ${BACKUP_LABEL.live} exclude each other: remove one`,
     );
   }
   return policy;

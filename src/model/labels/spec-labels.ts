@@ -4,15 +4,9 @@
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 
-/** The value "true" gives a container all capabilities and devices of the host, as `docker run --privileged` does. */
 export const PRIVILEGED_LABEL = "com.tswarm.privileged";
-/** The devices of the host that a container gets, separated by commas: `/dev/fuse`, `/dev/sda:/dev/xvda:r`. */
 export const DEVICES_LABEL = "com.tswarm.devices";
-/** The GPUs that a container gets: `all`, a number, or `device=` and ids separated by commas, as `docker run --gpus` has them. */
 export const GPUS_LABEL = "com.tswarm.gpus";
-/**
- * When a node pulls the image: `always`, `missing` or `never`. Without this label it does so when it has no image of that name or digest.
- */
 export const PULL_LABEL = "com.tswarm.pull";
 
 /**
@@ -35,11 +29,8 @@ export type Privilege = "privileged" | "devices" | "gpus";
 /** The plugin of that type of a node that allows devices, and whose engine finds them by their names in the Container Device Interface. */
 export const CDI_DEVICES = "cdi-devices";
 
-/** A label of services: how long an update may go without progress. */
 export const PROGRESS_DEADLINE_LABEL = "tswarm.update.progress-deadline";
-/** A label of services and of the cluster: `spread` or `binpack`. */
 export const STRATEGY_LABEL = "tswarm.placement.strategy";
-/** A label of services: with the value "auto", a service is rebalanced whenever nodes are added. */
 export const REBALANCE_LABEL = "tswarm.rebalance";
 
 /** The service label that records platforms chosen by the user, which are not replaced by those of a new image. */

@@ -3,18 +3,12 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { isJob } from "../service-spec.js";
 
-/** A cron expression. */
 export const SCHEDULE_LABEL = "tswarm.schedule";
 export const TIME_ZONE_LABEL = "tswarm.schedule.time-zone";
-/** What happens when a time comes while a run is under way. */
 export const OVERLAP_LABEL = "tswarm.schedule.overlap";
-/** How many runs the overlap "allow" lets be under way at once. */
 export const MAX_RUNS_LABEL = "tswarm.schedule.max-runs";
-/** How late a run may start. Without the label there is no limit. */
 export const DEADLINE_LABEL = "tswarm.schedule.deadline";
-/** `true` or `false`. */
 export const PAUSED_LABEL = "tswarm.schedule.paused";
-/** How many runs that have ended are kept with their tasks and logs. */
 export const KEEP_LABEL = "tswarm.schedule.keep";
 
 export const OVERLAPS = ["skip", "replace", "allow"] as const;

@@ -1,4 +1,7 @@
 /** Reads the schedule of a job from its labels. The module is pure. */
+
+import { type Label, oneOf, serviceLabel } from "../labels/label.js";
+import { labelFaults, labelsAt } from "../labels/label-faults.js";
 import { readDuration } from "../text/duration.js";
 import { type Cron, CronError, checkTimeZone, parseCron } from "./cron.js";
 import {
@@ -31,34 +34,31 @@ export interface Schedule {
 
 /** The runs of a job are one record, which is written whenever one begins or ends. */
 const MAX_COUNT = 100;
+const COUNT = { form: `a number from 1 to ${MAX_COUNT}`, parse: isCount };
 
-/** Each rule returns what is wrong with a value. */
-const RULES: Readonly<Record<string, (text: string) => string | undefined>> = {
-  [SCHEDULE_LABEL]: (text) => cronProblem(() => parseCron(text)),
-  [TIME_ZONE_LABEL]: (text) => cronProblem(() => checkTimeZone(text)),
-  [OVERLAP_LABEL]: expecting("skip, replace or allow", (text) => OVERLAPS.includes(text as Overlap)),
-  [MAX_RUNS_LABEL]: expecting(`a number from 1 to ${MAX_COUNT}`, isCount),
-  [DEADLINE_LABEL]: expecting("a duration of at least 1s, such as 90s or 1h30m", (text) => deadlineMs(text) >= 1000),
-  [PAUSED_LABEL]: expecting("true or false", (text) => text === "true" || text === "false"),
-  [KEEP_LABEL]: expecting(`a number from 1 to ${MAX_COUNT}`, isCount),
-};
+export const SCHEDULE_LABELS: readonly Label[] = [
+  serviceLabel(SCHEDULE_LABEL, "when a job runs", {
+    form: "a cron expression",
+    parse: (text) => cronProblem(() => parseCron(text)) ?? true,
+  }),
+  serviceLabel(TIME_ZONE_LABEL, "the time zone of that schedule; by default UTC", {
+    form: "a name such as Europe/Berlin",
+    parse: (text) => cronProblem(() => checkTimeZone(text)) ?? true,
+  }),
+  serviceLabel(OVERLAP_LABEL, `what a time does during a run; by default ${DEFAULT_OVERLAP}`, oneOf(...OVERLAPS)),
+  serviceLabel(MAX_RUNS_LABEL, `how many runs may overlap with allow; by default ${DEFAULT_MAX_RUNS}`, COUNT),
+  serviceLabel(DEADLINE_LABEL, "how late a run may start; by default there is no limit", {
+    form: "a duration of at least 1s, such as 90s or 1h30m",
+    parse: (text) => deadlineMs(text) >= 1000,
+  }),
+  serviceLabel(PAUSED_LABEL, "pauses the schedule", oneOf("true", "false")),
+  serviceLabel(KEEP_LABEL, `how many ended runs keep their tasks and logs; by default ${DEFAULT_KEEP}`, COUNT),
+].map((label) => ({ ...label, reserves: /^tswarm\.schedule\./ }));
 
-/**
- * Says what is wrong with the first bad label of a schedule; undefined when all are good.
- * @param stored labels that are not looked at where they have the same value
- */
-export function scheduleLabelProblem(labels: Labels, stored: Labels = {}): string | undefined {
-  for (const [name, text] of Object.entries(labels)) {
-    if (!isScheduleLabel(name) || text === stored[name]) continue;
-    const rule = RULES[name];
-    if (!rule) {
-      const known = Object.keys(RULES).map((one) => one.slice(SCHEDULE_LABEL.length));
-      return `label ${name} is unknown: ${SCHEDULE_LABEL} can be followed by ${known.slice(1).join(", ")}`;
-    }
-    const problem = rule(text);
-    if (problem !== undefined) return `label ${name}: ${problem}`;
-  }
-  return undefined;
+/** Says what is wrong with the first bad label of a schedule; undefined when all are good. */
+export function scheduleLabelProblem(labels: Labels): string | undefined {
+  const own = labelsAt("service", labels).filter(([, name]) => isScheduleLabel(name));
+  return labelFaults(own, [], SCHEDULE_LABELS)[0]?.text;
 }
 
 /** @param labels with an expression, and without a {@link scheduleLabelProblem} */
@@ -83,10 +83,6 @@ export function cronProblem(parse: () => unknown): string | undefined {
     if (error instanceof CronError) return error.message;
     throw error;
   }
-}
-
-function expecting(expected: string, isGood: (text: string) => boolean): (text: string) => string | undefined {
-  return (text) => (isGood(text) ? undefined : `${JSON.stringify(text)} is not ${expected}`);
 }
 
 function isCount(text: string): boolean {

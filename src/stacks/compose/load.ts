@@ -1,4 +1,5 @@
 /** Turns Compose files into a stack, in the terms of the cluster. */
+import { labelWarnings } from "../../model/labels/label-faults.js";
 import type { Stack, StackService } from "../stack.js";
 import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
@@ -52,12 +53,18 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     .map(([key, service]) => readService(key, service, context));
   if (services.length === 0)
     throw new StackFileError(`${first}: no services are defined: add at least one under services:`);
+  const ordered = withKnownDependencies(services, notes);
+  const own = { network: networks.readUsed(), secret: secrets.readAll(reader), config: configs.readAll(reader) };
+  for (const kind of ["network", "secret", "config"] as const) {
+    for (const { annotations: one } of own[kind])
+      for (const text of labelWarnings(kind, one?.labels)) notes.warn(`${kind} ${one?.name}: ${text}`);
+  }
   return {
     name,
-    services: withKnownDependencies(services, notes),
-    networks: networks.readUsed(),
-    secrets: secrets.readAll(reader),
-    configs: configs.readAll(reader),
+    services: ordered,
+    networks: own.network,
+    secrets: own.secret,
+    configs: own.config,
     external: {
       networks: [...networks.external],
       secrets: [...secrets.external],

@@ -1,9 +1,11 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
+import { labelWarnings } from "../../../model/labels/label-faults.js";
 import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { ApiError } from "../../route.js";
 import { toApiError } from "../api-errors.js";
@@ -27,7 +29,8 @@ export const networkHandlers: Handlers = {
     const connection = cluster.manager();
     try {
       const { network } = await connection.call(ControlService.createNetwork, { spec });
-      return { status: 201, body: { Id: network?.id ?? "", Warning: "" } };
+      const warnings = labelWarnings("network", spec.annotations?.labels);
+      return { status: 201, body: { Id: network?.id ?? "", Warning: warnings.join("; ") } };
     } catch (error) {
       // Docker's daemon looks at the name before all else.
       if (error instanceof RpcError && (await listNetworks(connection, { names: [name] })).length > 0) {

@@ -94,8 +94,12 @@ export function checkPortConflicts(serviceId: string, endpoint: EndpointSpec | u
   }
 }
 
-/** With this label, a service may publish a port on which the hosts' sshd listens. */
-const SSH_PORT_TAKEN_LABEL = "tswarm.takes-ssh-port";
+export const SSH_PORT_TAKEN_LABEL = "tswarm.takes-ssh-port";
+
+/** Reads that label. Earlier releases took any value for yes, so the usual spellings remain. */
+export function parseSwitch(text: string): boolean | undefined {
+  return /^(?:yes|true|on|1)$/i.test(text) || (/^(?:no|false|off|0)$/i.test(text) ? false : undefined);
+}
 
 /**
  * Refuses to publish the port of sshd in ingress mode, because such a port is taken over on every node, and nobody could log in any more.
@@ -107,7 +111,7 @@ export function checkRemoteLogin(
   known: ServiceSpec | undefined,
   read: StoreReader,
 ): void {
-  if (annotations?.labels[SSH_PORT_TAKEN_LABEL] !== undefined) return;
+  if (parseSwitch(annotations?.labels[SSH_PORT_TAKEN_LABEL] ?? "no") !== false) return;
   const isIngressTcp = (port: PortConfig) => port.protocol === Protocol.TCP && port.publishMode === PublishMode.INGRESS;
   const before = new Set((known?.endpoint?.ports ?? []).filter(isIngressTcp).map(portKey));
   const added = (endpoint?.ports ?? []).filter((port) => isIngressTcp(port) && !before.has(portKey(port)));

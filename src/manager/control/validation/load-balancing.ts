@@ -9,14 +9,12 @@ import {
   type Algorithm,
   algorithmOf,
   algorithmRemedy,
-  DRIVER_LABEL,
   driverChoiceOf,
   hasAlgorithm,
   namesByText,
   needsIpvs,
-  parseDriverChoice,
 } from "../../../model/load-balancing.js";
-import { failedPrecondition, invalidArgument } from "../../../rpc/status-error.js";
+import { failedPrecondition } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { checkManagers } from "../../manager-support.js";
 import { hostnameOf } from "../../volumes/records.js";
@@ -25,7 +23,7 @@ import { serviceName } from "../../volumes/task-demand.js";
 /**
  * Validates the cluster's choice of a driver. Whether a node's kernel has the driver shows only when the node tries it.
  * @param selfId this manager's node
- * @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION)
+ * @throws StatusError (FAILED_PRECONDITION)
  */
 export function checkDriverChoice(
   read: StoreReader,
@@ -33,10 +31,6 @@ export function checkDriverChoice(
   before: ClusterSpec | undefined,
   selfId = "",
 ): void {
-  const text = spec.annotations?.labels[DRIVER_LABEL];
-  if (text !== undefined && text !== before?.annotations?.labels[DRIVER_LABEL] && !parseDriverChoice(text)) {
-    throw invalidArgument(`label ${DRIVER_LABEL}: ${JSON.stringify(text)} is not ipvs, nftables or auto`);
-  }
   const choice = driverChoiceOf(spec);
   if (choice === driverChoiceOf(before)) return;
   if (choice !== "auto") checkManagers(read, selfId, "load-balancing", "choosing the load balancer");

@@ -1,4 +1,5 @@
 /** This module checks what a network may ask for. */
+
 import type { Network } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -17,6 +18,7 @@ import {
   parseRange,
   rangeAround,
 } from "../../../model/address.js";
+import { labelsAt } from "../../../model/labels/label-faults.js";
 import { encryptionOf, encryptionProblem } from "../../../model/network-encryption.js";
 import { leastMtuOfIpv6, MTU_OPTION } from "../../../model/network-mtu.js";
 import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
@@ -24,6 +26,7 @@ import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } 
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";
 import { checkName } from "./name.js";
+import { checkLabels } from "./service-labels.js";
 
 /** The MTU ranges from the datagram size that every IPv4 host must accept to the largest IPv4 packet (RFC 791). */
 const MIN_MTU = 576;
@@ -40,6 +43,7 @@ const PREFIX_LENGTHS = { 4: [8, 30], 6: [32, 126] } as const;
  */
 export function checkNetworkSpec(spec: NetworkSpec): void {
   checkName(spec.annotations);
+  checkLabels(labelsAt("network", spec.annotations?.labels), []);
   if (spec.annotations?.labels[PREDEFINED_LABEL] !== undefined) {
     throw permissionDenied(
       `label ${PREDEFINED_LABEL} is for internally created predefined networks and cannot be applied by users`,

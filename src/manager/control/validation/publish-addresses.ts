@@ -5,13 +5,9 @@ import { predefinedNetwork } from "../../../model/node-local-networks.js";
 import { PUBLISH_LABEL, restrictionOf, restrictsPorts } from "../../../model/publish-label.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import { isSameEndpoint } from "../../../model/task-meaning.js";
-import { containerOf } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../../store/tables.js";
 import { checkManagers } from "../../manager-support.js";
-
-/** Matches the label and its misspellings, which would otherwise leave a port open without a word. */
-const MEANT_TO_RESTRICT = /^(?:com\.)?tswarm[._-]publish/i;
 
 /**
  * Validates the label against the service's ports and networks, and against the cluster's managers.
@@ -21,7 +17,6 @@ const MEANT_TO_RESTRICT = /^(?:com\.)?tswarm[._-]publish/i;
  */
 export function checkPublishAddresses(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
   const stored = read.get("service", serviceId)?.spec;
-  checkLabelNames(spec, stored);
   const label = spec.annotations?.labels[PUBLISH_LABEL];
   if (label === undefined) return;
   const isKnown =
@@ -36,19 +31,6 @@ export function checkPublishAddresses(read: StoreReader, serviceId: string, spec
     );
   }
   if (!isKnown) checkManagers(read, selfId, "publish-address", "publishing a port on one address");
-}
-
-/** Refuses a new label that has a wrong name or is in the wrong place. @throws StatusError (INVALID_ARGUMENT) */
-function checkLabelNames(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  const added = (labels: object = {}, known: object = {}) =>
-    Object.keys(labels).filter((name) => MEANT_TO_RESTRICT.test(name) && !(name in known));
-  const unknown = added(spec.annotations?.labels, stored?.annotations?.labels).find((name) => name !== PUBLISH_LABEL);
-  if (unknown !== undefined) throw invalidArgument(`label ${unknown} is unknown: did you mean ${PUBLISH_LABEL}?`);
-  const [misplaced] = added(containerOf(spec.task)?.labels, containerOf(stored?.task)?.labels);
-  if (misplaced === undefined) return;
-  throw invalidArgument(
-    `label ${misplaced} has no effect on a container: set ${PUBLISH_LABEL} on the service, in Compose under deploy: labels:`,
-  );
 }
 
 /** Returns the networks of a service on which the engine, or the program itself, opens the ports. */

@@ -1,18 +1,22 @@
 /** This module checks what a service may ask for. Texts are SwarmKit's where its clients show them. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { GenericResource, Resources } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { ConstraintError, parseConstraints } from "../../../model/constraint.js";
+import type { Label } from "../../../model/labels/label.js";
+import { labelsOfService } from "../../../model/labels/label-faults.js";
 import { asWritten } from "../../../model/service-images.js";
 import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
+import { LABELS } from "../../labels.js";
 import { withoutPull } from "../../orchestrator/dirty.js";
 import { checkScheduleLabels } from "../../schedules/schedule-checks.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";
 import { checkRuntime } from "./runtime-spec.js";
-import { checkHttpLabels, checkServiceLabels } from "./service-labels.js";
+import { checkHttpLabels, checkLabels } from "./service-labels.js";
 import { checkServiceTemplates } from "./templates.js";
 
 /** The smallest CPU and memory amounts are SwarmKit's: a thousandth of a CPU, and 4 MiB. */
@@ -26,9 +30,14 @@ const MAX_REPLICAS = 1_000_000;
  * @param stored the specification that the service has now, if it exists
  * @throws StatusError: INVALID_ARGUMENT, or UNIMPLEMENTED for what this version cannot run
  */
-export function checkServiceSpec(spec: ServiceSpec, clusterPorts: readonly ClusterPort[], stored?: ServiceSpec): void {
+export function checkServiceSpec(
+  spec: ServiceSpec,
+  clusterPorts: readonly ClusterPort[],
+  stored?: ServiceSpec,
+  labels: readonly Label[] = LABELS,
+): void {
   checkName(spec.annotations);
-  checkServiceLabels(spec.annotations?.labels, stored?.annotations?.labels);
+  checkLabels(labelsOfService(spec), labelsOfService(stored), labels);
   checkHttpLabels(spec, stored);
   checkScheduleLabels(spec, stored);
   checkMode(spec);

@@ -1,0 +1,27 @@
+/** Finds the labels of tswarm that have no effect, because they are unknown or misplaced. This module is pure. */
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { labelFaults, labelsAt, labelsOfService, type PlacedLabel } from "../../model/labels/label-faults.js";
+import type { Problem, Subject } from "./problem.js";
+import { MAX_ALIKE, nodeSubject, serviceSubject, tsctl } from "./wording.js";
+
+/** The command only shows the labels: one that corrects them would need their values, which may be private. */
+export function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readonly Problem[] {
+  const causes = [...new Set(labelFaults(labels).map(({ text }) => text))];
+  return causes.slice(0, MAX_ALIKE).map((cause, at) => ({
+    key: `labels/${subject.id}/${at}`,
+    severity: "warning",
+    subject,
+    summary: "one of its labels is ignored",
+    cause,
+    command: tsctl(`${subject.kind} inspect`, subject.name),
+    sinceMs: undefined,
+  }));
+}
+
+export function serviceLabelProblems(service: Service): readonly Problem[] {
+  return labelProblems(serviceSubject(service), labelsOfService(service.spec));
+}
+
+export function nodeLabelProblems(node: Node): readonly Problem[] {
+  return labelProblems(nodeSubject(node), labelsAt("node", node.spec?.annotations?.labels));
+}

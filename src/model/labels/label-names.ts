@@ -1,0 +1,32 @@
+// Generated from the registry of labels by "npm run docs". Do not edit.
+import type { Label } from "./label.js";
+
+const named = (rest: Omit<Label, "name">, names: string): Label[] =>
+  names.split(/\s+/).map((name) => ({ name, ...rest }));
+
+// biome-ignore format: generated
+export const LABEL_NAMES: readonly Label[] = [
+  ...named({ places: ["service"] }, `tswarm.update.progress-deadline tswarm.rebalance tswarm.drain-timeout
+    tswarm.dns.starting-tasks tswarm.takes-ssh-port tswarm.load-balancer.algorithm tswarm.at-most-one
+    tswarm.pre-start`),
+  ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
+  ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.pull`),
+  ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
+    com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.docker-socket-default`),
+  ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token.`),
+  ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
+  ...named({ places: ["cluster"] }, `tswarm.load-balancer`),
+  ...named({ places: ["service"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-]publish/i },
+    `tswarm.publish-on`),
+  ...named({ places: ["service"], reserves: /^tswarm\.http\./ }, `tswarm.http.host tswarm.http.port tswarm.http.path
+    tswarm.http.protocol tswarm.http.weight tswarm.http.certificate`),
+  ...named({ places: ["service", "mount", "volume"] }, `tswarm.volume.scope`),
+  ...named({ places: ["service", "mount"], reserves: /^tswarm\.backup/ }, `tswarm.backup.schedule
+    tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.live`),
+  ...named({ places: ["service"], reserves: /^tswarm\.schedule\./ }, `tswarm.schedule tswarm.schedule.time-zone
+    tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
+    tswarm.schedule.keep`),
+  ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids`),
+  ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
+    `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),
+];
