@@ -108,7 +108,7 @@ test("an image's VOLUME that no mount covers is warned of when the image is new,
   t.deepEqual(await warnings("update -d db --mount-rm /var/lib/db"), []);
   t.deepEqual(await warnings("update -d db --mount-rm /var/lib/db/data"), ["/var/lib/db/data, which no mount covers"]);
   const misplaced = await run(t, {}, "update", "-d", "db", "--container-label-add", "tswarm.at-most-one=true");
-  t.regex(misplaced.stderr, /tswarm.at-most-one has no effect as a container label/);
+  t.regex(misplaced.stderr, /tswarm.at-most-one has no effect on a container/);
 });
 
 test("an unreachable registry causes Docker's warning", async (t) => {

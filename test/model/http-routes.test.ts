@@ -80,8 +80,8 @@ test("labels that are missing, unknown or do not fit together are named", (t) =>
   const cases = [
     [{ port: undefined }, /^label tswarm.http.port is missing: /],
     [{ host: undefined }, /^label tswarm.http.host is missing: /],
-    [{ hosts: "a.com" }, /^label "tswarm.http.hosts" is unknown: tswarm.http.\* has host, port, path, /],
-    [{ ["x".repeat(1e6)]: "" }, /^label ".{80}" is unknown/],
+    [{ hosts: "a.com" }, /^label tswarm.http.hosts is unknown: did you mean tswarm.http.host\?$/],
+    [{ ["x".repeat(1e6)]: "" }, /^label .{80} is unknown/],
     [{ host: "*.example.com" }, /cannot prove the wildcard \*.example.com by HTTP: set .* to secret:NAME or private$/],
   ] as const;
   for (const [values, message] of cases) t.throws(() => parseHttpRouting(labels(values)), { message });

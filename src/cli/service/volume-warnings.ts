@@ -15,11 +15,12 @@ export async function warnOfVolumes(
   change: ServiceChange,
 ): Promise<readonly string[]> {
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = (await Promise.all(found)).flat();
-  const own = specWarnings(change.current?.spec, change.spec);
-  // What is going to be refused is said once, as the error.
-  const refusals = own.length > 0 ? (await tryChange(connection, change)).refusals : [];
-  warnings.push(...own.filter((text) => !refusals.some(({ reason }) => reason === text)));
+  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec)];
+  // A label that is going to be refused is named once, as the error.
+  const [refusal] = warnings.some((text) => text.startsWith("label "))
+    ? (await tryChange(connection, change)).refusals
+    : [];
+  if (refusal && warnings.includes(refusal.reason)) throw new ClientError(refusal.reason);
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

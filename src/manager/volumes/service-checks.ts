@@ -2,10 +2,12 @@
 
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
+import { labelsOfService } from "../../model/labels/label-faults.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, namesVolumes, VOLUME_LABELS } from "../../model/volume-use.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import { backupWarnings, checkBackupLabels } from "../backups/label-checks.js";
+import { checkLabels } from "../control/validation/service-labels.js";
 import { checkManagers } from "../manager-support.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { serviceWarnings } from "./service-warnings.js";
@@ -56,6 +58,7 @@ export class ServiceChecks {
     const store = this.#store;
     const stored = store.view((read) => read.get("service", serviceId));
     if (serviceId !== "" && !stored) throw notFound(`service ${serviceId} not found`);
+    checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), VOLUME_LABELS);
     await this.refuse(serviceId, spec);
     const service = proposed(stored, spec);
     const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));

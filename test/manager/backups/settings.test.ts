@@ -118,7 +118,7 @@ test("labels are read", (t) => {
 test("bad labels are refused by name", (t) => {
   const cases = [
     [{ "": "true" }, /^label tswarm.backup is unknown/],
-    [{ ".timezone": "UTC" }, /^label tswarm.backup.timezone is unknown: use .*\.time-zone/],
+    [{ ".timezone": "UTC" }, /^label tswarm.backup.timezone is unknown: did you mean .*\.time-zone/],
     [{ ".schedule": " " }, /schedule: the value is empty$/],
     [{ ".target": "s3:host/bucket" }, /target: the value is not the name of a target/],
     [{ ".keep": "daily=0" }, /keep: "daily=0" is not/],

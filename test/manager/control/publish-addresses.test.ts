@@ -1,4 +1,5 @@
 /** Tests when the managers refuse a restriction of published ports. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -10,6 +11,7 @@ import {
 import { CheckChangesRequest } from "../../../src/api/generated/tswarm/v1/planner.js";
 import { specForDockerLeader } from "../../../src/manager/control/docker-leader.js";
 import { checkChanges } from "../../../src/manager/control/dry-run.js";
+import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
 import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
@@ -45,7 +47,8 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
   const { store } = cluster.manager;
   for (const [spec, text] of refused) {
     await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
-    t.throws(() => store.view((read) => specForDockerLeader(read, "", spec)), { message: text });
+    const underDocker = () => [checkServiceSpec(spec, []), store.view((read) => specForDockerLeader(read, "", spec))];
+    t.throws(underDocker, { message: text });
     const deployment = CheckChangesRequest.fromPartial({ services: [{ id: "new", spec }] });
     const { refusals } = store.view((read) => checkChanges(deployment, read, { clusterPorts: [] }));
     t.regex(refusals.map(({ reason }) => reason).join(), text);

@@ -27,7 +27,7 @@ test("bad labels are refused by name, unless they are stored already", (t) => {
     ],
     [jobSpec(EVERY_10S, replicated(1)), /only jobs can have a schedule/],
     [jobSpec({ "tswarm.schedule.paused": "true" }), /^label tswarm.schedule.paused has no effect without a schedule/],
-    [option("timezone", "UTC"), /^label tswarm.schedule.timezone is unknown: .* \.time-zone, /],
+    [option("timezone", "UTC"), /^label tswarm.schedule.timezone is unknown: did you mean .*\.time-zone/],
     [option("time-zone", "Mars"), /"Mars" is not a time zone/],
     [option("overlap", "forbid"), /"forbid" is not skip, replace or allow/],
     [option("max-runs", "2"), /has no effect without the label tswarm.schedule.overlap=allow/],
