@@ -16,8 +16,9 @@ import { failedPrecondition } from "../rpc/status-error.js";
 import type { StoreReader } from "../store/tables.js";
 import { TARGETS } from "./backups/records.js";
 import { ingressSettings } from "./ingress/settings.js";
+import { hostnameOf } from "./names.js";
 import { isUnderWay } from "./volumes/move-steps.js";
-import { hostnameOf, MOVES } from "./volumes/records.js";
+import { MOVES } from "./volumes/records.js";
 
 /** Whether a node is Docker's and is a manager, or is about to be one. */
 export function isDockerManager({ role, spec, description }: Node): boolean {

@@ -21,10 +21,10 @@ import type { StoreReader } from "../store/tables.js";
 import { TARGETS } from "./backups/records.js";
 import { checkDockerManager, checkNoDockerManager } from "./docker-support.js";
 import { ingressSettings } from "./ingress/settings.js";
+import { hostnameOf, serviceName } from "./names.js";
 import { isDrained } from "./task-life.js";
 import { isUnderWay } from "./volumes/move-steps.js";
-import { hostnameOf, MOVES } from "./volumes/records.js";
-import { serviceName } from "./volumes/task-demand.js";
+import { MOVES } from "./volumes/records.js";
 
 export function knowsPins(node: Node | undefined): boolean {
   return hasFeature(node?.description, "volume-pins");

@@ -156,3 +156,8 @@ export function recordText(record: ImageRecord | undefined): string {
   if (record.ids.length > 0) return `id ${record.ids.map((id) => short(id).replace("sha256:", "")).join(", ")}`;
   return `digest ${short(record.image.replace(/^.*@/, ""))}`;
 }
+
+/** Adds the records that a service has for the tags of a specification, without a look-up. */
+export function withKnownImages(spec: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {
+  return withRecords(asWritten(spec), recordsOf(stored));
+}

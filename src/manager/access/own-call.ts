@@ -1,6 +1,8 @@
 /** Calls that the leader itself makes to a node. They take the same way as those of clients. */
+
 import { EventEmitter } from "node:events";
 import { status } from "@grpc/grpc-js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Method } from "../../rpc/proxy/raw-service.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
@@ -55,4 +57,15 @@ export async function ownCall<Request, Response>(
   } catch {
     throw new StatusError(status.INTERNAL, "cannot decode the node's response");
   }
+}
+
+/** The number of nodes that are asked at once, which bounds the leader's open streams. */
+const NODES_AT_ONCE = 64;
+
+export async function forEachNode(nodes: readonly Node[], ask: (node: Node) => Promise<void>): Promise<void> {
+  const waiting = [...nodes];
+  const askNext = async () => {
+    for (let node = waiting.pop(); node; node = waiting.pop()) await ask(node);
+  };
+  await Promise.all(Array.from({ length: Math.min(NODES_AT_ONCE, nodes.length) }, askNext));
 }

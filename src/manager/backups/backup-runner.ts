@@ -3,7 +3,7 @@ import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/ts
 import { type ResticProgress, ResticService } from "../../api/generated/tswarm/v1/restic.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { scrubbed } from "../history/wording.js";
+import { scrubbed } from "../events/wording.js";
 import type { Operation } from "../volumes/operation-driver.js";
 import { CALL_TIMEOUT_MS, isPassing, nodeError, notEndedText, type Step, type StepDependencies } from "./node-steps.js";
 import { isRunning, RUNS, subjectText, TARGETS } from "./records.js";

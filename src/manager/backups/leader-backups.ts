@@ -20,7 +20,7 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { checkManagers } from "../manager-support.js";
 import { OperationDriver } from "../volumes/operation-driver.js";

@@ -17,8 +17,9 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";
+import { hostnameOf, nodeNameOf } from "../names.js";
 import { isPassing } from "../volumes/move-run.js";
-import { hostnameOf, nodeNameOf, PINS } from "../volumes/records.js";
+import { PINS } from "../volumes/records.js";
 import { repositoryOf } from "./repositories.js";
 
 export { isPassing };

@@ -14,9 +14,9 @@ import {
 import { BackupSettingError } from "../../model/backups/setting-error.js";
 import { type VolumeUse, volumeBinding } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
 import { PINS } from "../volumes/records.js";
 import { isUnpinned } from "../volumes/slot-rules.js";
-import { serviceName } from "../volumes/task-demand.js";
 import { slotsOf } from "../volumes/users.js";
 import { TARGETS } from "./records.js";
 

@@ -2,7 +2,7 @@
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import type { NewEvent } from "../../store/cause.js";
-import { clipped } from "../history/wording.js";
+import { clipped } from "../events/wording.js";
 
 /** Returns an event when a restore begins, switches the pin, or fails. */
 export function restoreEvents(before: VolumeRestore | undefined, restore: VolumeRestore): readonly NewEvent[] {

@@ -11,17 +11,17 @@ import { BEFORE_RESTORE } from "../../model/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
+import { hostnameOf, nodeNameOf, serviceName } from "../names.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { placementView } from "../scheduler/plan-placement.js";
-import { VolumePlacement } from "../scheduler/volume-placement.js";
 import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
-import { hostnameOf, nodeNameOf, PINS } from "../volumes/records.js";
+import { PINS } from "../volumes/records.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
-import { serviceName } from "../volumes/task-demand.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
+import { VolumePlacement } from "../volumes/volume-placement.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */

@@ -18,7 +18,7 @@ import { failedPrecondition, invalidArgument, notFound, StatusError } from "../.
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import { checkManagers } from "../manager-support.js";
 import type { MoveDependencies } from "../volumes/move-run.js";
 import { OperationDriver } from "../volumes/operation-driver.js";

@@ -11,7 +11,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { clientCertificateService } from "../clients/client-certificates.js";
 import { managerPeers } from "../dispatcher/manager-list.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { CertificateLoop } from "./certificate-loop.js";
 import { ClusterSigner, type ExternalSigner } from "./cluster-signer.js";

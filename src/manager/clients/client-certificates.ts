@@ -19,7 +19,7 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { ClusterSigner } from "../ca/cluster-signer.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import { writing } from "../write-error.js";
 
 export interface ClientCertificateOptions {

@@ -8,7 +8,7 @@ import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import type { ImageResolver } from "../images/image-resolver.js";
 import { writing } from "../write-error.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";

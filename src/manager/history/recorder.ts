@@ -7,28 +7,31 @@ import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
 import type { Cause, NewEvent, Recorder } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Store } from "../../store/store.js";
-import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { runEvent, targetEvent } from "../backups/backup-events.js";
 import { RUNS, TARGETS } from "../backups/records.js";
 import { restoreEvents } from "../backups/restore-events.js";
 import { RESTORES } from "../backups/restore-records.js";
+import { clusterCreation, clusterUpdate } from "../events/cluster-events.js";
+import { nodeCreation, nodeRemoval, nodeUpdate } from "../events/node-events.js";
+import { objectEvent } from "../events/object-events.js";
+import {
+  rollbackNote,
+  serviceChanges,
+  serviceCreation,
+  serviceRemoval,
+  serviceUpdate,
+} from "../events/service-events.js";
+import { type TaskChange, taskEvents } from "../events/task-events.js";
+import { clipped } from "../events/wording.js";
+import { ingressEvent } from "../ingress/ingress-events.js";
 import { SETTINGS } from "../ingress/settings.js";
 import { addExtension } from "../resource-records.js";
 import { scheduleEvents } from "../schedules/schedule-events.js";
 import { MOVES, PINS } from "../volumes/records.js";
-import { isTermOver } from "../write-error.js";
-import { runEvent, targetEvent } from "./backup-events.js";
-import { clusterCreation, clusterUpdate } from "./cluster-events.js";
-import { ingressEvent } from "./ingress-events.js";
+import { moveEvents, pinEvent } from "../volumes/volume-events.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
-import { nodeCreation, nodeRemoval, nodeUpdate } from "./node-events.js";
-import { objectEvent } from "./object-events.js";
 import { recordRevision, removeRevisions } from "./revision-records.js";
-import { rollbackNote, serviceChanges, serviceCreation, serviceRemoval, serviceUpdate } from "./service-events.js";
-import { type TaskChange, taskEvents } from "./task-events.js";
-import { moveEvents, pinEvent } from "./volume-events.js";
-import { clipped } from "./wording.js";
 
 const MAX_MESSAGE_LENGTH = 1000;
 
@@ -41,20 +44,6 @@ export function historyRecorder(log: Log): Recorder {
       log(`history: a change could not be recorded: ${stackOf(error)}`, "warning");
     }
   };
-}
-
-/** Records something that has changed no object. It never rejects: the event is lost when this manager stops leading meanwhile. */
-export async function recordEvent(
-  store: Store,
-  describe: (read: StoreReader) => NewEvent,
-  log: Log,
-  cause: Cause = {},
-): Promise<void> {
-  try {
-    await store.update(() => undefined, { ...cause, events: [store.view(describe)] });
-  } catch (error) {
-    if (!isTermOver(error)) log(`history: an event could not be recorded: ${(error as Error).message}`, "warning");
-  }
 }
 
 function record(tx: Transaction, version: number, { author, events: given = [] }: Cause): void {

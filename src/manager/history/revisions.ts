@@ -3,8 +3,8 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
 import type { Author, FieldChange, Revision, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
 import type { StoreReader } from "../../store/tables.js";
+import { serviceChanges } from "../events/service-events.js";
 import { withoutCredentials } from "../registry-credentials.js";
-import { serviceChanges } from "./service-events.js";
 
 export const MAX_REVISIONS = 20;
 /** This many of the newest revisions are kept whatever they have changed. */

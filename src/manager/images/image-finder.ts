@@ -12,8 +12,8 @@ import { isImageId } from "../../model/service-images.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { NodeCaller } from "../access/own-call.js";
-import { hostnameOf } from "../volumes/records.js";
-import { forEachNode } from "../volumes/survey.js";
+import { forEachNode } from "../access/own-call.js";
+import { hostnameOf } from "../names.js";
 
 /** What one node has of an image. */
 export interface LocalFinding extends FindLocalResponse {

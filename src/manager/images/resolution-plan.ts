@@ -5,14 +5,7 @@ import type { ContainerSpec, ServiceSpec } from "../../api/generated/docker/swar
 import { ResolveImages, type ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
 import { familiarText, parseImage, withDefaultTag } from "../../model/image-reference.js";
 import { PULL_LABEL } from "../../model/labels/spec-labels.js";
-import {
-  asWritten,
-  type ImageRecord,
-  type ImageRecords,
-  namedImages,
-  recordsOf,
-  withRecords,
-} from "../../model/service-images.js";
+import { asWritten, type ImageRecord, type ImageRecords, namedImages, recordsOf } from "../../model/service-images.js";
 import { containerMeaning } from "../../model/task-meaning.js";
 import { containerOf } from "../../model/workload.js";
 
@@ -92,11 +85,6 @@ export function planResolution(
     });
   }
   return { kept, lookUps };
-}
-
-/** Adds the records that a service has for the tags of a specification, without a look-up. */
-export function withKnownImages(spec: ServiceSpec, stored: Service): ServiceSpec {
-  return withRecords(asWritten(spec), recordsOf(stored.spec));
 }
 
 function isChanged(before: ContainerSpec, after: ContainerSpec): boolean {

@@ -12,7 +12,7 @@ import type {
 } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { oneLine } from "../../log/one-line.js";
-import { RecentRequests } from "../metrics/recent-requests.js";
+import { RecentRequests } from "./recent-requests.js";
 
 /** The size of the certificates in one message, unless a single one is larger. Rows share the link, and must not wait long behind them. */
 export const CERTIFICATE_BYTES_PER_MESSAGE = 64 * 1024;

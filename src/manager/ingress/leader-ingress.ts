@@ -12,7 +12,7 @@ import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import { addExtension } from "../resource-records.js";
 import { writing } from "../write-error.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";

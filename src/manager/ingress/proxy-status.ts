@@ -4,7 +4,7 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import type { ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import type { StoreReader } from "../../store/tables.js";
-import { hostnameOf } from "../volumes/records.js";
+import { hostnameOf } from "../names.js";
 import type { Progress } from "./feed-machine.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { clashText, portClashes } from "./proxy-ports.js";

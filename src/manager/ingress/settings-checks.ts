@@ -6,7 +6,7 @@ import { ConstraintError, parseConstraints } from "../../model/constraint.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
-import { hostnameOf } from "../volumes/records.js";
+import { hostnameOf } from "../names.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { clashText, portClashes } from "./proxy-ports.js";
 import { ingressSettings } from "./settings.js";

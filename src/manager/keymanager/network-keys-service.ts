@@ -11,7 +11,7 @@ import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
-import type { CauseOf } from "../history/authors.js";
+import type { CauseOf } from "../events/authors.js";
 import { writing } from "../write-error.js";
 import { rotationRefusal } from "./docker-pace.js";
 import { hasAllKeys, withRotatedKeys } from "./key-ring.js";

@@ -18,7 +18,7 @@ import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
 import { checkDockerManager } from "../docker-support.js";
-import { nodeNameOf } from "../volumes/records.js";
+import { nodeNameOf } from "../names.js";
 import { writing } from "../write-error.js";
 import { dockerMembers } from "./docker-members.js";
 import { clearStatuses, writeStatuses } from "./manager-status-reconciler.js";

@@ -8,7 +8,7 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
-import { nodeNameOf } from "../volumes/records.js";
+import { nodeNameOf } from "../names.js";
 import { isTermOver } from "../write-error.js";
 import { planRoles, type RolePlan, type RoleStep } from "./role-plan.js";
 

@@ -8,14 +8,14 @@ import { Exposition } from "../../model/metrics/exposition.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { Store } from "../../store/store.js";
+import { addBackups } from "../backups/backup-series.js";
 import { backupOverview } from "../backups/overview.js";
 import { subnetSources } from "../bootstrap.js";
+import { addIngress } from "../ingress/ingress-series.js";
+import { addJobs } from "../schedules/job-series.js";
 import { scheduleStatuses } from "../schedules/schedule-status.js";
 import { addAddresses } from "./address-series.js";
-import { addBackups } from "./backup-series.js";
 import { addNodes, addServices } from "./cluster-series.js";
-import { addIngress } from "./ingress-series.js";
-import { addJobs } from "./job-series.js";
 import { addProcess, addRaft } from "./own-series.js";
 import { TaskCounts } from "./task-counts.js";
 

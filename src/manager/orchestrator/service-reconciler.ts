@@ -9,7 +9,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { drainTimeoutMs } from "../../model/service-traffic.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
-import { evictionReason } from "../scheduler/eviction.js";
+import { evictionReason } from "../eviction.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import { predecessorId } from "../task-succession.js";
 import type { Action, Outcome, Step } from "./action.js";

@@ -25,9 +25,10 @@ import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
 import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
 import { specOf } from "../orchestrator/new-task.js";
 import { PINS } from "../volumes/records.js";
-import { roleOf, serviceName } from "../volumes/task-demand.js";
+import { roleOf } from "../volumes/task-demand.js";
 
 const SUFFIX = "-pre-start";
 /** A step that has begun is never restarted. One that its node rejects, as when a pull fails, is tried three times. */

@@ -9,12 +9,12 @@ import {
 import { timestampMs } from "../../api/time.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { PRE_START_MESSAGE, stepsOf } from "../../model/pre-start.js";
+import { serviceName } from "../names.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import { deadlineText, progressDeadlineMs } from "../orchestrator/progress-deadline.js";
 import { mayRestart } from "../orchestrator/restart.js";
 import { changedMs, createdMs } from "../orchestrator/slot.js";
 import { hasEnded, stateOf } from "../task-life.js";
-import { serviceName } from "../volumes/task-demand.js";
 import type { PendingRun } from "./pending-runs.js";
 
 export interface StepFacts {

@@ -14,6 +14,7 @@ import {
   type RebalanceResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
 import type { Log } from "../../log/log.js";
+import { withKnownImages } from "../../model/service-images.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -23,10 +24,9 @@ import type { Clock } from "../../store/clock.js";
 import { Overlay } from "../../store/overlay.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../history/authors.js";
-import { recordEvent } from "../history/recorder.js";
-import { serviceRebalance } from "../history/service-events.js";
-import { withKnownImages } from "../images/resolution-plan.js";
+import type { CauseOf } from "../events/authors.js";
+import { recordEvent } from "../events/record-event.js";
+import { serviceRebalance } from "../events/service-events.js";
 import { replacesForRoutes } from "../ingress/route-claims.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
@@ -34,6 +34,7 @@ import { withKnownCredentials } from "../registry-credentials.js";
 import { hasEnded, isWanted } from "../task-life.js";
 import { isExclusive } from "../volumes/slot-rules.js";
 import { volumeDemand } from "../volumes/task-demand.js";
+import { VolumePlacement } from "../volumes/volume-placement.js";
 import {
   MAX_PLANNED_TASKS,
   type PlacementOptions,
@@ -43,7 +44,6 @@ import {
 } from "./plan-placement.js";
 import type { Rebalancer } from "./rebalancer.js";
 import type { Scheduler } from "./scheduler.js";
-import { VolumePlacement } from "./volume-placement.js";
 
 /** The scheduler and the rebalancer of the current term. */
 export interface Planning {
@@ -85,7 +85,7 @@ export class Planner {
   planUpdate({ serviceId, spec: asked }: PlanUpdateRequest): PlanUpdateResponse {
     const { store } = this.#options;
     const service = this.#service(serviceId);
-    const spec = asked && withKnownImages(withKnownCredentials(asked, service.spec), service);
+    const spec = asked && withKnownImages(withKnownCredentials(asked, service.spec), service.spec);
     if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
     if (spec.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
     const tasks = store.view((read) => read.find("task", "service", serviceId).filter(isAlive));

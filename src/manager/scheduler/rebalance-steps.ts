@@ -12,12 +12,12 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
+import { evict } from "../eviction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { isMove, MOVE_FAILED, MOVED_FROM, movedReason, successorLabels } from "../task-succession.js";
 import { isExclusive } from "../volumes/slot-rules.js";
-import { evict } from "./eviction.js";
 import type { Move } from "./rebalance.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 

@@ -16,6 +16,7 @@ import type { Reconciler } from "../loop/control-loop.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
 import { allowsNode, claimVolumes, mayHaveDemand, volumeDemand } from "../volumes/task-demand.js";
+import { VolumePlacement } from "../volumes/volume-placement.js";
 import type { ClusterState } from "./cluster-state.js";
 import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
@@ -25,7 +26,6 @@ import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
-import { VolumePlacement } from "./volume-placement.js";
 import { WorkBudget } from "./work-budget.js";
 
 /** The budget of a slice, which takes a millisecond or less, and somewhat more before the code is compiled. */

@@ -15,7 +15,7 @@ import { isJob } from "../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
-import { serviceName } from "../volumes/task-demand.js";
+import { serviceName } from "../names.js";
 import { ONLY_JOBS } from "./wanted-schedule.js";
 
 /** @throws StatusError (INVALID_ARGUMENT) */

@@ -9,9 +9,9 @@ import {
 import { timestampOf, utcText } from "../../api/time.js";
 import { nextTime } from "../../model/schedules/due-time.js";
 import type { StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isOver } from "../task-life.js";
-import { serviceName } from "../volumes/task-demand.js";
 import { isActive, isPassedOver, SCHEDULES, scheduleSettings } from "./records.js";
 import { isOfRun } from "./run-plan.js";
 import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";

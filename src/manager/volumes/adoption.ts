@@ -7,13 +7,14 @@ import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import { nodeNameOf, serviceName } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { hasContainer } from "./pin-plan.js";
-import { heldBy, including, KEPT_START_FIRST, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
+import { heldBy, including, KEPT_START_FIRST, MOVES, newPin, PINS } from "./records.js";
 import { isUnpinned, pinnedUses, startsFirst } from "./slot-rules.js";
-import { pinnedFor, serviceName } from "./task-demand.js";
+import { pinnedFor } from "./task-demand.js";
 
 /** Prepares the store when a term begins, before any task can be replaced. */
 export async function adoptCluster(store: Store): Promise<void> {

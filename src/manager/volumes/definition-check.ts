@@ -6,8 +6,9 @@ import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { isBackupLabel } from "../../model/backups/labels.js";
 import { slotUser, VOLUME_SCOPE_LABEL, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import { nodeNameOf } from "../names.js";
 import { mounts } from "./pin-plan.js";
-import { nodeNameOf, PINS } from "./records.js";
+import { PINS } from "./records.js";
 import type { VolumeSurvey } from "./survey.js";
 import { slotsOf } from "./users.js";
 

@@ -9,19 +9,19 @@ import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { knowsPins } from "../manager-support.js";
+import { hostnameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { placementView, plannedTask } from "../scheduler/plan-placement.js";
-import { VolumePlacement } from "../scheduler/volume-placement.js";
 import { isWanted } from "../task-life.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
-import { hostnameOf, MOVES, PINS } from "./records.js";
+import { MOVES, PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
-import { serviceName } from "./task-demand.js";
 import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
 import { checkUnlocked } from "./volume-lock.js";
+import { VolumePlacement } from "./volume-placement.js";
 
 /** Each move keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_MOVES = 16;

@@ -11,10 +11,11 @@ import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
+import { nodeNameOf, serviceName } from "../names.js";
 import { isOnNode, isOver, stateOf } from "../task-life.js";
-import { heldBy, including, newPin, nodeNameOf } from "./records.js";
+import { heldBy, including, newPin } from "./records.js";
 import type { VolumeSurvey } from "./survey.js";
-import { pinnedFor, serviceName } from "./task-demand.js";
+import { pinnedFor } from "./task-demand.js";
 
 /** A service for which the nodes were asked about a volume. */
 export interface Asker {

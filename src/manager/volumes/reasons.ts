@@ -10,7 +10,7 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs } from "../../api/time.js";
 import { formatBytes } from "../../model/text/format.js";
-import { hostnameOf } from "./records.js";
+import { hostnameOf } from "../names.js";
 
 /** The limit on copies that a text lists, which keeps a task's status short. */
 const MAX_LISTED = 8;

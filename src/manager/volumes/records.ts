@@ -1,7 +1,8 @@
 /** The records of volumes in the store: pins and moves. */
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
 import { VolumeMove, VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { StoreReader } from "../../store/tables.js";
+import { nodeNameOf } from "../names.js";
 import { type Codec, Records } from "../resource-records.js";
 
 export const PINS = new Records("tswarm.volume-pin", "tswarm.v1.VolumePin", VolumePin, ({ name }) => name);
@@ -22,15 +23,6 @@ export function newPin(name: string): VolumePin {
 export function heldBy(pin: VolumePin, read: StoreReader, nodeId: string): VolumePin {
   const lineage = nodeId === pin.nodeId ? pin.lineage : undefined;
   return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, lineage };
-}
-
-/** Returns the name by which people know a node. @param former its name when it was last seen, in case it was removed */
-export function nodeNameOf(read: StoreReader, nodeId: string, former = ""): string {
-  return hostnameOf(read.get("node", nodeId)) || former || nodeId;
-}
-
-export function hostnameOf(node: Node | undefined): string {
-  return node?.description?.hostname || (node?.id ?? "");
 }
 
 /** Returns the list with the item, which it then has once. */

@@ -19,18 +19,19 @@ import {
 import { readWorkload } from "../../model/workload.js";
 import { Overlay } from "../../store/overlay.js";
 import type { StoreReader } from "../../store/tables.js";
+import { nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { placementView } from "../scheduler/plan-placement.js";
-import { VolumePlacement } from "../scheduler/volume-placement.js";
 import { isOnNode } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
 import { plannedTasks } from "./move-start.js";
 import { planPin } from "./pin-plan.js";
-import { newPin, nodeNameOf, PINS } from "./records.js";
+import { newPin, PINS } from "./records.js";
 import { isExclusive, startsFirst, writtenPins } from "./slot-rules.js";
 import type { Survey, VolumeSurvey } from "./survey.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
+import { VolumePlacement } from "./volume-placement.js";
 
 /** A service with a volume per slot can have the same warning for each; the first few say enough. */
 const MAX_WARNINGS = 10;

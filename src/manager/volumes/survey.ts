@@ -8,6 +8,7 @@ import { isDockerNode } from "../../model/labels/node-labels.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
+import { forEachNode } from "../access/own-call.js";
 
 /** What the nodes have said about one volume. */
 export interface VolumeSurvey {
@@ -20,8 +21,6 @@ export interface VolumeSurvey {
 /** Looks up a volume in the result of a survey. */
 export type Survey = (name: string) => VolumeSurvey;
 
-/** The number of nodes that are asked at once, which bounds the leader's open streams. */
-const NODES_AT_ONCE = 64;
 /** A node that is up answers in milliseconds. New tasks wait for the slowest one, so it is given up early and asked again. */
 const LIST_TIMEOUT_MS = 4000;
 /** A node measures for up to five seconds. */
@@ -81,12 +80,4 @@ export class Surveyor {
       return { volumes: [], isWhole: error.code === status.UNIMPLEMENTED };
     }
   }
-}
-
-export async function forEachNode(nodes: readonly Node[], ask: (node: Node) => Promise<void>): Promise<void> {
-  const waiting = [...nodes];
-  const askNext = async () => {
-    for (let node = waiting.pop(); node; node = waiting.pop()) await ask(node);
-  };
-  await Promise.all(Array.from({ length: Math.min(NODES_AT_ONCE, nodes.length) }, askNext));
 }

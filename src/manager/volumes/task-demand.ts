@@ -1,4 +1,5 @@
 /** Decides where a task's volumes let it run, and records the holder of new volumes. The functions read the store and nothing else. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL, taskLabel } from "../../model/labels/task-label.js";
@@ -11,10 +12,11 @@ import {
   volumeUses,
 } from "../../model/volume-use.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
 import { formerTaskReason, frozenReason, lockedReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
-import { heldBy, including, MOVES, newPin, nodeNameOf, PINS } from "./records.js";
+import { heldBy, including, MOVES, newPin, PINS } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
 
 /** A volume that binds a task, with its pin. */
@@ -84,10 +86,6 @@ export function roleOf(use: VolumeUse, pin: VolumePin | undefined, service: Serv
   if (binding === "shared" && pin?.spreadServices.includes(serviceName(service))) return "free";
   if (!pin?.serviceIds.includes(service.id)) return "unknown";
   return pin.copies.some(({ kind }) => kind === CopyKind.PER_NODE) ? "free" : "bound";
-}
-
-export function serviceName({ spec }: Pick<Service, "spec">): string {
-  return spec?.annotations?.name ?? "";
 }
 
 function isPinned(use: VolumeUse, { spec }: Service): boolean {

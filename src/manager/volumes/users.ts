@@ -8,10 +8,10 @@ import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } fro
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { evict } from "../eviction.js";
 import { defaultLogDriver, inVersionOf, newTask } from "../orchestrator/new-task.js";
 import { updateSettings } from "../orchestrator/update-settings.js";
 import { taskSource } from "../pre-start/task-source.js";
-import { evict } from "../scheduler/eviction.js";
 import { hasRuns } from "../schedules/records.js";
 import { newRunTask } from "../schedules/run-task.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";

@@ -17,7 +17,7 @@ import { overviewData } from "../../../src/dashboard/views/overview.js";
 import { assessmentOf } from "../../../src/dashboard/views/problems.js";
 import { serviceRow } from "../../../src/dashboard/views/service-rows.js";
 import { volumesData } from "../../../src/dashboard/views/volumes.js";
-import { addBackups } from "../../../src/manager/metrics/backup-series.js";
+import { addBackups } from "../../../src/manager/backups/backup-series.js";
 import { strandedReason } from "../../../src/manager/volumes/reasons.js";
 import { Exposition } from "../../../src/model/metrics/exposition.js";
 import { FAILED, overview, run, SNAPSHOT, status } from "./sample-backups.js";

@@ -14,8 +14,8 @@ import {
   viewerSnapshot,
   viewerTask,
 } from "../../../src/dashboard/server/hidden-values.js";
-import { runEvent, targetEvent } from "../../../src/manager/history/backup-events.js";
-import { serviceUpdate } from "../../../src/manager/history/service-events.js";
+import { runEvent, targetEvent } from "../../../src/manager/backups/backup-events.js";
+import { serviceUpdate } from "../../../src/manager/events/service-events.js";
 import { specChanges } from "../../../src/model/spec-changes.js";
 import type { NewEvent } from "../../../src/store/cause.js";
 import type { StoreReader } from "../../../src/store/tables.js";

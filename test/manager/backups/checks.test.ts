@@ -6,10 +6,10 @@ import {
   type BackupTarget,
   BackupRun_Phase as Phase,
 } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { runEvent } from "../../../src/manager/backups/backup-events.js";
 import { volumePolicies } from "../../../src/manager/backups/policies.js";
 import { refuseWhileUsed } from "../../../src/manager/control/payloads.js";
 import { checkReferences } from "../../../src/manager/control/services.js";
-import { runEvent } from "../../../src/manager/history/backup-events.js";
 import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { specOf, type Wish } from "../volumes/volume-world.js";

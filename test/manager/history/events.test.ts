@@ -13,9 +13,9 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase, VolumeMove } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { rolledBack, updated } from "../../../src/manager/control/service-revision.js";
-import { driftRepair } from "../../../src/manager/history/node-events.js";
-import { recordEvent } from "../../../src/manager/history/recorder.js";
-import { evict } from "../../../src/manager/scheduler/eviction.js";
+import { driftRepair } from "../../../src/manager/events/node-events.js";
+import { recordEvent } from "../../../src/manager/events/record-event.js";
+import { evict } from "../../../src/manager/eviction.js";
 import { heldBy, MOVES, newPin, PINS } from "../../../src/manager/volumes/records.js";
 import { MAX_TRANSACTION_BYTES } from "../../../src/store/change.js";
 import type { Transaction } from "../../../src/store/transaction.js";

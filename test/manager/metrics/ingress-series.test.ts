@@ -1,7 +1,7 @@
 /** Tests the series that the leader derives from the state of the ingress. */
 import test from "ava";
 import { CertificateCause as Cause, IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
-import { addIngress } from "../../../src/manager/metrics/ingress-series.js";
+import { addIngress } from "../../../src/manager/ingress/ingress-series.js";
 import { Exposition } from "../../../src/model/metrics/exposition.js";
 import type { StoreReader } from "../../../src/store/tables.js";
 import { DOWN, NOW_MS, node } from "../../client/diagnosis/sample-cluster.js";

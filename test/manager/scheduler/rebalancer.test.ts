@@ -4,7 +4,7 @@ import {
   TaskState,
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { evictionReason } from "../../../src/manager/scheduler/eviction.js";
+import { evictionReason } from "../../../src/manager/eviction.js";
 import { isWanted } from "../../../src/manager/task-life.js";
 import { ready } from "./sample-cluster.js";
 import { World } from "./world.js";

@@ -17,8 +17,7 @@ import {
 import { failedPrecondition } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { checkManagers } from "../../manager-support.js";
-import { hostnameOf } from "../../volumes/records.js";
-import { serviceName } from "../../volumes/task-demand.js";
+import { hostnameOf, serviceName } from "../../names.js";
 
 /**
  * Validates the cluster's choice of a driver. Whether a node's kernel has the driver shows only when the node tries it.

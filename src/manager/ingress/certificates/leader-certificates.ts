@@ -17,7 +17,7 @@ import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";
 import type { Store } from "../../../store/store.js";
 import type { StoreReader } from "../../../store/tables.js";
-import { recordEvent } from "../../history/recorder.js";
+import { recordEvent } from "../../events/record-event.js";
 import { isTermOver } from "../../write-error.js";
 import { directoryOf } from "../acme/directory-url.js";
 import { type LookUp, lookUpIn } from "../acme/look-up.js";

@@ -2,7 +2,7 @@
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { Fields } from "../../model/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
-import { changesText, clippedChanges } from "./wording.js";
+import { changesText, clippedChanges } from "../events/wording.js";
 
 /** @returns undefined when nothing has changed */
 export function ingressEvent(before: IngressSettings | undefined, settings: IngressSettings): NewEvent | undefined {

@@ -12,7 +12,7 @@ import { taskAction, taskAttributes } from "../../model/event-attributes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import type { NewEvent } from "../../store/cause.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
-import { evictionReason } from "../scheduler/eviction.js";
+import { evictionReason } from "../eviction.js";
 import { hasEnded, isDrained, isWanted, stateOf } from "../task-life.js";
 import { hostOf, scrubbed } from "./wording.js";
 

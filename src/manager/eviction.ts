@@ -3,10 +3,10 @@
  * the reason are written; the orchestrator then does what it does for every slot that has lost its task. The actual state of a task is reported
  * by its node alone.
  */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { EVICTED_LABEL } from "../../model/labels/task-label.js";
-import type { Transaction } from "../../store/transaction.js";
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { EVICTED_LABEL } from "../model/labels/task-label.js";
+import type { Transaction } from "../store/transaction.js";
 
 /** Why the task was evicted from its node; undefined when it was not. */
 export function evictionReason(task: Task): string | undefined {

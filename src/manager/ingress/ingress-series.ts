@@ -6,7 +6,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { type CertificateState, certificateState } from "../../model/host-certificate.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import type { StoreReader } from "../../store/tables.js";
-import { nodeLabels } from "./cluster-series.js";
+import { nodeLabels } from "../metrics/cluster-series.js";
 
 export function addIngress(page: Exposition, status: IngressStatus, read: StoreReader, nowMs: number): void {
   const isEnabled = status.settings?.isEnabled ?? false;

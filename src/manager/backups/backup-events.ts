@@ -2,8 +2,8 @@
 import { type BackupRun, type BackupTarget, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Fields } from "../../model/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
-import { subjectText } from "../backups/records.js";
-import { changesText, clipped, clippedChanges } from "./wording.js";
+import { changesText, clipped, clippedChanges } from "../events/wording.js";
+import { subjectText } from "./records.js";
 
 /** @param target undefined when it was removed */
 export function targetEvent(before: BackupTarget | undefined, target: BackupTarget | undefined): NewEvent {

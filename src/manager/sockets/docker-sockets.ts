@@ -1,9 +1,9 @@
 /** Gives the services that Docker's leaders have stored the mark by which their containers get tswarm's socket; see `src/model/docker-socket.ts`. */
-import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
-import { expectsSwarmSocket, hasSocketMark, withSocketMark } from "../model/docker-socket.js";
-import { isDockerNode } from "../model/labels/node-labels.js";
-import type { Store } from "../store/store.js";
-import type { StoreReader } from "../store/tables.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { expectsSwarmSocket, hasSocketMark, withSocketMark } from "../../model/docker-socket.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 
 /** Runs when a term begins, before any task is created. It changes no version of a specification, and so replaces no task. */
 export async function markDockerServices(store: Store): Promise<void> {

@@ -5,7 +5,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { NewEvent } from "../../store/cause.js";
-import { clipped } from "./wording.js";
+import { clipped } from "../events/wording.js";
 
 /**
  * @param pin undefined when it was removed

@@ -9,9 +9,9 @@ import {
 } from "../../api/generated/tswarm/v1/service_images.js";
 import { asWritten } from "../../model/service-images.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import { type ControlContext, control, controlWrite } from "../control/context.js";
+import { createService, updateService } from "../control/services.js";
 import { withStoredCredentials } from "../registry-credentials.js";
-import { type ControlContext, control, controlWrite } from "./context.js";
-import { createService, updateService } from "./services.js";
 
 export function serviceImageMethods(context: ControlContext): UntypedServiceImplementation {
   return {
