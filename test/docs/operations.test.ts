@@ -1,4 +1,4 @@
-/** Compares the defaults and flags in docs/operations.md with those of the programs. */
+/** Compares the defaults and flags in docs/reference/operations.md with those of the programs. */
 import test from "ava";
 import {
   UpdateConfig_FailureAction as FailureAction,
@@ -18,7 +18,8 @@ import { stopGraceMs } from "../../src/model/task-limits.js";
 import { sourceText } from "../sources.js";
 import { chapters, rows } from "./markdown.js";
 
-const PAGE = "docs/operations.md";
+const GUIDE = "docs/operations.md";
+const PAGE = "docs/reference/operations.md";
 const DEFAULTS = "Defaults and limits";
 
 test("the page's defaults are the sources'", (t) => {
@@ -54,9 +55,9 @@ test("the page's defaults are the sources'", (t) => {
   for (const [what, value] of Object.entries(values)) t.is(page.get(what), value, what);
 });
 
-test("flags that the page on operations names are documented", (t) => {
-  const known = sourceText("docs/tsctl.md") + sourceText("docs/containers.md");
-  const flags = new Set(sourceText(PAGE).match(/--[a-z][a-z-]+/g));
+test("flags that the pages on operations name are documented", (t) => {
+  const known = sourceText("docs/tsctl.md") + sourceText("docs/reference/containers.md");
+  const flags = new Set((sourceText(GUIDE) + sourceText(PAGE)).match(/--[a-z][a-z-]+/g));
   t.true(flags.size > 20);
   t.deepEqual(
     [...flags].filter((flag) => !known.includes(`\`${flag}`) && !known.includes(` ${flag} `)),
