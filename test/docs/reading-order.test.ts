@@ -1,0 +1,35 @@
+/** Checks that README's index lists every page of the manual, and that the guides link to each other in its order. */
+import { join } from "node:path";
+import test from "ava";
+import { projectFiles, sourceText } from "../sources.js";
+import { chapters, rows } from "./markdown.js";
+
+const SECTIONS = chapters("README.md").get("Manual")!.split(/^### /m);
+
+/** Returns the pages that a section of the index lists, in their order. */
+function listed(title: string): readonly string[] {
+  const section = SECTIONS.find((text) => text.startsWith(`${title}\n`)) ?? "";
+  return rows(section).flatMap((row) => /^\[[^\]]+\]\(([^)]+)\)/.exec(row)?.[1] ?? []);
+}
+
+/** Returns the page that the last line of a guide links to. */
+function nextOf(guide: string): string | undefined {
+  const target = /\nNext: .*?\]\(([^)]+)\).*\n$/.exec(sourceText(guide))?.[1];
+  return target && join("docs", target);
+}
+
+test("each guide links to the next one of README's index, and the last one to the reference", (t) => {
+  const guides = listed("Guides");
+  const order = [...guides, ...listed("Reference")];
+  t.not(guides.length, 0);
+  t.deepEqual(
+    guides.map((guide) => [guide, nextOf(guide)]),
+    guides.map((guide, index) => [guide, order[index + 1]]),
+  );
+});
+
+test("README's index lists every page of the manual once", (t) => {
+  const index = ["Guides", "Reference", "For developers"].flatMap(listed);
+  const isPage = (path: string) => /^docs\/(reference\/)?[^/]+\.md$/.test(path);
+  t.deepEqual(index.filter(isPage).sort(), projectFiles().filter(isPage).sort());
+});
