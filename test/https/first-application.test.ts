@@ -7,6 +7,8 @@ import { THREE_HOSTS, useHttpsBed } from "./use-bed.js";
 
 /** The host that has the database in the page. */
 const PAGE_HOLDER = "host3";
+/** An error that Miniflux itself has sent. Its old version runs on migrated tables for some seconds, as the page warns. */
+const OF_APPLICATION = /^\{"error_message":/;
 const bed = useHttpsBed(test, "ha", { hosts: THREE_HOSTS, managers: THREE_HOSTS, engines: {} });
 
 test.serial("the page's commands deploy, update and move the application, and its rows survive", async (t) => {
@@ -26,19 +28,22 @@ test.serial("the page's commands deploy, update and move the application, and it
   };
   const confirmed = ["News"];
   let attempts = 0;
+  const failures: string[] = [];
   const followWhileStoring = async (title: string) => {
     let isOver = false;
     const storing = (async () => {
       while (!isOver) {
         const row = `row ${++attempts}`;
-        if (await reader.addCategory(THREE_HOSTS[attempts % THREE_HOSTS.length]!, row)) confirmed.push(row);
+        const failure = await reader.failureOfAdding(THREE_HOSTS[attempts % THREE_HOSTS.length]!, row);
+        if (failure === undefined) confirmed.push(row);
+        else failures.push(failure);
       }
     })();
     await follow(title).finally(() => {
       isOver = true;
     });
     await storing;
-    t.log(`${confirmed.length - 1} of ${attempts} rows were confirmed`);
+    t.log(`${confirmed.length - 1} of ${attempts} rows were confirmed`, new Set(failures));
   };
   const lostAt = async (nodes: readonly string[]) => {
     await reader.untilHealthy(nodes);
@@ -56,6 +61,11 @@ test.serial("the page's commands deploy, update and move the application, and it
   t.not(await reader.version("host1"), version);
   t.is(running(cluster, "reader_db")[0]!.id, database, "the database was not restarted");
   t.true(confirmed.length > 1, "rows were stored meanwhile");
+  t.deepEqual(
+    failures.filter((failure) => !OF_APPLICATION.test(failure)),
+    [],
+    "every request has reached the application, and got its answer",
+  );
   t.deepEqual(await lostAt(THREE_HOSTS), []);
 
   holder = await reader.databaseNode();

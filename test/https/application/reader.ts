@@ -38,7 +38,13 @@ export class Reader {
 
   /** Stores a row. @returns whether the application has confirmed it */
   async addCategory(node: string, title: string): Promise<boolean> {
-    return (await this.#call(node, "categories", "--data", JSON.stringify({ title }))).includes(`"title":"${title}"`);
+    return (await this.failureOfAdding(node, title)) === undefined;
+  }
+
+  /** Stores a row. @returns the answer or curl's error, unless the application has confirmed the row */
+  async failureOfAdding(node: string, title: string): Promise<string | undefined> {
+    const answer = await this.#call(node, "categories", "--data", JSON.stringify({ title }));
+    return answer.includes(`"title":"${title}"`) ? undefined : answer;
   }
 
   /** Returns the titles of the stored rows. */
