@@ -2,15 +2,16 @@
 # Prepares a machine for the demo and the tests, starting from a Debian 12 with nothing but Node and npm. It installs only what is missing, and may
 # run again or concurrently.
 #
-#   setup.sh build   the npm packages and the build; only this mode needs no root
-#   setup.sh run     what tswarmd needs, and the demo with --processes
-#   setup.sh demo    that, and a Docker Engine; where none can be installed it goes on without
-#   setup.sh migrate what the demo with --migrate needs: a Docker Engine and PostgreSQL
-#   setup.sh test    that, and what the tests and the bench need
-#   setup.sh soak    that, and the applications and servers of the long tests
-#   setup.sh engines what the tests need, and what prepares other engines and boots Debian's kernel
-#   setup.sh systems what the tests need, and what boots whole machines
-#   setup.sh ipvs    what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
+#   setup.sh build    the npm packages and the build; only this mode needs no root
+#   setup.sh run      what tswarmd needs, and the demo with --processes
+#   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
+#   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
+#   setup.sh test     that, and what the tests and the bench need
+#   setup.sh promises that, and the example application
+#   setup.sh soak     that, and the servers of the long tests
+#   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
+#   setup.sh systems  what the tests need, and what boots whole machines
+#   setup.sh ipvs     what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
@@ -24,7 +25,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in build | run | demo | migrate | ipvs | test | soak | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, soak, engines or systems" ;; esac
+case $mode in build | run | demo | migrate | ipvs | test | promises | soak | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, promises, soak, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
@@ -95,6 +96,10 @@ modprobe kmod'
 packages_of_user_mode_linux='
 linux.uml user-mode-linux
 busybox busybox-static'
+
+packages_of_promises='
+git git
+python3 python3'
 
 packages_of_soak='
 ssh openssh-client'
@@ -170,7 +175,7 @@ ipvs)
   install "$packages_to_run$packages_of_ipvs"
   unshare --net ipvsadm -ln >/dev/null 2>&1 || install "$packages_of_user_mode_linux"
   ;;
-test | soak | engines)
+test | promises | soak | engines)
   install "$packages_to_run$packages_of_engine$packages_of_test"
   [ "$mode" != engines ] || install "$packages_of_engines"
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
@@ -180,19 +185,23 @@ test | soak | engines)
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
 
+if [ "$mode" = promises ] || [ "$mode" = soak ]; then
+  install "$packages_of_promises"
+  bash scripts/setup/fetch-miniflux.sh 9>&-
+fi
+
 if [ "$mode" = soak ]; then
   install "$packages_of_soak"
-  bash scripts/setup/fetch-miniflux.sh 9>&-
   # The servers of backup targets. An installed sshd would listen on this machine.
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
   bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd 9>&-
   bash scripts/setup/fetch-package.sh libwrap0 usr/lib 9>&-
 fi
 
-case $mode in migrate | test | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
+case $mode in migrate | test | promises | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
-case $mode in ipvs | test | soak | engines | systems) mkdir -p /lib/modules ;; esac
+case $mode in ipvs | test | promises | soak | engines | systems) mkdir -p /lib/modules ;; esac
 
 wait "$building"
 say "ready"

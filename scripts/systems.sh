@@ -7,4 +7,5 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh systems
+node build/scripts/series/left-out.js systems
 TEST_SERIES=systems exec node_modules/.bin/ava --concurrency=1 "$@"

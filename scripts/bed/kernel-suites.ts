@@ -1,26 +1,23 @@
 /** Finds the compiled test files with kernel tests: those that import test/kernel/kernel-test.ts, directly or through another module. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { pathOf, select, testNames } from "../series/select.js";
 
 const IMPORT = /^(?:import|export)\b[^;"]*?\bfrom "(\.\.?\/[^"]+\.js)"/gm;
 
 /**
- * @param added names of kernel features: only files with a test that needs one of them are returned. Default: all files
+ * @param added names of kernel features: only files of `npm test` with a test that needs one of them are returned. Default: the files of all series
  * @returns paths relative to the project, sorted
  */
 export function kernelSuites(project: string, added?: readonly string[]): string[] {
   const tests = `${project}/build/test`;
   const kernel = `${tests}/kernel/`;
   const target = `${kernel}kernel-test.js`;
-  return readdirSync(tests, { recursive: true, encoding: "utf8" })
-    .filter((path) => path.endsWith(".test.js"))
-    .filter((path) => {
-      const modules = modulesOf(`${tests}/${path}`, tests);
-      if (!modules.has(target)) return false;
-      return !added || [...modules].some(([module, text]) => !module.startsWith(kernel) && mayAdd(text, added));
-    })
-    .map((path) => `build/test/${path}`)
-    .sort();
+  return (added ? select("test").names : testNames()).map(pathOf).filter((path) => {
+    const modules = modulesOf(`${project}/${path}`, tests);
+    if (!modules.has(target)) return false;
+    return !added || [...modules].some(([module, text]) => !module.startsWith(kernel) && mayAdd(text, added));
+  });
 }
 
 /** Returns the source of a module and of everything that it imports from below `folder`, directly or not. */

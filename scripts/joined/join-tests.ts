@@ -1,12 +1,13 @@
 /**
- * Groups test files, because AVA starts a process for each file, which takes up to a second of CPU time. Generated files in `build/test/joined` import
+ * Groups the files of `npm test`, because AVA starts a process for each file, which takes up to a second of CPU time. Generated files in `build/test/joined` import
  * them, and `npm test` runs those in their place (see ava.config.mjs). Files that only compute share one process per directory and run concurrently.
  * Others share a process with a few, and run one after the other.
  */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BUILD } from "../../src/host/installation.js";
 import { withoutAliases } from "../compat/moved-exports.js";
+import { pathOf, select } from "../series/select.js";
 import { entryText, JOINED, type JoinedTests, redirectAva, TESTS } from "./entry-file.js";
 
 /** The module by which kernel tests are declared. */
@@ -33,9 +34,8 @@ function specifiersOf(module: string): readonly string[] {
   return found;
 }
 
-/** Folders whose tests take long enough for a process of their own, or are not part of `npm test`. */
-const LONG =
-  /^(backups|bed|cluster|demo|deployments|docker-tools|https|interop|interop-kernel|monitoring|packaging|systems)\//;
+/** Folders whose tests take long enough for a process of their own. */
+const LONG = /^(bed|cluster|demo|packaging)\//;
 /** Modules that start whole hosts, whose tests take as long. */
 const LARGE = /\/scripts\/fabric\/(cluster|engine|host-fabric)\.js$/;
 /** Matches code that changes or measures its own process, which therefore needs one of its own. */
@@ -73,27 +73,31 @@ function kindOf(file: string): Kind {
 }
 
 rmSync(JOINED, { recursive: true, force: true });
-const files = readdirSync(TESTS, { recursive: true, encoding: "utf8" }).filter((path) => /\/.*\.test\.js$/.test(path));
-const originals: string[] = [];
+/** The files that keep a process of their own. */
+const alone: string[] = [];
 /** The generated files whose tests only compute, which `npm run test:unit` runs. */
 const unit = new Set<string>();
 const rooms = new Map<string, JoinedTests[]>();
 /** The number of files in each folder that run one after the other. */
 const turns = new Map<string, number>();
 redirectAva();
-for (const path of files.sort()) {
-  const kind = LONG.test(path) ? "alone" : kindOf(join(TESTS, path));
-  if (kind === "alone") continue;
-  originals.push(`build/test/${path}`);
-  const [folder = "", ...place] = path.replace(/\.test\.js$/, "").split("/");
+for (const name of select("test").names) {
+  const path = `${name}.test.js`;
+  const [folder = "", ...place] = name.split("/");
+  const kind = place.length === 0 || LONG.test(path) ? "alone" : kindOf(join(TESTS, path));
+  if (kind === "alone") {
+    alone.push(pathOf(name));
+    continue;
+  }
   const takesTurns = kind !== "computes";
   let room = folder;
   if (takesTurns) {
     const before = turns.get(folder) ?? 0;
     turns.set(folder, before + 1);
     room = `${folder}-${Math.floor(before / FILES_IN_TURN) + 1}`;
-  } else unit.add(`build/test/joined/${room}.test.js`);
+  } else unit.add(pathOf(`joined/${room}`));
   rooms.set(room, [...(rooms.get(room) ?? []), { path, place: place.join(" › "), takesTurns }]);
 }
 for (const [room, tests] of rooms) writeFileSync(join(JOINED, `${room}.test.js`), entryText(room, tests));
-writeFileSync(join(JOINED, "files.json"), JSON.stringify({ originals, unit: [...unit] }));
+const all = [...alone, ...[...rooms.keys()].map((room) => pathOf(`joined/${room}`))];
+writeFileSync(join(JOINED, "files.json"), JSON.stringify({ all, unit: [...unit] }));

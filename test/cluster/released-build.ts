@@ -1,19 +1,20 @@
-/** The last release without volume pins, built once from its own commit. ava.config.mjs leaves its test out where a clone lacks that commit. */
+/** Earlier releases, each built once from its own commit. scripts/series/list.ts names the tests that need one. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT } from "../sources.js";
 
-const COMMIT = "b1ce8b26";
+/** The last release without volume pins. */
+const BEFORE_PINS = "b1ce8b26";
 /** Not build/released, which the npm package ships. */
 export const EARLIER_BUILDS = join(PROJECT, "build/earlier");
 
 /** @returns the release's build folder */
-export function releasedBuild(): string {
-  const folder = join(EARLIER_BUILDS, COMMIT);
+export function releasedBuild(commit: string = BEFORE_PINS): string {
+  const folder = join(EARLIER_BUILDS, commit);
   if (!existsSync(folder)) {
     const work = `${folder}.work`;
-    buildCommit(COMMIT, work);
+    buildCommit(commit, work);
     renameSync(work, folder);
   }
   return join(folder, "build");

@@ -62,7 +62,7 @@ export function postgresImage(tag: string): Buffer {
 /** @param release the release of Debian whose build it contains */
 export function minifluxImage(tag: string, release: "trixie" | "forky"): Buffer {
   const source = join(BUILD, "miniflux", release);
-  if (!existsSync(source)) throw new Error(`${source} is missing: npm run soak downloads it`);
+  if (!existsSync(source)) throw new Error(`${source} is missing: "scripts/setup.sh promises" downloads it`);
   const config = { Cmd: ["/usr/bin/miniflux"], Env: ["PATH=/usr/bin:/bin", "LISTEN_ADDR=0.0.0.0:8080"], User: "65534" };
   return makeImage({ tags: [tag], files: program("/usr/bin/miniflux", source), config });
 }

@@ -1,0 +1,121 @@
+/**
+ * The one list of which test file runs where. A name is a file's path below `test` without ".test.ts", and `*` stands for any text within one part of it.
+ * A file that no series names runs in `npm test`.
+ */
+
+export type Series = "test" | "promises" | "timed" | "soak" | "systems" | "engines";
+
+/** The series beside `npm test`. A file may be in several. */
+export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>> = {
+  /** `npm run test:promises`. docs/testing.md says what each file stands for. */
+  promises: [
+    "backups/disaster",
+    "cluster/leader-loss",
+    "cluster/network-faults",
+    "cluster/upgrade-under-load",
+    "daemon/recorded-import",
+    "daemon/released-stack",
+    "daemon/released-state",
+    "https/first-application",
+    "interop/migration",
+    "migrate/docker-state/recorded",
+    "migrate/docker-state/recorded-leader",
+    "simulation/planted",
+    "simulation-cluster/planted",
+  ],
+  /** The first part of `npm run test:promises`: these check a time, so nothing runs beside them. */
+  timed: ["cluster/failover-time"],
+  /** `npm run soak`: long tests of whole clusters. */
+  soak: [
+    "backups/*",
+    "cluster/address-change",
+    "cluster/at-most-one",
+    "cluster/identity-rotation",
+    "cluster/identity-storm",
+    "cluster/ipv6",
+    "cluster/leader-loss",
+    "cluster/manager-life",
+    "cluster/net-check",
+    "cluster/network-faults",
+    "cluster/orchestration-failures",
+    "cluster/orchestration-thousand",
+    "cluster/service-updates",
+    "cluster/task-churn",
+    "cluster/volume-upgrade",
+    "daemon/copied-machine",
+    "deployments/*",
+    "https/*",
+    "interop/*",
+    "monitoring/*",
+    "packaging/lifecycle",
+    "packaging/migration",
+    "packaging/npm-package",
+    "simulation/planted",
+    "simulation-cluster/planted",
+  ],
+  /** `npm run systems`: these need whole machines. */
+  systems: ["systems/*"],
+  /** `npm run engines`: these need programs that Debian 12 lacks. */
+  engines: ["docker-tools/*", "interop-kernel/*"],
+};
+
+/** `npm test` tries a few of their seeds and cases, and `npm run soak` many: see test/soak.ts. */
+export const DEEPER: readonly string[] = [
+  "agent/crash/*",
+  "agent/dns/mutation",
+  "agent/gossip/networkdb/simulation",
+  "agent/gossip/swim/simulation",
+  "agent/gossip/wire/codec",
+  "cluster/database",
+  "daemon/flows",
+  "manager/schedules/simulation",
+  "native-bindings/*/codec",
+  "native-bindings/*/message",
+  "native-bindings/*/mutation",
+  "overlay/crash",
+  "overlay/plan-convergence",
+  "raft/core/exploration",
+  "raft/storage/crash",
+  "simulation/simulation",
+  "simulation-cluster/volumes/simulation",
+  "simulation-orchestration/simulation",
+];
+
+/** The files that read a folder of `../shared`, by that folder. Recordings have private keys, so they are kept beside the repository. */
+export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
+  faults: ["cluster/network-faults"],
+  released: ["daemon/released-stack", "daemon/released-state"],
+  "wire/docker-29": ["daemon/recorded-import", "migrate/docker-state/recorded", "migrate/docker-state/recorded-leader"],
+};
+
+/** The files that build an earlier release from the repository's history, by its commit. A shallow clone lacks it. */
+export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
+  ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
+  b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
+  "87e7ad40": ["cluster/upgrade-under-load"],
+};
+
+/** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
+export const FIRST: readonly string[] = [
+  "bed/bed",
+  "cluster/database",
+  "daemon/flows",
+  "cluster/cluster",
+  "cluster/logs",
+  "security/secrets",
+  "cluster/backup",
+  "cluster/access",
+  "cluster/health-and-secrets",
+  "cluster/orchestration",
+  "cluster/volume-backups",
+  "cluster/https",
+  "agent/mesh/engine-host",
+  "agent/volumes/engine-volumes",
+  "cluster/volumes",
+  "stacks/deploy/cluster",
+  "interop/migration",
+  "backups/disaster",
+  "cluster/upgrade-under-load",
+  "https/first-application",
+  "cluster/network-faults",
+];

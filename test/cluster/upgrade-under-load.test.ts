@@ -1,0 +1,103 @@
+/** Upgrades a cluster of the release 87e7ad40 host by host, as docs/install.md says, while clients call a published port and a route. */
+import { join } from "node:path";
+import test from "ava";
+import { taskProcess } from "../../scripts/demo/task-process.js";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
+import { release } from "../deployments/registry-bed.js";
+import { BACKEND, CLIENT, HttpsBed } from "../https/bed.js";
+import { KeepAliveLoad } from "../https/keep-alive-load.js";
+import { releasedBuild } from "./released-build.js";
+import { running, STEADY_LEADER, tasks } from "./with-cluster.js";
+
+const RELEASE = "87e7ad40";
+const HOSTS = ["host1", "host2", "host3"];
+const SERVICES = ["web", "shop", "db"];
+const SHOP = "shop.example.test";
+const PORT = 8080;
+/** How many requests of each kind are awaited between two steps. */
+const REQUESTS = 60;
+
+test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (t) => {
+  t.timeout(1_200_000);
+  const build = releasedBuild(RELEASE);
+  const bed = await HttpsBed.start({
+    ...{ tag: `ul${process.pid % 10_000}`, hosts: HOSTS, managers: HOSTS },
+    ...{ engines: {}, build, daemonArguments: STEADY_LEADER },
+  });
+  const { cluster } = bed;
+  t.teardown(async () => {
+    if (!t.passed) t.log(cluster.logs());
+    await bed.remove();
+  });
+  const releasedTsctl = async (...args: readonly string[]) => {
+    const tsctl = [process.execPath, join(build, "src/cli/tsctl.cjs"), "-s", cluster.socket];
+    const { status, stderr } = await bed.run("host1", ["env", `DOCKER_CONFIG=${cluster.directory}`, ...tsctl, ...args]);
+    if (status !== 0) throw new Error(`tsctl ${args.join(" ")} of the release ended with status ${status}: ${stderr}`);
+  };
+  const create = (name: string, ...args: readonly string[]) =>
+    releasedTsctl("service", "create", "--name", name, "--update-monitor", "200ms", ...args);
+
+  // On a busy machine the restart of a daemon could otherwise take so long that its node counts as down.
+  await releasedTsctl("update", "--dispatcher-heartbeat", "60s");
+  await releasedTsctl(...bed.enableArguments());
+  await bed.point(SHOP);
+  await cluster.engines.load(makeImage({ tags: ["web:1"], ...release("1") }));
+  const image = ["--no-resolve-image", "--image", "web:1"];
+  await Promise.all([
+    create("web", "--replicas", "3", "--publish", `${PORT}:80`, "--pre-start", "true", ...image),
+    create("db", "--mount", "source=data,target=/data", ...image),
+    create(
+      "shop",
+      ...["--replicas", "2", "--http-host", SHOP, "--http-port", "8000"],
+      "--env",
+      "VERSION=1",
+      "--",
+      ...BACKEND,
+    ),
+  ]);
+  await bed.untilServed(SHOP);
+  const urls = urlsAt(cluster, HOSTS, PORT);
+  for (const url of urls) {
+    await cluster.until(`${url} answers`, async () => (await bed.curl(`${url}?[1-6]`)) === "1\n".repeat(6));
+  }
+
+  const allTasks = () => SERVICES.flatMap((name) => tasks(cluster, name).map(({ id }) => id)).sort();
+  const processes = () => SERVICES.flatMap((name) => running(cluster, name).map(({ id }) => taskProcess(id))).sort();
+  const before = { tasks: allTasks(), processes: processes() };
+  t.is(before.processes.length, 6);
+  const published = new SteadyLoad(cluster, { from: CLIENT, urls, perSecond: 10, timeoutMs: 30_000 });
+  const routed = new KeepAliveLoad(bed, SHOP, 30);
+  const untilMoreRequests = async () => {
+    const goal = published.results.length + REQUESTS;
+    await routed.untilMore(REQUESTS);
+    await cluster.until("requests go on", () => published.results.length >= goal);
+  };
+
+  await untilMoreRequests();
+  // The leader goes first, so that its successor is of the release, and leads an upgraded node.
+  const leader = await cluster.untilLeader();
+  for (const host of new Set([leader, ...HOSTS])) {
+    await cluster.install(host);
+    await cluster.untilLeader();
+    await cluster.untilReady();
+    await untilMoreRequests();
+  }
+  // Only upgraded agents can have started these tasks and passed their route on, so all have taken over by then.
+  await bed.createService("blog", { host: SHOP, path: "/blog" }, ["--mode", "global"]);
+  await bed.untilServed(SHOP, { path: "/blog", holds: ({ body }) => body.includes('"service":"blog"') });
+  await untilMoreRequests();
+  t.deepEqual({ tasks: allTasks(), processes: processes() }, before);
+
+  await bed.tsctl("service", "update", "--env-add", "VERSION=2", "shop");
+  await untilMoreRequests();
+  await published.stop();
+  const report = await routed.stop();
+  t.log(`${published.results.length} requests by the published port, and ${report.requests} by the route`);
+  t.deepEqual(
+    published.results.filter(({ answer }) => answer !== "1"),
+    [],
+  );
+  t.like(report, { failed: 0, failures: [], versions: ["1", "2"], connections: routed.connections });
+  t.is(bed.pebble.issued(), 1, "the certificate was kept");
+});
