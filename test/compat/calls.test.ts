@@ -129,6 +129,19 @@ calls(
     }),
 );
 
+test("LogSubscription takes a caller's own recorder as its outputs", async (t) => {
+  const { LogSubscription } = await released("agent/logs/log-subscription");
+  const seen: string[] = [];
+  const here = {
+    tasks: () => [Task.fromPartial({ id: "t" })],
+    outputs: { look: async () => void seen.push("look"), file: (_: string, stream: string) => void seen.push(stream) },
+    publisher: { send: nothing, close: () => seen.push("close") },
+  };
+  const selector = { serviceIds: [], nodeIds: [], taskIds: ["t"] };
+  await new LogSubscription({ selector }, here).run(new AbortController().signal);
+  t.deepEqual([...new Set(seen)], ["look", "stdout", "stderr", "close"]);
+});
+
 calls("raft/transport/message-stream#MessageStream", 1, (Stream) => {
   const call = new PassThrough();
   const outbox = { messages: 1, take: () => ({ messages: [], sizes: [] }) };

@@ -3,12 +3,13 @@ import { FileLogs } from "../../agent/logs/file-logs.js";
 import type { LogListener } from "../../agent/logs/log-listener.js";
 import type { LogSubscription, LogSubscriptionDependencies } from "../../agent/logs/log-subscription.js";
 import type { OutputRecorder } from "../../agent/logs/output-recorder.js";
-import { withArguments } from "./arguments.js";
+import { withArguments, withDefaults } from "./arguments.js";
 
 function withLogs<T extends Pick<LogSubscriptionDependencies, "logsOf">>(options: T): T {
   const { outputs } = options as { readonly outputs?: OutputRecorder };
   if (!outputs) return options;
-  const logs = new FileLogs(outputs);
+  // A caller's own recorder has only the methods of that release, in which `resync` was called `look`.
+  const logs = new FileLogs(withDefaults(outputs, { resync: () => outputs.look() }));
   return { ...options, logsOf: () => logs };
 }
 
