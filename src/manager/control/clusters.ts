@@ -10,7 +10,7 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
 import { StoreError } from "../../store/errors.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -61,9 +61,6 @@ async function updateCluster(
   if (!before) throw notFound(`cluster ${clusterId} not found`);
   checkClusterSpec(spec, before.spec);
   store.view((read) => checkDriverChoice(read, spec, before.spec, context.nodeId));
-  if (rotation?.managerUnlockKey && !spec.encryptionConfig?.autoLockManagers) {
-    throw failedPrecondition("there is no unlock key to rotate: autolock is off");
-  }
   const rootCa = await rootFor(context, atVersion(before, clusterVersion), before, spec);
   await store.update((tx) => {
     const cluster = tx.get("cluster", clusterId);

@@ -85,12 +85,6 @@ test("invalid cluster settings are refused, and valid ones apply", async (t) => 
       INVALID_ARGUMENT,
       /log driver/,
     ],
-    [
-      "no key",
-      () => update({}, { rotation: { ...rotation, managerUnlockKey: true } }),
-      FAILED_PRECONDITION,
-      /autolock is off/,
-    ],
     ["an old version", () => update({}, { clusterVersion: { index: 1 } }), UNKNOWN, /^update out of sequence$/],
   ];
   for (const row of rows) await refused(t, row);
@@ -101,6 +95,9 @@ test("invalid cluster settings are refused, and valid ones apply", async (t) => 
     dispatcher: { heartbeatPeriod: { seconds: 9, nanos: 0 } },
     orchestration: { taskHistoryRetentionLimit: 2 },
   });
+  // As in Docker, this succeeds although autolock is off and there is no key.
+  const { spec: changed, meta } = await get();
+  await update(changed!, { clusterVersion: meta?.version, rotation: { ...rotation, managerUnlockKey: true } });
   const after = await get();
   t.is(after.spec?.raft?.snapshotInterval, 7);
   t.is(after.spec?.dispatcher?.heartbeatPeriod?.seconds, 9);
