@@ -1,11 +1,22 @@
 /** Finds what every client says about a service's specification that it writes, without asking the cluster. The module is pure. */
-
+import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { labelFaults, labelsOfService } from "./labels/label-faults.js";
 import { openingWarnings } from "./publish-opening.js";
+import { settingsWithoutEffect } from "./without-effect.js";
 
-/** Returns a line for each warning that is new. @param before undefined for a new service, and for each service of a Compose file */
-export function specWarnings(before: ServiceSpec | undefined, spec: ServiceSpec): readonly string[] {
+/**
+ * Returns a line for each warning that is new.
+ * @param before undefined for a new service, and for each service of a Compose file
+ * @param networks the networks that the service may be on
+ */
+export function specWarnings(
+  before: ServiceSpec | undefined,
+  spec: ServiceSpec,
+  networks: readonly Network[] = [],
+): readonly string[] {
   const ofLabels = labelFaults(labelsOfService(spec), labelsOfService(before)).map(({ text }) => text);
-  return [...new Set(ofLabels), ...openingWarnings(before, spec)];
+  const known = before ? settingsWithoutEffect(before, networks) : [];
+  const ignored = settingsWithoutEffect(spec, networks).filter((text) => !known.includes(text));
+  return [...new Set(ofLabels), ...openingWarnings(before, spec), ...ignored];
 }

@@ -28,7 +28,7 @@ test("the table has a row for each field, and for no other", (t) => {
 
 test("each row expects something", (t) => {
   const idle = rowsOf(SETTING).filter(
-    (row) => !(row.refused || row.taskError || row.probe || row.inspect || row.stored || row.check),
+    (row) => !(row.refused || row.warned || row.taskError || row.probe || row.inspect || row.stored || row.check),
   );
   t.deepEqual(idle, []);
 });

@@ -1,6 +1,6 @@
 /**
  * Takes every field of the service specification through tsctl, a Compose file and the Engine API, on every kind of network, and shows it in effect
- * in a real container or refused by name. The rows are in ./fields, and test/api/field-table.test.ts checks that none is missing.
+ * in a real container, or is named by a warning or a refusal. The rows are in ./fields, and test/api/field-table.test.ts checks that none is missing.
  */
 import { deepStrictEqual, match, ok } from "node:assert";
 import test from "ava";
@@ -37,6 +37,7 @@ for (const way of WAYS) {
       };
       for (const row of rows) {
         if (row.refused) await attempt(row.fields, () => expectRefusal(bed, setting, row));
+        else if (row.warned) await attempt(row.fields, () => expectWarning(bed, setting, row));
         else services.set(row.service ?? "main", [...(services.get(row.service ?? "main") ?? []), row]);
       }
       await Promise.all(
@@ -58,6 +59,18 @@ async function expectRefusal(bed: FieldBed, setting: Setting, row: Row): Promise
   if (isStored) await bed.seen("refused_s").tsctl("service", "rm", "refused_s");
   ok(!isAccepted && !isStored, "the service is accepted");
   match(message, row.refused as RegExp);
+}
+
+async function expectWarning(bed: FieldBed, setting: Setting, row: Row): Promise<void> {
+  const { isAccepted, message } = await bed.create("warned", [row], setting);
+  ok(isAccepted, message);
+  const seen = bed.seen("warned_s");
+  try {
+    match(message, row.warned as RegExp);
+    await seen.until("a task runs", async () => (await bed.tasks(seen.name)).some(({ State }) => State === "running"));
+  } finally {
+    await seen.tsctl("service", "rm", seen.name);
+  }
 }
 
 async function expectEffects(

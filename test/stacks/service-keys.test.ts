@@ -150,3 +150,16 @@ for (const [keys, beginning] of REFUSED) {
     t.is(t.throws(() => loadKeys(keys))?.message.slice(0, expected.length), expected);
   });
 }
+
+test("settings that no node applies get warnings", (t) => {
+  const stack = loadText(`
+services:
+  web: { image: web, networks: { host: { aliases: [www] } } }
+  db: { image: db, networks: [vault], ports: [{ target: 80, published: 80, mode: host }] }
+networks: { host: { external: true }, vault: { internal: true } }
+`);
+  t.deepEqual(stack.warnings.toSorted(), [
+    "service db: port 80 is not published: all networks of the service are internal; add one that is not, or use ingress mode",
+    "service web: aliases have no effect: network host has no service discovery",
+  ]);
+});

@@ -3,7 +3,12 @@
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { routeWarnings, tryChange } from "../../client/route-warnings.js";
-import { type CheckOptions, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
+import {
+  type CheckOptions,
+  networksToCheck,
+  type ServiceChange,
+  volumeWarnings,
+} from "../../client/volumes/check-service.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -14,8 +19,9 @@ export async function warnOfVolumes(
   connection: Connection,
   change: ServiceChange,
 ): Promise<readonly string[]> {
+  const networks = await networksToCheck(connection, change.spec);
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec)];
+  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec, networks)];
   // A label that is going to be refused is named once, as the error.
   const [refusal] = warnings.some((text) => text.startsWith("label "))
     ? (await tryChange(connection, change)).refusals

@@ -1,13 +1,16 @@
 /** Finds what users should know about volumes, and about Docker's nodes, before a service is created or changed. */
 
 import { posix } from "node:path";
+import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import { dependsOnNetworks } from "../../model/without-effect.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
 import { dockerWarnings } from "../docker-warnings.js";
+import { listNetworks } from "../objects.js";
 import { unknownToOlderLeader } from "../older-leader.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
 
@@ -43,6 +46,11 @@ export async function volumeWarnings(
     dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
   return [...ofLeader, ...ofImage, ...ofDocker];
+}
+
+/** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */
+export async function networksToCheck(connection: Connection, spec: ServiceSpec): Promise<readonly Network[]> {
+  return dependsOnNetworks(spec) ? listNetworks(connection) : [];
 }
 
 async function askLeader(

@@ -13,7 +13,7 @@ import { NoHistoryError } from "../../client/history/support.js";
 import { hasTags, previewImages } from "../../client/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../client/objects.js";
 import { scaledMode, withImage } from "../../client/service-edits.js";
-import { volumeWarnings } from "../../client/volumes/check-service.js";
+import { networksToCheck, volumeWarnings } from "../../client/volumes/check-service.js";
 import { unlessOutdated } from "../../client/volumes/pins.js";
 import { familiarText } from "../../model/image-reference.js";
 import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
@@ -146,12 +146,13 @@ async function plan(
   const { effects, warnings } = placement
     ? updateEffects({ spec, isRollback, plan: placement, nodeName: (id) => nodeNames.get(id) || id })
     : { effects: [], warnings: [NO_PLAN] };
+  const ofSpec = specWarnings(service.spec, spec, await networksToCheck(connection, spec));
   return {
     title,
     command,
     changes: [...rebuilt, ...written.map(shownChange)],
     effects,
-    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...specWarnings(service.spec, spec)],
+    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...ofSpec],
   };
 }
 

@@ -3,7 +3,7 @@
 import { declaredVolumes } from "../../client/image/declared-volumes.js";
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { routeWarnings } from "../../client/route-warnings.js";
-import { type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
+import { networksToCheck, type ServiceChange, volumeWarnings } from "../../client/volumes/check-service.js";
 import { parseImage } from "../../model/image-reference.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import type { ApiCall } from "../route.js";
@@ -38,7 +38,9 @@ export async function warningsOf(
       }),
   });
   const warnings = [...ofVolumes, ...(await routeWarnings(cluster.manager(), change))];
-  warnings.push(...specWarnings(change.current?.spec, change.spec));
+  warnings.push(
+    ...specWarnings(change.current?.spec, change.spec, await networksToCheck(cluster.manager(), change.spec)),
+  );
   if (resumes(change.current?.spec, change.spec)) warnings.push(resumedText(change.spec.annotations?.name ?? ""));
   return warnings.length > 0 ? warnings : null;
 }

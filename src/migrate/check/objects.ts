@@ -2,6 +2,7 @@
  * Validates the objects of a Docker swarm with the rules of tswarm's managers. What tswarm's nodes could not run is refused; what only a later
  * change would be refused for is a warning. The module is pure.
  */
+
 import { status } from "@grpc/grpc-js";
 import type {
   Cluster,
@@ -26,6 +27,7 @@ import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { networkLimits } from "../../model/docker-limits.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
+import { settingsWithoutEffect } from "../../model/without-effect.js";
 import { readWorkload } from "../../model/workload.js";
 import { StatusError } from "../../rpc/status-error.js";
 import { INDEXES, type IndexKeys, type Kind, type ObjectTypes, type StoreReader } from "../../store/tables.js";
@@ -114,7 +116,9 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
     ...[...new Set(invalid.map(plain))].map((text) =>
       warning(subject, `tswarm accepts no new service like it: ${text}`),
     ),
-    ...problemsOf(spec, read).map((message) => warning(subject, plain({ message }))),
+    ...[...problemsOf(spec), ...settingsWithoutEffect(spec, read.all("network"))].map((message) =>
+      warning(subject, plain({ message })),
+    ),
   ];
 }
 

@@ -1,4 +1,5 @@
 /** Reads networks: the objects themselves, and on which of them services are. */
+import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type NetworkSpec, NetworkSpec as NetworkSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   IPAMConfig_AddressFamily as Family,
@@ -40,7 +41,7 @@ export class Networks {
       const aliases = options?.get("aliases")?.texts("orOne") ?? [];
       const isLocal = NODE_LOCAL_NETWORKS.includes(target);
       if (isLocal && aliases.length > 0) {
-        throw options!.get("aliases")!.error(`services on network ${target} have no DNS names: remove the aliases`);
+        this.#notes.warn(`service ${service}: aliases have no effect: network ${target} has no service discovery`);
       }
       return {
         target,
@@ -50,6 +51,13 @@ export class Networks {
       };
     });
     return attachments.sort((a, b) => compareBytes(a.target, b.target));
+  }
+
+  /** The stack's own internal networks that services use, with their names as ids. */
+  get internal(): readonly Network[] {
+    return (this.#section?.entries() ?? [])
+      .filter(([key, field]) => this.#used.has(key) && field.get("internal")?.flag())
+      .map(([key, field]) => Network.fromPartial({ id: this.#nameOf(key, field), spec: { internal: true } }));
   }
 
   /** Returns the stack's own networks that services use, in the order of the files. */

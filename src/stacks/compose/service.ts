@@ -76,7 +76,7 @@ export function readService(name: string, service: Field, context: StackContext)
     networks: [],
     endpoint: { mode: endpointMode, ports: published.ports },
   };
-  for (const text of specWarnings(undefined, spec)) notes.warn(`service ${name}: ${text}`);
+  for (const text of specWarnings(undefined, spec, networks.internal)) notes.warn(`service ${name}: ${text}`);
   const dependsOn = readDependencies(service.get("depends_on"));
   const rightsKeys = isProcess ? [] : rightsKeysOf(service);
   return { name, spec, hasReplicas, dependsOn, ...(rightsKeys.length > 0 && { rightsKeys }) };

@@ -1,6 +1,6 @@
 /** The rows for how many tasks there are, where they run, and how they are restarted and updated. */
 import { ok } from "node:assert";
-import { inContainer, inDeploy, inTask, type Row, SECOND, type Seen } from "./row.js";
+import { inContainer, inDeploy, inTask, type Row, SECOND, type Seen, type Setting } from "./row.js";
 
 /** Returns a container that exits with a status, in all three ways. */
 function exits(service: string, status: number): Row {
@@ -49,7 +49,7 @@ function policy(of: "update" | "rollback", action: string): Row {
   };
 }
 
-export function managerRows(): readonly Row[] {
+export function managerRows({ way }: Setting): readonly Row[] {
   const rows: readonly Row[] = [
     {
       fields: "replicated.replicas task.placement.max_replicas",
@@ -85,7 +85,8 @@ export function managerRows(): readonly Row[] {
       tsctl: ["--placement-pref", "spread=zone"],
       compose: inDeploy({ placement: { preferences: [{ spread: "zone" }] } }),
       api: inTask({ Placement: { Preferences: [{ Spread: { SpreadDescriptor: "zone" } }] } }),
-      refused: /zone" (?:is not a preference|does not name a label)/,
+      refused: way === "tsctl" && /zone" is not a preference/,
+      warned: /preference \\?"zone\\?" has no effect/,
     },
     exits("job", 0),
     {

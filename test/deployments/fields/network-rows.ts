@@ -2,6 +2,8 @@
 import { match } from "node:assert";
 import { BUSYBOX, inContainer, inDeploy, inTask, isLocal, type Row, type Seen, type Setting } from "./row.js";
 
+const NO_ALIAS = /alias.* no effect: network (?:host|bridge) has no service discovery/;
+
 export function nameRows(setting: Setting): readonly Row[] {
   const { network, nodeAddress, tag, way } = setting;
   const external = { $: { networks: { [network]: { external: true } } } };
@@ -15,7 +17,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--network", `${network},alias=${tag}-alias`],
       compose: { networks: { [network]: { aliases: [`${tag}-alias`] } }, ...external },
       api: inTask({ Networks: [alias] }),
-      refused: !hasNames && /network (?:host|bridge) ha(?:s|ve) no (?:DNS names|service discovery).* alias/,
+      warned: !hasNames && NO_ALIAS,
       probe: [`nslookup -type=a ${tag}-alias.`, /Name:.*\nAddress: 10\./],
     },
     {
@@ -25,7 +27,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: null,
       compose: null,
       api: { Networks: [{ ...alias, Aliases: [`${tag}-older`] }] },
-      refused: !hasNames && /network (?:host|bridge) has no service discovery.* alias/,
+      warned: !hasNames && NO_ALIAS,
       probe: [`nslookup -type=a ${tag}-older.`, /Name:.*\nAddress: 10\./],
     },
     {
@@ -34,7 +36,8 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: ["--network", `${network},driver-opt=speed=high`],
       compose: { networks: { [network]: { driver_opts: { speed: "high" } } }, ...external },
       api: inTask({ Networks: [{ Target: network, DriverOpts: { speed: "high" } }] }),
-      refused: /driver option speed has no effect|"driver-opt=speed=high" is not alias/,
+      refused: way === "tsctl" && /"driver-opt=speed=high" is not alias/,
+      warned: /driver option speed has no effect/,
     },
     {
       fields: "networks.driver_attachment_opts",
@@ -42,7 +45,7 @@ export function nameRows(setting: Setting): readonly Row[] {
       tsctl: null,
       compose: null,
       api: { Networks: [{ Target: network, DriverOpts: { speed: "high" } }] },
-      refused: /driver option speed has no effect/,
+      warned: /driver option speed has no effect/,
     },
   ];
   return [
@@ -129,13 +132,13 @@ export function portRows(setting: Setting): readonly Row[] {
     {
       fields,
       ...publish(port + 3, port, "host"),
-      refused: network === "host" && /on network host, port \d+ cannot be published as \d+/,
+      warned: network === "host" && /port \d+ is not published as \d+/,
       check: (seen) => serves(seen, port + 3),
     },
     {
       fields,
       ...publish(0, port, "host"),
-      refused: !isLocal(setting) && /port \d+ in host mode needs a published port/,
+      warned: !isLocal(setting) && /in host mode it needs a published port/,
       async check(seen) {
         if (network === "host") return serves(seen, port);
         const text = await seen.tsctl("service", "ps", "--format", "{{.Ports}}", seen.name);
@@ -174,9 +177,8 @@ export function portRows(setting: Setting): readonly Row[] {
       tsctl: ["--publish", `name=web,published=${port + 6},target=${port + 6},protocol=udp,mode=host`],
       compose: { ports: [{ name: "web", published: port + 6, target: port + 6, protocol: "udp", mode: "host" }] },
       api: ports({ Name: "web", PublishedPort: port + 6, TargetPort: port + 6, Protocol: "udp", PublishMode: "host" }),
-      // The service with the other ports is on the ingress network as well.
-      refused:
-        network === "internal" && /port \d+ cannot be published in host mode: all networks of the service are internal/,
+      // The service with the other ports is on the ingress network as well. The network is external to the stack, so its file does not tell.
+      warned: network === "internal" && setting.way !== "compose" && /all networks of the service are internal/,
       stored: { EndpointSpec: { Ports: [{ Name: "web" }] } },
     },
     ...["ingress", "host"].map((mode) => ({

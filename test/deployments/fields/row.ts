@@ -72,6 +72,8 @@ export interface Row {
 
   /** The message with which the service is refused. Such a row is tried by itself, and nothing else is expected of it. */
   readonly refused?: RegExp | false;
+  /** The warning with which the service is accepted. Such a row is tried by itself, and only a running task is expected of it. */
+  readonly warned?: RegExp | false;
   /** The error of a task that cannot run. */
   readonly taskError?: RegExp | false;
   /** A command for a shell in the container, and what it prints. */

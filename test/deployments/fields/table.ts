@@ -19,7 +19,7 @@ export const WITHOUT_SYNTAX: readonly string[] = [
   // Nodes get the secrets and configs that they name.
   "task.resource_references.resource_id",
   "task.resource_references.resource_type",
-  // The manager refuses the others.
+  // The others have no effect.
   "task.networks.addresses",
   "networks.addresses",
   "task.resources.limits.generic.named_resource_spec.kind",

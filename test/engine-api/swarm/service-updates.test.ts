@@ -185,3 +185,18 @@ test("a client that drops the address of a port does not open it, and a rollback
   t.like(await update(database("127.0.0.1:5432")), { body: { Warnings: null } });
   t.like(await update(database("127.0.0.1:5432"), "previous"), warned);
 });
+
+test("settings without effect are accepted as in Docker, with warnings", async (t) => {
+  const { user } = await start(t);
+  const TaskTemplate = {
+    ContainerSpec: { Image: IMAGE },
+    Placement: { Preferences: [{ Spread: { SpreadDescriptor: "zone" } }] },
+    Networks: [{ Target: "bridge", Aliases: ["db"], DriverOpts: { speed: "high" } }],
+  };
+  const { status, body } = await user.ask("POST /services/create", { body: { Name: "web", TaskTemplate } });
+  t.is(status, 201);
+  t.deepEqual(
+    (body as { Warnings: readonly string[] }).Warnings.map((text) => text.split(" has no effect")[0]),
+    ["the alias db", "the driver option speed", 'the placement preference "zone"'],
+  );
+});

@@ -68,7 +68,7 @@ test("an algorithm is refused with the names of the nodes that lack it, but only
 test("a driver is refused when it is unknown, lacks a service's algorithm, or a manager is older", async (t) => {
   const cluster = await TestCluster.start(t, 0);
   await refusedAs(t, choose(cluster, "IPVS"), INVALID_ARGUMENT, /"IPVS" is not ipvs, nftables or auto$/);
-  await refusedAs(t, cluster.createService(balanced("names", "source-hash", Mode.DNSRR)), INVALID_ARGUMENT, /dnsrr/);
+  await cluster.createService(balanced("names", "source-hash", Mode.DNSRR));
   await choose(cluster, "ipvs");
   const { id } = await cluster.createService(balanced("web", "least-connections"));
   for (const driver of ["nftables", "auto"]) {

@@ -66,7 +66,7 @@ const CASES: readonly (readonly [string, Survey, RegExp])[] = [
   [
     "a setting without effect",
     withService({ task: { networks: [{ target: "shop", driverAttachmentOpts: { speed: "1" } }] } }),
-    /^warning service db: network shop: the driver option speed/,
+    /^warning service db: the driver option speed/,
   ],
   ["Traefik", withService({ mounts: [SOCKET] }), /^warning service db: .*gets tswarm's in its place[^\n]*$/],
   [

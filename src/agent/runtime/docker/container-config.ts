@@ -14,6 +14,7 @@ import type { Duration } from "../../../api/generated/google/protobuf/duration.j
 import { engineHosts } from "../../../model/extra-hosts.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
 import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
+import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/sandbox-sysctls.js";
 import { stopGraceMs } from "../../../model/task-limits.js";
 import type { ContainerDetails, ContainerMount } from "../../engine/engine-types.js";
 import { protocolName } from "../../network/local-task.js";
@@ -78,7 +79,7 @@ export function containerConfig({ task, spec, labels, network, files, binds = []
       Binds: [...binds, ...(mounts.Binds ?? [])],
       Memory: memory,
       MemoryReservation: softLimit(reservations?.memoryBytes ?? 0, memory),
-      MemorySwap: swapBytes === undefined ? 0 : swapBytes < 0 ? -1 : memory + swapBytes,
+      MemorySwap: memoryAndSwap(memory, swapBytes),
       MemorySwappiness: resources?.memorySwappiness,
       NanoCpus: limits?.nanoCpus ?? 0,
       PidsLimit: spec.pidsLimit,
@@ -89,7 +90,7 @@ export function containerConfig({ task, spec, labels, network, files, binds = []
       CapAdd: spec.capabilityAdd,
       CapDrop: spec.capabilityDrop,
       GroupAdd: spec.groups,
-      Sysctls: spec.sysctls,
+      Sysctls: network === "sandbox" ? withoutKept(spec.sysctls) : spec.sysctls,
       SecurityOpt: securityOptions(spec.privileges),
       // Options without a driver are for the engine's default driver.
       LogConfig: withoutEmpty({ Type: logDriver?.name, Config: logDriver?.options }),
@@ -101,6 +102,17 @@ export function containerConfig({ task, spec, labels, network, files, binds = []
 /** Reservations are for the scheduler first. The engine gets one as a soft limit only if it would not reject the container because of it. */
 function softLimit(reserved: number, limit: number): number {
   return reserved >= MIN_RESERVATION_BYTES && (limit === 0 || reserved <= limit) ? reserved : 0;
+}
+
+/** Returns the limit on memory and swap together. The engine rejects one without a memory limit. */
+function memoryAndSwap(memory: number, swap: number | undefined): number {
+  if (swap === undefined) return 0;
+  return swap < 0 ? -1 : memory && memory + swap;
+}
+
+/** Leaves out the sysctls that the node keeps in every sandbox, which would otherwise be wrong until its next repair. */
+function withoutKept(sysctls: Readonly<Record<string, string>>): object {
+  return Object.fromEntries(Object.entries(sysctls).filter(([name]) => !(sysctlPath(name) in SANDBOX_SYSCTLS)));
 }
 
 /** The address by which Debian lets a host resolve its own name without a network. */

@@ -105,13 +105,14 @@ export function engineMount(mount: Mount): ContainerMount {
         }),
       },
     }),
-    ...(tmpfsOptions && {
-      TmpfsOptions: {
-        SizeBytes: tmpfsOptions.sizeBytes,
-        Mode: tmpfsOptions.mode,
-        // SwarmKit keeps the engine's list of options as JSON. Engines before Docker 27 do not know this field.
-        Options: tmpfsOptions.options === "" ? null : JSON.parse(tmpfsOptions.options),
-      },
-    }),
+    ...(tmpfsOptions &&
+      type === MountType.TMPFS && {
+        TmpfsOptions: {
+          SizeBytes: tmpfsOptions.sizeBytes,
+          Mode: tmpfsOptions.mode,
+          // SwarmKit keeps the engine's list of options as JSON. Engines before Docker 27 do not know this field.
+          Options: tmpfsOptions.options === "" ? null : JSON.parse(tmpfsOptions.options),
+        },
+      }),
   };
 }

@@ -48,3 +48,17 @@ test("CDI names are requests for the engine's driver cdi", (t) => {
     },
   });
 });
+
+test("settings without effect do not reach the engine, which would reject or apply them", (t) => {
+  const task = Task.fromPartial({ spec: { resources: { swapBytes: 1 << 20 } } });
+  const spec = ContainerSpec.fromPartial({
+    sysctls: { "net.ipv4.conf.all.rp_filter": "1", "net.core.somaxconn": "99" },
+    mounts: [{ source: "/a", target: "/a", tmpfsOptions: { sizeBytes: 1 } }],
+  });
+  const plan = { task, spec, name: "web.1", labels: {}, network: "sandbox", files: [] } as const;
+  const Sysctls = { "net.ipv4.conf.all.rp_filter": undefined, "net.core.somaxconn": "99" };
+  t.like(containerConfig(plan), {
+    HostConfig: { MemorySwap: undefined, Sysctls, Mounts: [{ Target: "/a", TmpfsOptions: undefined }] },
+  });
+  t.like(containerConfig({ ...plan, network: "bridge" }), { HostConfig: { Sysctls: spec.sysctls } });
+});

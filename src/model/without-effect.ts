@@ -1,0 +1,96 @@
+/**
+ * Finds the settings that a specification can hold, but that no node applies. Ignoring them neither loses data nor opens access, so they are accepted
+ * with a warning. The module is pure.
+ */
+import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { EndpointSpec_ResolutionMode as Mode, type ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  Mount_Type as MountType,
+  PortConfig_PublishMode as PublishMode,
+} from "../api/generated/docker/swarmkit/v1/types.js";
+import { algorithmOf } from "./load-balancing.js";
+import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
+import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
+import { serviceNetworks } from "./service-spec.js";
+import { containerOf } from "./workload.js";
+
+/** A preference that spreads tasks: over the values of a label, or over the nodes themselves, as happens in any case. */
+const SPREAD = /^(?:(?:node|engine)\.labels\..+|node\.(?:id|hostname))$/is;
+
+/**
+ * Lists the settings that have no effect, each in one line.
+ * @param networks the networks that are known; any other is taken for an ordinary overlay, unless it is named host or bridge
+ */
+export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Network[]): readonly string[] {
+  return [...ofNetworks(spec, networks), ...ofAlgorithm(spec), ...ofTask(spec)];
+}
+
+/** Returns whether {@link settingsWithoutEffect} needs the cluster's networks for a specification. */
+export function dependsOnNetworks(spec: ServiceSpec): boolean {
+  const hasHostPorts = spec.endpoint?.ports.some(({ publishMode }) => publishMode === PublishMode.HOST);
+  return serviceNetworks(spec).some(({ aliases }) => aliases.length > 0 || hasHostPorts || ofSysctls(spec).length > 0);
+}
+
+function* ofNetworks(spec: ServiceSpec, networks: readonly Network[]): Iterable<string> {
+  const attachments = serviceNetworks(spec);
+  const ports = spec.endpoint?.ports ?? [];
+  let local: string | undefined;
+  // A port in ingress mode puts the tasks on the ingress network, which is never internal.
+  let isCutOff = attachments.length > 0 && ports.every(({ publishMode }) => publishMode === PublishMode.HOST);
+  for (const { target, aliases, addresses, driverAttachmentOpts } of attachments) {
+    const network = networks.find((one) => one.id === target || one.spec?.annotations?.name === target);
+    const predefined = network ? predefinedNetwork(network) : PREDEFINED_NETWORKS.find((name) => name === target);
+    local ??= predefined;
+    if (!network?.spec?.internal) isCutOff = false;
+    for (const alias of predefined ? aliases : [])
+      yield `the alias ${alias} has no effect: network ${predefined} has no service discovery`;
+    for (const address of addresses) yield `the static address ${address} has no effect: use an alias`;
+    for (const option of Object.keys(driverAttachmentOpts))
+      yield `the driver option ${option} has no effect on a service's network: remove it`;
+  }
+  if (local === undefined) yield* ofSysctls(spec);
+  for (const { publishMode, publishedPort, targetPort } of ports) {
+    if (publishMode !== PublishMode.HOST) continue;
+    if (local === "host" && publishedPort !== 0 && publishedPort !== targetPort) {
+      yield `port ${targetPort} is not published as ${publishedPort}: on network host, the container listens on the node's own ports`;
+    }
+    if (local === undefined && publishedPort === 0) {
+      yield `port ${targetPort} is not published: in host mode it needs a published port, except on network bridge`;
+    }
+    if (isCutOff) {
+      yield `port ${targetPort} is not published: all networks of the service are internal; add one that is not, or use ingress mode`;
+    }
+  }
+}
+
+function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
+  const algorithm = algorithmOf(spec);
+  if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
+  yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
+}
+
+function ofSysctls({ task }: ServiceSpec): readonly string[] {
+  return Object.entries(containerOf(task)?.sysctls ?? {}).flatMap(([name, value]) => {
+    const needed = SANDBOX_SYSCTLS[sysctlPath(name)];
+    if (needed === undefined || needed === value.trim()) return [];
+    return `the sysctl ${name} has no effect: nodes keep it at ${needed} for overlay networks and published ports`;
+  });
+}
+
+function* ofTask({ task }: ServiceSpec): Iterable<string> {
+  for (const preference of task?.placement?.preferences ?? []) {
+    const text = preference.Preference?.value.spreadDescriptor ?? "";
+    if (SPREAD.test(text)) continue;
+    yield `the placement preference ${JSON.stringify(text)} has no effect: use node.labels.NAME or engine.labels.NAME`;
+  }
+  const { swapBytes = -1, limits } = task?.resources ?? {};
+  if (limits?.generic.length) yield "a limit on generic resources has no effect: they can only be reserved";
+  const container = containerOf(task);
+  if (!container) return;
+  if (swapBytes >= 0 && !limits?.memoryBytes) yield "a swap limit has no effect without a memory limit";
+  for (const { type, target, tmpfsOptions } of container.mounts) {
+    const isSet = tmpfsOptions && (tmpfsOptions.sizeBytes !== 0 || tmpfsOptions.mode !== 0);
+    if (isSet && type !== MountType.TMPFS)
+      yield `the tmpfs options of mount ${target} have no effect: it is not a tmpfs`;
+  }
+}
