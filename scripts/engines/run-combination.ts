@@ -1,9 +1,10 @@
 /** Runs test files on one combination of engine, image store and kernel. */
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { quote } from "../../src/agent/runtime/process/launch-scripts.js";
+import { quote } from "../../src/agent/shell.js";
 import { runDebianKernel } from "../bed/debian-kernel.js";
 import { parseTap, type TapReport, type TapResult } from "../bed/tap.js";
 import { enginePath } from "../fabric/engine-choice.js";

@@ -49,3 +49,9 @@ export interface EndpointDirectory {
   /** Reports that every row up to this revision (of {@link ClusterView}) is in this node's kernel. */
   applied(revision: number): void;
 }
+
+/** A row with the service that its task was created for. */
+export interface TaskRow {
+  readonly endpoint: Endpoint;
+  readonly service: ServiceRow | undefined;
+}

@@ -1,11 +1,11 @@
 /** A node of the simulated cluster: the real agent session and the real worker, with a fake executor. */
 
+import type { Clock } from "../../src/agent/clock.js";
 import type { LinkClient } from "../../src/agent/link/link-client.js";
 import { DispatcherSession } from "../../src/agent/session/dispatcher-session.js";
 import { type DispatcherTransport, grpcDispatcher } from "../../src/agent/session/dispatcher-transport.js";
 import { ManagerList, ManagerPicker } from "../../src/agent/session/manager-picker.js";
 import { streamTransport } from "../../src/agent/session/stream-transport.js";
-import type { Clock } from "../../src/agent/worker/clock.js";
 import { Worker } from "../../src/agent/worker/worker.js";
 import {
   type AssignmentsMessage,

@@ -2,8 +2,8 @@
 import type { Readable, Writable } from "node:stream";
 import type { ExecInput, ExecOutput } from "../../api/generated/tswarm/v1/access.js";
 import { invalidArgument, unimplemented } from "../../rpc/status-error.js";
+import type { CallStream } from "../calls/call-handler.js";
 import type { ExecSession, TaskController } from "../runtime/contract.js";
-import type { CallStream } from "./call-handler.js";
 
 /** Serves one exec call. @param taskOf finds the task. @throws StatusError when there is no such task */
 export async function serveExec(

@@ -2,8 +2,8 @@
 import { TASK_ACCESS } from "../../api/access-services.js";
 import type { TaskProcessesResponse, TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
 import { failedPrecondition, notFound, unimplemented } from "../../rpc/status-error.js";
+import { type CallHandler, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";
-import { type CallHandler, streamHandler, unaryHandler } from "./call-handler.js";
 import { serveExec } from "./exec-call.js";
 
 /**

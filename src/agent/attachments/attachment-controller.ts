@@ -4,6 +4,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Clock } from "../clock.js";
 import { SingleFlight } from "../concurrency.js";
 import type { ContainerFiles } from "../engine/container-files.js";
 import type { EngineContainers } from "../engine/engine-containers.js";
@@ -16,7 +17,6 @@ import {
   type TaskExit,
   type TaskSandbox,
 } from "../runtime/contract.js";
-import type { Clock } from "../worker/clock.js";
 
 export interface AttachmentDependencies {
   readonly containers: EngineContainers;

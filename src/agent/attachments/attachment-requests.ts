@@ -5,7 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { backOffMs, type Clock } from "../worker/clock.js";
+import { backOffMs, type Clock } from "../clock.js";
 import {
   type AttachedContainer,
   AttachmentRequestError,

@@ -6,9 +6,9 @@ import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
+import { backOffMs } from "../clock.js";
 import { EngineError, isStatus } from "../engine/engine-error.js";
 import type { ContainerNamespace } from "../network/local-task.js";
-import { backOffMs } from "../worker/clock.js";
 import {
   type AttachedContainer,
   AttachmentRequestError,

@@ -1,4 +1,5 @@
 /** What the steps of one run do on the node. None needs an earlier one, so a run survives a restart of the agent. */
+
 import { existsSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -14,7 +15,7 @@ import type {
 import { timestampMs } from "../../api/time.js";
 import type { Log } from "../../log/log.js";
 import type { TaskController } from "../runtime/contract.js";
-import { quote } from "../runtime/process/launch-scripts.js";
+import { quote } from "../shell.js";
 import { type Volume, VolumeError } from "../volumes/contract.js";
 import { type NodeVolumes, TASK_VOLUMES } from "../volumes/node-volumes.js";
 import { activeUsers, notPlainReason } from "../volumes/plain-volume.js";

@@ -10,7 +10,7 @@ import {
 import { Timeout } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
 import { type BackupNode, BackupRun, backupsFolder, type WorkStep } from "./backup-run.js";
 

@@ -1,4 +1,5 @@
 /** restic's commands for one repository. Every start of restic derives a key, which takes half a second, so each method starts it once if it can. */
+
 import { randomBytes } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -13,7 +14,7 @@ import {
   settingsProblem,
 } from "../../model/backups/repository-settings.js";
 import { hostAccessRefusal } from "../../model/host-access.js";
-import { SETUP_PATH } from "../runtime/process/fork-server.js";
+import { SETUP_PATH } from "../shell.js";
 import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { ResticError, shownLocation } from "./restic-errors.js";
 import { parseMessage, type ResticCommand, type ResticMessage, runRestic } from "./restic-process.js";

@@ -8,7 +8,7 @@ import {
 import { Timeout } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TransferId, transferKey } from "../volumes/transfer/move-marks.js";
 import { TransferContext, type TransferNode } from "../volumes/transfer/transfer-context.js";
 import { isEnding, NodeRestore } from "./restore-work.js";

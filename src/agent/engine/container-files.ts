@@ -6,8 +6,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { TaskSandbox } from "../runtime/contract.js";
-import type { PayloadFile } from "../runtime/process/payload-files.js";
+import type { PayloadFile, TaskSandbox } from "../runtime/contract.js";
 import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
 
 /** Files for name resolution that the engine would otherwise write from its own view of the container's network. */

@@ -6,7 +6,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Log } from "../../log/log.js";
-import { backOffMs, type Clock } from "../worker/clock.js";
+import { backOffMs, type Clock } from "../clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 import type { ContainerSummary, EngineEvent, EngineInfo, ManagedPlugin } from "./engine-types.js";

@@ -3,8 +3,8 @@
  * that has finished its work. The last events that the engine remembers tell the difference.
  */
 import { bootTimeMs } from "../../host/boot-time.js";
-import { parseSignal, signalOfStatus } from "../runtime/process/exit-status.js";
-import type { Clock } from "../worker/clock.js";
+import type { Clock } from "../clock.js";
+import { parseSignal, signalOfStatus } from "../runtime/exit-status.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineError } from "./engine-error.js";
 import type { ContainerDetails, EngineEvent } from "./engine-types.js";

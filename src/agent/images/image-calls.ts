@@ -4,7 +4,7 @@ import { ImageAccessService, ImageNeedsService, type NodeImage } from "../../api
 import { timestampOf } from "../../api/time.js";
 import { callUnary } from "../../rpc/client-call.js";
 import { unavailable } from "../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { EngineAbsentError, EngineError } from "../engine/engine-error.js";
 import type { AssessedImage } from "./image-states.js";
 import type { ImageCleanUp, NodeImages } from "./node-images.js";

@@ -1,12 +1,14 @@
 /** Starts and ends the proxy's processes: under systemd as a transient unit, elsewhere by themselves. */
+
 import { type ExecFileException, execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { pause } from "../../async/timeout.js";
 import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
-import { NO_SUCH_UNIT, SETUP_PATH } from "../runtime/process/fork-server.js";
+import { NO_SUCH_UNIT } from "../runtime/process/fork-server.js";
 import { isAlive, signalProcess } from "../runtime/process/process-identity.js";
 import { TASK_SLICE } from "../runtime/process/task-unit.js";
+import { SETUP_PATH } from "../shell.js";
 import { ProxyFolder, type ProxyLaunch } from "./proxy-folder.js";
 import { spawnProxy } from "./proxy-spawn.js";
 

@@ -4,9 +4,10 @@
  * The script is process 1 of new PID, mount, IPC and UTS namespaces, in the network namespace of the ingress sandbox. It builds a root that has
  * the host's programs and libraries and HAProxy's own folder, and gives up every privilege.
  */
+
 import { dirname } from "node:path";
 import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
-import { quote } from "../runtime/process/launch-scripts.js";
+import { quote } from "../shell.js";
 import type { ProxyFolder, ProxyLaunch } from "./proxy-folder.js";
 
 /** On most hosts all but the first are symbolic links into it. The last has the ciphers of Fedora's and RHEL's OpenSSL. */

@@ -1,8 +1,9 @@
 /** Opens the proxy's ports, and runs its script with them. What is started here outlives the caller. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
-import { SETUP_PATH } from "../runtime/process/fork-server.js";
+import { SETUP_PATH } from "../shell.js";
 import type { ProxyFolder, ProxyLaunch } from "./proxy-folder.js";
 import { closeProxyPorts, openProxyPorts } from "./proxy-ports.js";
 

@@ -6,9 +6,15 @@
 import { type ClientDuplexStream, status } from "@grpc/grpc-js";
 import type { AgentMessage, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
-import type { CallConnection, CallServer } from "../access/call-server.js";
-import type { ManagerFailure } from "../session/manager-picker.js";
+import type { CallConnection, CallServer } from "../calls/call-server.js";
 import type { RelayDirectory } from "./relay-directory.js";
+
+/** How the use of a manager failed. */
+export type ManagerFailure =
+  /** The manager answered, but it cannot help at present: it knows no leader, or it is stopping. */
+  | "refused"
+  /** The manager did not answer: it is down, cut off, or hangs. */
+  | "silent";
 
 /** A stream to one manager. */
 export interface OpenLink {

@@ -4,8 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
-import type { ClusterView, Endpoint, EndpointDirectory } from "../cluster-view.js";
-import type { TaskRow } from "../gossip/networkdb/tables.js";
+import type { ClusterView, Endpoint, EndpointDirectory, TaskRow } from "../cluster-view.js";
 import { type GossipedRows, mergeRows, type Rows, unreplaced } from "./merged-rows.js";
 import type { RelayDirectory } from "./relay-directory.js";
 

@@ -1,7 +1,6 @@
 /** Chooses between the relay's rows and those from gossip, in a cluster that has nodes of Docker. The module is pure. */
 import { EndpointState } from "../../api/generated/tswarm/v1/link.js";
-import type { ClusterView, Endpoint, ServiceRow } from "../cluster-view.js";
-import type { TaskRow } from "../gossip/networkdb/tables.js";
+import type { ClusterView, Endpoint, ServiceRow, TaskRow } from "../cluster-view.js";
 import { serviceKey } from "../network/rows/row-table.js";
 
 export interface GossipedRows {

@@ -6,8 +6,8 @@ import { LogBrokerService, type SubscriptionMessage } from "../../api/generated/
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
 import { callUnary } from "../../rpc/client-call.js";
+import { backOffMs, type Clock } from "../clock.js";
 import type { TaskLogs } from "../runtime/task-logs.js";
-import { backOffMs, type Clock } from "../worker/clock.js";
 import { openPublisher } from "./log-publisher.js";
 import { LogSubscription } from "./log-subscription.js";
 

@@ -4,7 +4,7 @@
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { portNoteText } from "../../model/port-notes.js";
-import { type Clock, systemClock } from "../worker/clock.js";
+import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, servingPorts } from "./local-task.js";
 import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";

@@ -5,7 +5,7 @@ import {
   type MembersResponse,
   NodeMembersService,
 } from "../../api/generated/tswarm/v1/members.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import type { GroupMember } from "../gossip/group.js";
 
 export interface PathView {

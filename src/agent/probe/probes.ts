@@ -16,7 +16,7 @@ import {
   type ProbeResult,
 } from "../../api/generated/tswarm/v1/probe.js";
 import { invalidArgument } from "../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { clientAddresses, halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
 import { resolveIn } from "./dns-probe.js";
 import { closingRules, type GossipPing, isAnswered } from "./gossip-probes.js";

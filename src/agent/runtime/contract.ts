@@ -6,7 +6,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource, PluginDescription, PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Clock } from "../worker/clock.js";
+import type { Clock } from "../clock.js";
 import type { TaskLogs } from "./task-logs.js";
 
 /** How a task ended. */
@@ -253,4 +253,18 @@ export function payloadData(
     const reason = isComplete ? "was not sent to this node" : "is unavailable until this node reaches a manager";
     throw new TaskError(`${taskLabel}: ${kind} ${name} ${reason}`, isComplete);
   });
+}
+
+/** A secret or config, as a file that a task sees. */
+export interface PayloadFile {
+  readonly kind: "secret" | "config";
+  readonly id: string;
+  /** The name that is shown to people. */
+  readonly name: string;
+  readonly folder: string;
+  /** The path below the folder, or the absolute path of a file of the host that this one replaces. */
+  readonly target: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly mode: number;
 }

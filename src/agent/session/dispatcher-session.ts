@@ -11,7 +11,7 @@ import {
   type WeightedPeer,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { type Clock, systemClock } from "../worker/clock.js";
+import { type Clock, systemClock } from "../clock.js";
 import {
   DispatcherError,
   type DispatcherStream,

@@ -2,6 +2,7 @@
  * Chooses the manager to connect to. The local one comes first, then those that the cluster names, then those that the node was given to
  * join the cluster; one that failed comes last, and one that did not even answer later still. Pure: time and randomness are passed in.
  */
+import type { ManagerFailure } from "../link/link-client.js";
 
 /** The managers that a node knows of; everything that uses the list sees each change. */
 export class ManagerList {
@@ -33,13 +34,6 @@ export class ManagerList {
     return [local, this.#known, this.#joinAddresses.filter((address) => !this.#known.includes(address))];
   }
 }
-
-/** How the use of a manager failed. */
-export type ManagerFailure =
-  /** The manager answered, but it cannot help at present: it knows no leader, or it is stopping. */
-  | "refused"
-  /** The manager did not answer: it is down, cut off, or hangs. */
-  | "silent";
 
 /** A manager that did not answer is retried this much later than one that refused, because each attempt at it costs a whole timeout. */
 const UNREACHABLE_PENALTY_MS = 5000;

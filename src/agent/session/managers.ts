@@ -3,7 +3,7 @@ import { type Channel, Client, connectivityState, credentials, Metadata, status 
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { AgentLinkClient } from "../../api/generated/tswarm/v1/link.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
-import type { OpenLink } from "../link/link-client.js";
+import type { ManagerFailure, OpenLink } from "../link/link-client.js";
 import type { BrokerConnection } from "../logs/log-listener.js";
 import {
   DispatcherError,
@@ -12,7 +12,7 @@ import {
   grpcDispatcher,
 } from "./dispatcher-transport.js";
 import { ManagerChannels } from "./manager-channels.js";
-import { type ManagerFailure, type ManagerList, ManagerPicker } from "./manager-picker.js";
+import { type ManagerList, ManagerPicker } from "./manager-picker.js";
 import { streamTransport } from "./stream-transport.js";
 
 export interface ManagersOptions {

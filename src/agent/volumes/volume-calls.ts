@@ -4,7 +4,7 @@ import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm
 import { timestampOf } from "../../api/time.js";
 import { hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";

@@ -1,10 +1,11 @@
 /** Measures how much space volumes take, and when they last changed. */
+
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mountState } from "../../../netns/mount-point.js";
 import { Timeout } from "../../async/timeout.js";
 import { volumeKind } from "../../model/volume-use.js";
-import { SETUP_PATH } from "../runtime/process/fork-server.js";
+import { SETUP_PATH } from "../shell.js";
 import { LOCAL_DRIVER, type Volume } from "./contract.js";
 
 export interface VolumeUsage {

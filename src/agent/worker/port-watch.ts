@@ -5,7 +5,7 @@
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
 import { withoutPortNote } from "../../model/port-notes.js";
-import type { Clock } from "./clock.js";
+import type { Clock } from "../clock.js";
 import type { StepStatus } from "./task-step.js";
 
 /** The bounds of the interval between two looks, which is how long a note outlives its cause. */

@@ -5,8 +5,8 @@ import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js
 import type { Log } from "../../log/log.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { assignedPorts } from "../../model/publish-rows.js";
+import { backOffMs, type Clock } from "../clock.js";
 import type { TaskSandbox } from "../runtime/contract.js";
-import { backOffMs, type Clock } from "./clock.js";
 import { PortWatch } from "./port-watch.js";
 
 export interface ActivateOptions {

@@ -14,10 +14,10 @@ import { expandPayload, type PayloadSpecs } from "../../model/payload-template.j
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
 import { TemplateError } from "../../model/template/syntax.js";
 import { runtimeName } from "../../model/workload.js";
+import { backOffMs, type Clock, systemClock } from "../clock.js";
 import { Semaphore } from "../concurrency.js";
 import { type Executor, type Payloads, type TaskController, TaskError } from "../runtime/contract.js";
 import { AssignmentSet, type Assignments, type TaskChanges } from "./assignment-set.js";
-import { backOffMs, type Clock, systemClock } from "./clock.js";
 import type { TaskNetwork } from "./sandbox-lifecycle.js";
 import { type TaskDependencies, TaskManager } from "./task-manager.js";
 import { type TaskRecords, TaskStore } from "./task-store.js";

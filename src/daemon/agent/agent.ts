@@ -7,7 +7,6 @@ import { hostname } from "node:os";
 import { namespacePath } from "../../../netns/index.js";
 import { GATEWAY_BRIDGE, sandboxNamespace } from "../../../overlay/names.js";
 import { hostRoutes } from "../../../overlay/underlay.js";
-import { CallServer } from "../../agent/access/call-server.js";
 import { LocalTasks } from "../../agent/access/local-tasks.js";
 import { taskAccess } from "../../agent/access/task-access.js";
 import { attachmentCalls } from "../../agent/attachments/attachment-calls.js";
@@ -16,6 +15,8 @@ import { ContainerRecords } from "../../agent/attachments/container-records.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
 import { ResticSteps } from "../../agent/backups/restic-steps.js";
 import { RestoreSteps } from "../../agent/backups/restore-steps.js";
+import { CallServer } from "../../agent/calls/call-server.js";
+import { systemClock } from "../../agent/clock.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
 import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js";
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
@@ -49,8 +50,6 @@ import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.
 import type { TransferNode } from "../../agent/volumes/transfer/transfer-context.js";
 import { VolumeTransfers } from "../../agent/volumes/transfer/volume-transfers.js";
 import { volumeAccess } from "../../agent/volumes/volume-calls.js";
-import { systemClock } from "../../agent/worker/clock.js";
-import { checkHostAccess } from "../../agent/worker/host-access-check.js";
 import { Worker } from "../../agent/worker/worker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -66,6 +65,7 @@ import type { AgentOptions } from "./agent-options.js";
 import { agentProxy } from "./agent-proxy.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
+import { checkHostAccess } from "./host-access-check.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
 const RESYNC_INTERVAL_MS = 4000;

@@ -1,7 +1,7 @@
 import test from "ava";
+import type { Clock } from "../../../src/agent/clock.js";
 import type { CheckResult } from "../../../src/agent/health/health-text.js";
 import { type HealthCheck, HealthWatch } from "../../../src/agent/health/health-watch.js";
-import type { Clock } from "../../../src/agent/worker/clock.js";
 
 /** A clock that only the test advances. Timers that become due fire in order. */
 class SimulatedClock implements Clock {

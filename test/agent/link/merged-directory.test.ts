@@ -1,6 +1,7 @@
 /** Which rows a node uses as Docker's nodes come and go, and as leaders of both kinds take turns. */
+
 import test from "ava";
-import type { TaskRow } from "../../../src/agent/gossip/networkdb/tables.js";
+import type { TaskRow } from "../../../src/agent/cluster-view.js";
 import { MergedDirectory, type RowGossip } from "../../../src/agent/link/merged-directory.js";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";

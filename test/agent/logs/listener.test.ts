@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { Client, credentials, Server, ServerCredentials, type ServerReadableStream } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
+import type { Clock } from "../../../src/agent/clock.js";
 import { FileLogs } from "../../../src/agent/logs/file-logs.js";
 import { LogListener } from "../../../src/agent/logs/log-listener.js";
 import { OutputRecorder } from "../../../src/agent/logs/output-recorder.js";
-import type { Clock } from "../../../src/agent/worker/clock.js";
 import {
   type ListenSubscriptionsRequest,
   LogBrokerService,

@@ -1,10 +1,10 @@
 import test from "ava";
+import type { Clock } from "../../../src/agent/clock.js";
 import type { LocalTask, PublishedPort } from "../../../src/agent/network/local-task.js";
 import { PortReports } from "../../../src/agent/network/rows/port-reports.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { servicePeers } from "../../../src/agent/network/rows/service-peers.js";
 import { untilListening, untilServed } from "../../../src/agent/network/task-readiness.js";
-import type { Clock } from "../../../src/agent/worker/clock.js";
 import type { ActivateOptions, DrainOptions } from "../../../src/agent/worker/sandbox-lifecycle.js";
 import { type Endpoint, EndpointState, type ServiceRow } from "../../../src/api/generated/tswarm/v1/link.js";
 import { endpoint, serviceRow, update } from "./rows.js";

@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import test from "ava";
 import fc from "fast-check";
+import { describeExit, parseSignal } from "../../../src/agent/runtime/exit-status.js";
 import { findAccount } from "../../../src/agent/runtime/process/accounts.js";
-import { describeExit, parseSignal } from "../../../src/agent/runtime/process/exit-status.js";
-import { quote } from "../../../src/agent/runtime/process/launch-scripts.js";
 import { planTrim } from "../../../src/agent/runtime/process/output-trimmer.js";
 import { isAlive, parseStat, readStat, signalProcess } from "../../../src/agent/runtime/process/process-identity.js";
 import { namespaceMounts, sandboxFstab } from "../../../src/agent/runtime/process/sandbox-mounts.js";
+import { quote } from "../../../src/agent/shell.js";
 import { forAll } from "../../for-all.js";
 
 test("stat lines are read whatever the program calls itself", (t) => {

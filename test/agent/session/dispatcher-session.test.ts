@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Channel, credentials, Server, ServerCredentials, type ServerWritableStream, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { type Clock, systemClock } from "../../../src/agent/clock.js";
 import { DispatcherSession, describeConnectionError } from "../../../src/agent/session/dispatcher-session.js";
 import {
   DISPATCHER_CHANNEL_OPTIONS,
@@ -11,7 +12,6 @@ import {
   grpcDispatcher,
 } from "../../../src/agent/session/dispatcher-transport.js";
 import { describeNode } from "../../../src/agent/session/node-description.js";
-import { type Clock, systemClock } from "../../../src/agent/worker/clock.js";
 import {
   AssignmentsMessage as Assignments,
   type AssignmentsMessage,

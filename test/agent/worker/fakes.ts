@@ -1,5 +1,6 @@
 /** A fake network, a fake executor and assignment messages for the worker's tests. Every call is recorded in one list. */
 import { EventEmitter } from "node:events";
+import type { Clock } from "../../../src/agent/clock.js";
 import { type HealthCheck, HealthWatch } from "../../../src/agent/health/health-watch.js";
 import {
   type Executor,
@@ -8,7 +9,6 @@ import {
   type TaskExit,
   type TaskSandbox,
 } from "../../../src/agent/runtime/contract.js";
-import type { Clock } from "../../../src/agent/worker/clock.js";
 import type { TaskNetwork } from "../../../src/agent/worker/sandbox-lifecycle.js";
 import {
   AssignmentChange_AssignmentAction,

@@ -4,8 +4,8 @@ import { PassThrough, Readable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Client, type ClientDuplexStream, type ServiceError, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { CallServer } from "../../../src/agent/access/call-server.js";
 import { taskAccess } from "../../../src/agent/access/task-access.js";
+import { CallServer } from "../../../src/agent/calls/call-server.js";
 import type { ExecSession, ExecSpec, TaskController } from "../../../src/agent/runtime/contract.js";
 import {
   type ExecInput,

@@ -1,6 +1,6 @@
 /** The real link and call server of an agent, by which the leader reaches the node's volumes. */
-import type { CallHandler } from "../../../src/agent/access/call-handler.js";
-import { CallServer } from "../../../src/agent/access/call-server.js";
+import type { CallHandler } from "../../../src/agent/calls/call-handler.js";
+import { CallServer } from "../../../src/agent/calls/call-server.js";
 import { LinkClient, type OpenLink } from "../../../src/agent/link/link-client.js";
 import { RelayDirectory } from "../../../src/agent/link/relay-directory.js";
 import type { ManagerPicker } from "../../../src/agent/session/manager-picker.js";

@@ -1,5 +1,5 @@
 /** Answers VolumeAccess and VolumeTransfer for one agent process, as volumes.proto and volume_transfer.proto specify them. */
-import { type CallHandler, unaryHandler } from "../../../src/agent/access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../../../src/agent/calls/call-handler.js";
 import {
   type TransferStepRequest_Copy as CopyStep,
   type TransferStepRequest,

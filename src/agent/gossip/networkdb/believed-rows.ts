@@ -3,10 +3,11 @@
 import type { DockerNodes_Node } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { isDockerMember } from "../../../model/gossip-member.js";
+import type { TaskRow } from "../../cluster-view.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
 import type { TableChange } from "./messages.js";
 import type { TableMember } from "./networkdb-machine.js";
-import { isOpenToDocker, rowsOf, type TableNetwork, type TaskRow } from "./tables.js";
+import { isOpenToDocker, rowsOf, type TableNetwork } from "./tables.js";
 
 export interface Beliefs {
   readonly tunnelAddress: string;

@@ -3,14 +3,14 @@
 import { type DockerNodes_Node, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../../log/log.js";
 import { isDockerMember } from "../../../model/gossip-member.js";
-import type { Endpoint } from "../../cluster-view.js";
+import type { Endpoint, TaskRow } from "../../cluster-view.js";
 import type { RowGossip } from "../../link/merged-directory.js";
 import type { GossipedRows } from "../../link/merged-rows.js";
 import type { TableGroup } from "../group.js";
 import { believedRows } from "./believed-rows.js";
 import { decodeMessage, encodeMessage } from "./messages.js";
 import { isLive, NetworkDbMachine, type Output, type TableMember } from "./networkdb-machine.js";
-import { entriesOf, type TableNetwork, type TaskRow } from "./tables.js";
+import { entriesOf, type TableNetwork } from "./tables.js";
 
 export interface TableGossipOptions {
   readonly nodeId: string;

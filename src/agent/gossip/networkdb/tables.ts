@@ -19,17 +19,11 @@ import {
 } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress, withPrefixLength } from "../../../model/address.js";
 import { isDockerMember } from "../../../model/gossip-member.js";
-import type { Endpoint } from "../../cluster-view.js";
+import type { Endpoint, TaskRow } from "../../cluster-view.js";
 import type { NetworkFacts } from "../../network/network-facts.js";
 import { isBackend } from "../../network/rows/row-table.js";
 import type { TableChange } from "./messages.js";
 import type { Entry } from "./own-entries.js";
-
-/** A row with the service that its task was created for. */
-export interface TaskRow {
-  readonly endpoint: Endpoint;
-  readonly service: ServiceRow | undefined;
-}
 
 export type TableNetwork = Pick<NetworkFacts, "id" | "subnet" | "ingress" | "encryption">;
 

@@ -1,10 +1,10 @@
 /** Runs one health check of a container from the agent, through the engine's exec. */
 
+import type { Clock } from "../../clock.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
 import type { HealthSpec, HealthTimes } from "../../health/health-spec.js";
 import type { CheckResult } from "../../health/health-text.js";
 import type { HealthCheck } from "../../health/health-watch.js";
-import type { Clock } from "../../worker/clock.js";
 import type { ExecSession, ExecSpec } from "../contract.js";
 
 /** How much of a check's output is kept: as much as an engine keeps. */

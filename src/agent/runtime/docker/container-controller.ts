@@ -4,6 +4,7 @@ import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/sp
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { EngineClient } from "../../engine/engine-client.js";
@@ -15,7 +16,6 @@ import type { ImageStore } from "../../images/image-store.js";
 import { forTask } from "../../volumes/contract.js";
 import { existingVolumes } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
-import type { Clock } from "../../worker/clock.js";
 import {
   type ExecSession,
   type ExecSpec,

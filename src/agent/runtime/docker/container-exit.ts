@@ -5,7 +5,7 @@ import { formatBytes } from "../../../model/text/format.js";
 import type { ContainerState } from "../../engine/engine-types.js";
 import type { TerminationCause } from "../../engine/termination-cause.js";
 import type { TaskExit } from "../contract.js";
-import { signalOfStatus } from "../process/exit-status.js";
+import { signalOfStatus } from "../exit-status.js";
 
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
 const TERMINATED = 143;

@@ -12,8 +12,8 @@ import { namedImages } from "../../../model/service-images.js";
 import { resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { containerOf } from "../../../model/workload.js";
 import type { ImageRequest } from "../../images/image-store.js";
-import { TaskError } from "../contract.js";
-import { type PayloadFile, readPayloadFiles } from "../process/payload-files.js";
+import { type PayloadFile, TaskError } from "../contract.js";
+import { readPayloadFiles } from "../process/payload-files.js";
 import type { ContainerNetwork } from "./container-config.js";
 
 export interface ContainerTask {

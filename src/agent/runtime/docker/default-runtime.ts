@@ -9,7 +9,7 @@ import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { replaceFileSync } from "../../../security/at-rest/replace-file.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 import { runtimePath } from "../../engine/oci-runtime.js";
-import { quote } from "../process/launch-scripts.js";
+import { quote } from "../../shell.js";
 
 export type DefaultRuntime =
   /** A program with the command line of runc, and its first arguments. */

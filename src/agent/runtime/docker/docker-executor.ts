@@ -14,7 +14,8 @@ import {
 } from "../../../model/labels/spec-labels.js";
 import type { TaskSockets } from "../../../model/local-sockets.js";
 import { containerOf } from "../../../model/workload.js";
-import type { CallHandler } from "../../access/call-handler.js";
+import type { CallHandler } from "../../calls/call-handler.js";
+import { type Clock, systemClock } from "../../clock.js";
 import { Semaphore } from "../../concurrency.js";
 import { ContainerFiles, sandboxesFolder } from "../../engine/container-files.js";
 import { EngineClient } from "../../engine/engine-client.js";
@@ -26,7 +27,6 @@ import { EngineImages } from "../../images/engine-images.js";
 import { ImageStore } from "../../images/image-store.js";
 import { type ImageCleanUp, NodeImages } from "../../images/node-images.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
-import { type Clock, systemClock } from "../../worker/clock.js";
 import { type Executor, NO_PAYLOADS, type Payloads, type RuntimeDescription } from "../contract.js";
 import type { TaskLogs } from "../task-logs.js";
 import { ContainerController, type ContainerDependencies } from "./container-controller.js";

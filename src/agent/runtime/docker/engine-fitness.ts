@@ -6,10 +6,10 @@ import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:
 import { join } from "node:path";
 import type { Log } from "../../../log/log.js";
 import { ENGINE_UNPROVEN } from "../../../model/labels/node-labels.js";
+import type { Clock } from "../../clock.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 import { engineFingerprint } from "../../engine/engine-watch.js";
 import { runtimePath } from "../../engine/oci-runtime.js";
-import type { Clock } from "../../worker/clock.js";
 import { evidentProblem, explainFailure, isSameFailure } from "./engine-problems.js";
 import type { EngineProof } from "./engine-proof.js";
 

@@ -12,7 +12,7 @@ import { type ImageReference, normalizedName, normalizedText, parseImage } from 
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { isImageId } from "../../../model/service-images.js";
 import { invalidArgument, unavailable } from "../../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { EngineError } from "../../engine/engine-error.js";
 import type { ImageStore } from "../../images/image-store.js";

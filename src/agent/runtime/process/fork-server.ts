@@ -12,13 +12,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Log } from "../../../log/log.js";
+import { SETUP_PATH } from "../../shell.js";
 import { TaskError } from "../contract.js";
 import { STOP_SCRIPT, stopTimeout, TASK_SLICE, unitOptions } from "./task-unit.js";
 
 /** The exit status of systemctl(1) for a unit that is not loaded. */
 export const NO_SUCH_UNIT = 5;
-/** The PATH for programs of the set-up, which are looked up nowhere else. */
-export const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** The options of systemd-run(1) for commands that run beside a task for a while. */
 const COMMAND_UNIT = `--quiet --collect --slice=${TASK_SLICE} --property=IgnoreSIGPIPE=no --property=StandardOutput=null`;

@@ -1,12 +1,13 @@
 /** Checks before a task starts whether the host has what it needs, and reports in one line what is missing. */
+
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { readIfExists } from "../../../host/missing-file.js";
+import type { PayloadFile } from "../contract.js";
 import { type Account, findAccount, userNames } from "./accounts.js";
 import { DEFAULT_PATH } from "./environment.js";
 import { mountTarget, OWN_FILES } from "./mount-targets.js";
-import type { PayloadFile } from "./payload-files.js";
 import type { ProcessTask } from "./process-task.js";
 import { checkTaskMounts, pathOnHost } from "./task-mounts.js";
 

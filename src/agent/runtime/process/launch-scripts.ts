@@ -12,6 +12,7 @@
  * counter of the task's cgroup, 7 delivers secrets and configs during set-up, 8 is the cgroup of health checks. In the shell that runs health checks, 4 is
  * for its responses and 7 for its requests (see process-health.ts).
  */
+import { quote } from "../../shell.js";
 import type { Account } from "./accounts.js";
 import { PROBE_REQUESTS, PROBE_RESPONSES } from "./probe-response.js";
 
@@ -190,9 +191,4 @@ function throughEnv(carriers: ReadonlyMap<string, string>): string {
 
 export function groupsOption({ groupIds }: Account): string {
   return groupIds.length > 0 ? `--groups ${groupIds.join(",")}` : "--clear-groups";
-}
-
-/** Quotes a text so that the shell reads it as one word, whatever it contains. */
-export function quote(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -2,13 +2,14 @@
  * Starts tasks by running unshare(1) within the task's network namespace and in a session of its own; unshare(1) creates the namespaces of
  * all other kinds. What is started here outlives the agent.
  */
+
 import { closeSync, constants, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { reapChild, spawnChild } from "../../../../native-bindings/spawn.js";
 import type { SystemCallError } from "../../../../native-bindings/system-call-error.js";
 import { inNamespace } from "../../../../netns/index.js";
+import { SETUP_PATH } from "../../shell.js";
 import { TaskError } from "../contract.js";
-import { SETUP_PATH } from "./fork-server.js";
 import type { TaskFiles } from "./task-files.js";
 
 const { O_APPEND, O_CREAT, O_RDONLY, O_RDWR, O_WRONLY } = constants;

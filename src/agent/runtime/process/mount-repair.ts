@@ -3,8 +3,8 @@
 import { closeSync, constants, openSync, readFileSync } from "node:fs";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { quote } from "../../shell.js";
 import type { ForkServer } from "./fork-server.js";
-import { quote } from "./launch-scripts.js";
 import { type GuardedTask, type MountRepair, missingMounts, type OwnFileMount, repairText } from "./mount-guard.js";
 import { isAlive } from "./process-identity.js";
 

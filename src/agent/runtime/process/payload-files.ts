@@ -8,23 +8,11 @@ import { Socket } from "node:net";
 import { dirname, join } from "node:path";
 import type { ConfigReference, FileTarget, SecretReference } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { CONFIGS_FOLDER, fileTargetProblem, SECRETS_FOLDER } from "../../../model/process-rules.js";
-import { quote } from "./launch-scripts.js";
+import { quote } from "../../shell.js";
+import type { PayloadFile } from "../contract.js";
 
 /** The name of the FIFO in the task's folder. */
 export const PAYLOADS = "payloads";
-
-export interface PayloadFile {
-  readonly kind: "secret" | "config";
-  readonly id: string;
-  /** The name that is shown to people. */
-  readonly name: string;
-  readonly folder: string;
-  /** The path below the folder, or the absolute path of a file of the host that this one replaces. */
-  readonly target: string;
-  readonly uid: number;
-  readonly gid: number;
-  readonly mode: number;
-}
 
 /** The folders that contain the files whose names have no leading slash. */
 export type PayloadFolders = Readonly<Record<PayloadFile["kind"], string>>;

@@ -6,6 +6,7 @@ import { Timeout } from "../../../async/timeout.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
+import { SETUP_PATH } from "../../shell.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import {
   type ExecSession,
@@ -22,11 +23,11 @@ import {
   type TaskSandbox,
   type TaskUsage,
 } from "../contract.js";
+import { describeExit, describeStop, LOST_SUPERVISOR_STATUS } from "../exit-status.js";
 import { type CgroupPlan, planCgroups } from "./cgroup-plan.js";
 import { taskEnvironment } from "./environment.js";
 import { TaskCommands } from "./exec/task-commands.js";
-import { describeExit, describeStop, LOST_SUPERVISOR_STATUS } from "./exit-status.js";
-import { type ForkServer, SETUP_PATH } from "./fork-server.js";
+import type { ForkServer } from "./fork-server.js";
 import { checkHost, type HostFacts, readUserNames } from "./host-check.js";
 import { initScript, type LaunchFacts, probeScript, runScript, setupScript } from "./launch-scripts.js";
 import type { Launcher } from "./launcher.js";

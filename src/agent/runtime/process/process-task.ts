@@ -6,11 +6,11 @@ import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
 import { existingVolumes } from "../../volumes/mounted-volume.js";
-import { TaskError } from "../contract.js";
+import { type PayloadFile, TaskError } from "../contract.js";
+import { parseSignal, type SignalName } from "../exit-status.js";
 import { genericResourceEnv } from "../generic-resource-env.js";
 import { parseEnvironment } from "./environment.js";
-import { parseSignal, type SignalName } from "./exit-status.js";
-import { type PayloadFile, readPayloadFiles } from "./payload-files.js";
+import { readPayloadFiles } from "./payload-files.js";
 import { boundingSet, limitOptions } from "./rights.js";
 import { readTaskMounts, type TaskMount } from "./task-mounts.js";
 

@@ -2,6 +2,7 @@
  * Reads the mounts that a service asks for (bind mounts, volumes and tmpfs), and generates the shell lines that prepare its volumes. Only `checkTaskMounts`
  * does I/O.
  */
+
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -11,9 +12,9 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { fileTargetProblem, subpathProblem } from "../../../model/process-rules.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
+import { quote } from "../../shell.js";
 import type { VolumeDraft } from "../../volumes/contract.js";
 import { isVolume, volumeDraft } from "../../volumes/mounted-volume.js";
-import { quote } from "./launch-scripts.js";
 
 export interface TaskMount {
   readonly type: "bind" | "tmpfs" | "volume";

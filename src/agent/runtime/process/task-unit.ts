@@ -9,12 +9,13 @@
  * When systemd stops the unit, as at a shutdown of the host, {@link stopScript} does what the agent would: it signals the command alone and
  * waits for the grace period. Whatever is left after that is killed.
  */
+
 import { constants } from "node:os";
 import { join } from "node:path";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";
+import { quote } from "../../shell.js";
+import type { SignalName } from "../exit-status.js";
 import type { CgroupPlan } from "./cgroup-plan.js";
-import type { SignalName } from "./exit-status.js";
-import { quote } from "./launch-scripts.js";
 
 /** The slice that contains the units of all tasks: `systemctl stop tswarm.slice` ends them all. */
 export const TASK_SLICE = "tswarm.slice";

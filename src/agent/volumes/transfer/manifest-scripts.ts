@@ -3,7 +3,7 @@
  * inode, change time and path; unlike size and modification time, no program can keep these while it changes a file. Manifests are sorted files in
  * the transfer's folder, so their size is not limited by memory. Pure.
  */
-import { quote } from "../../runtime/process/launch-scripts.js";
+import { quote } from "../../shell.js";
 
 /** The manifest of the last pass that has succeeded. */
 export const SENT = "sent";

@@ -2,7 +2,7 @@
  * Builds the scripts that run rsync(1) at both ends of a transfer, connected by their standard input and output. Each end sees only the host's
  * programs and the volume, and has no network. Pure.
  */
-import { quote } from "../../runtime/process/launch-scripts.js";
+import { quote } from "../../shell.js";
 
 export interface RsyncPlace {
   /** The volume's data on the host. */

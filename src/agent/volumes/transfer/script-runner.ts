@@ -2,6 +2,7 @@
  * Runs the shell scripts of one transfer or backup, so that they can be stopped and awaited. Scripts that need all of root's rights cannot be children of an
  * agent in a sandboxed systemd unit: there each is a transient unit.
  */
+
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -10,8 +11,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { type Duplex, PassThrough, type Readable, type Writable } from "node:stream";
 import { promisify } from "node:util";
-import { SETUP_PATH } from "../../runtime/process/fork-server.js";
-import { quote } from "../../runtime/process/launch-scripts.js";
+import { quote, SETUP_PATH } from "../../shell.js";
 import { VolumeError } from "../contract.js";
 
 export interface Script {

@@ -1,12 +1,12 @@
 /** What the source and the target of a transfer have in common: the node, a folder to work in, and the scripts that they run. */
+
 import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../../log/log.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
-import { SETUP_PATH } from "../../runtime/process/fork-server.js";
-import { quote } from "../../runtime/process/launch-scripts.js";
+import { quote, SETUP_PATH } from "../../shell.js";
 import { type Volume, VolumeError } from "../contract.js";
 import { type NodeVolumes, TASK_VOLUMES } from "../node-volumes.js";
 import { type TransferId, transferKey } from "./move-marks.js";

@@ -1,9 +1,10 @@
 /** The steps of a transfer on the node that has the volume. */
+
 import { existsSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { quote } from "../../runtime/process/launch-scripts.js";
+import { quote } from "../../shell.js";
 import { type Volume, VolumeError } from "../contract.js";
 import { activeUsers, notPlainReason } from "../plain-volume.js";
 import {

@@ -9,7 +9,7 @@ import { Timeout } from "../../../async/timeout.js";
 import { hostAccessRefusal } from "../../../model/host-access.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../../access/call-handler.js";
+import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
 import { type TransferId, transferKey } from "./move-marks.js";
 import { TransferContext, type TransferNode, transfersFolder } from "./transfer-context.js";
 import { TransferSource } from "./transfer-source.js";

@@ -1,7 +1,9 @@
 /** Rows and entries for the tests of NetworkDB. */
+
 import { macFromAddress } from "../../../../overlay/mac-address.js";
+import type { TaskRow } from "../../../../src/agent/cluster-view.js";
 import type { TableChange } from "../../../../src/agent/gossip/networkdb/messages.js";
-import { entriesOf, type TaskRow, tablesOf } from "../../../../src/agent/gossip/networkdb/tables.js";
+import { entriesOf, tablesOf } from "../../../../src/agent/gossip/networkdb/tables.js";
 import { Endpoint, EndpointState, ServiceRow } from "../../../../src/api/generated/tswarm/v1/link.js";
 
 export const NETWORK = { id: "net", subnet: "10.0.1.0/24", ingress: true };

@@ -1,9 +1,11 @@
 /** Members change their rows and restart, on a network that delays, reorders and loses messages. Once it is quiet, all have the same rows. */
+
 import test from "ava";
+import type { TaskRow } from "../../../../src/agent/cluster-view.js";
 import { believedRows } from "../../../../src/agent/gossip/networkdb/believed-rows.js";
 import { decodeMessage, encodeMessage, type Message } from "../../../../src/agent/gossip/networkdb/messages.js";
 import { NetworkDbMachine } from "../../../../src/agent/gossip/networkdb/networkdb-machine.js";
-import { entriesOf, type TaskRow } from "../../../../src/agent/gossip/networkdb/tables.js";
+import { entriesOf } from "../../../../src/agent/gossip/networkdb/tables.js";
 import { randomNumbers } from "../../../random-numbers.js";
 import { rounds } from "../../../soak.js";
 import { NETWORK, taskRow } from "./rows.js";

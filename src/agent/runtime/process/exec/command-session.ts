@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import type { Readable, Writable } from "node:stream";
 import { type ExecSession, TaskError, type TerminalSize } from "../../contract.js";
-import { LOST_SUPERVISOR_STATUS, parseSignal } from "../exit-status.js";
+import { LOST_SUPERVISOR_STATUS, parseSignal } from "../../exit-status.js";
 import { findChild, signalProcess } from "../process-identity.js";
 import { dissolveCgroup, emptyCgroups } from "../task-cgroup.js";
 import type { CommandStreams } from "./command-streams.js";

@@ -10,9 +10,9 @@
  * File descriptors: 2 receives errors until the command has its own, 3 is for the reports, and later the script `run`, 4 is the task's
  * supervisor in /proc, 5 is the cgroup that is joined last, 6 is the command's own cgroup.
  */
+import { quote, SETUP_PATH } from "../../../shell.js";
 import type { Account } from "../accounts.js";
-import { SETUP_PATH } from "../fork-server.js";
-import { type CommandFacts, commandLines, groupsOption, quote } from "../launch-scripts.js";
+import { type CommandFacts, commandLines, groupsOption } from "../launch-scripts.js";
 import type { ProcessIdentity } from "../process-identity.js";
 
 export interface ExecFacts extends CommandFacts {

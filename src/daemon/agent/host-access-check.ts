@@ -1,9 +1,10 @@
 /** Enforces `--no-host-access` for tasks, whatever a manager has assigned. */
+
+import { isVolume } from "../../agent/volumes/mounted-volume.js";
+import type { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { hostAccessOf, hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js";
 import { readWorkload } from "../../model/workload.js";
-import { isVolume } from "../volumes/mounted-volume.js";
-import type { NodeVolumes } from "../volumes/node-volumes.js";
 
 /**
  * Checks a task, and the volumes that exist under the names that it mounts: the engine ignores a mount's options for those.

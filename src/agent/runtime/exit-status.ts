@@ -1,9 +1,9 @@
 /** Describes how a task ended, and converts signals between names and numbers as signal(7) lists them. This module is pure. */
 
 import { constants } from "node:os";
-import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
-import { formatBytes } from "../../../model/text/format.js";
-import type { TaskExit } from "../contract.js";
+import { OUTSIDE_ENDS } from "../../model/outside-ends.js";
+import { formatBytes } from "../../model/text/format.js";
+import type { TaskExit } from "./contract.js";
 
 /** The name of a signal, such as "SIGTERM". */
 export type SignalName = NodeJS.Signals;

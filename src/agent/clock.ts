@@ -1,7 +1,7 @@
 /** The clock that is injected into the parts of the agent, and the backoff between their retries. */
 
-import { exponentialBackoffMs } from "../../async/exponential-backoff.js";
-import { pause } from "../../async/timeout.js";
+import { exponentialBackoffMs } from "../async/exponential-backoff.js";
+import { pause } from "../async/timeout.js";
 
 export interface Clock {
   /** Returns the wall-clock time in milliseconds since 1970, for people and other nodes. Somebody may set it back, or far ahead. */
