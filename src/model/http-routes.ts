@@ -3,8 +3,8 @@
 import { isIP } from "node:net";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
-import { type Label, serviceLabel } from "./labels/label.js";
-import { labelFaults, labelsAt } from "./labels/label-faults.js";
+import { type Label, oneOf, serviceLabel } from "./labels/label.js";
+import { labelFaults, labelsAt, quoted } from "./labels/label-faults.js";
 import { isJob } from "./service-spec.js";
 
 export const HTTP_LABEL_PREFIX = "tswarm.http.";
@@ -15,19 +15,6 @@ export const HTTP_PROTOCOL_LABEL = "tswarm.http.protocol";
 export const HTTP_WEIGHT_LABEL = "tswarm.http.weight";
 export const HTTP_CERTIFICATE_LABEL = "tswarm.http.certificate";
 
-export const HTTP_LABELS: readonly Label[] = [
-  serviceLabel(HTTP_HOST_LABEL, "the hosts that are routed to it", "names and wildcards, separated by commas"),
-  serviceLabel(HTTP_PORT_LABEL, "the port on which its tasks listen", "a number from 1 to 65535"),
-  serviceLabel(HTTP_PATH_LABEL, "the paths that are routed to it; by default /", "prefixes, separated by commas"),
-  serviceLabel(HTTP_PROTOCOL_LABEL, "what its tasks speak; by default http", "http, or h2c for gRPC"),
-  serviceLabel(HTTP_WEIGHT_LABEL, "its part of a shared route; all that share it need one", "a number from 0 to 100"),
-  serviceLabel(
-    HTTP_CERTIFICATE_LABEL,
-    "the source of certificates; by default acme",
-    "acme, private, secret:NAME or none",
-  ),
-].map((label) => ({ ...label, reserves: /^tswarm\.http\./ }));
-
 export const MAX_HOSTS = 100;
 export const MAX_PATHS = 20;
 export const MAX_WEIGHT = 100;
@@ -36,7 +23,19 @@ const MAX_PATH_LENGTH = 200;
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 /** The unreserved characters of RFC 3986, none of which means anything to HAProxy. */
 const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
-const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]{0,63})$/;
+const SOURCE = /^(?:acme|private|none|secret:[A-Za-z0-9][\w.-]{0,63})$/;
+
+export const HTTP_LABELS: readonly Label[] = [
+  serviceLabel(HTTP_HOST_LABEL, "the hosts that are routed to it", "names and wildcards, separated by commas"),
+  serviceLabel(HTTP_PORT_LABEL, "the port on which its tasks listen", numberFrom(1, 65_535)),
+  serviceLabel(HTTP_PATH_LABEL, "the paths that are routed to it; by default /", "prefixes, separated by commas"),
+  serviceLabel(HTTP_PROTOCOL_LABEL, "what its tasks speak: h2c for gRPC; by default http", oneOf("http", "h2c")),
+  serviceLabel(HTTP_WEIGHT_LABEL, "its part of a shared route; all that share it need one", numberFrom(0, MAX_WEIGHT)),
+  serviceLabel(HTTP_CERTIFICATE_LABEL, "the source of certificates; by default acme", {
+    form: "acme, private, secret:NAME or none",
+    parse: (text) => SOURCE.test(text),
+  }),
+].map((label) => ({ ...label, reserves: /^tswarm\.http\./ }));
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -63,10 +62,10 @@ export class HttpLabelError extends Error {}
 export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
   const present = labelsAt("service", labels).filter(([, name]) => name.startsWith(HTTP_LABEL_PREFIX));
   if (present.length === 0) return undefined;
-  const [unknown] = labelFaults(present, [], HTTP_LABELS);
-  if (unknown) throw new HttpLabelError(unknown.text);
+  const [fault] = labelFaults(present, [], HTTP_LABELS);
+  if (fault) throw new HttpLabelError(fault.text);
   const hosts = listOf(HTTP_HOST_LABEL, required(labels, HTTP_HOST_LABEL, "shop.example.com"), MAX_HOSTS, parseHost);
-  const port = numberOf(HTTP_PORT_LABEL, required(labels, HTTP_PORT_LABEL, "8000"), 1, 65_535);
+  const port = Number(required(labels, HTTP_PORT_LABEL, "8000"));
   const weight = labels[HTTP_WEIGHT_LABEL];
   const certificate = parseCertificateSource(labels[HTTP_CERTIFICATE_LABEL] ?? "acme");
   const wildcard = hosts.find(isWildcard);
@@ -77,8 +76,8 @@ export function parseHttpRouting(labels: Labels): HttpRouting | undefined {
   return {
     hosts,
     paths: listOf(HTTP_PATH_LABEL, labels[HTTP_PATH_LABEL] ?? "/", MAX_PATHS, parsePath),
-    target: { port, isH2c: isH2c(labels[HTTP_PROTOCOL_LABEL] ?? "http") },
-    ...(weight !== undefined && { weight: numberOf(HTTP_WEIGHT_LABEL, weight, 0, MAX_WEIGHT) }),
+    target: { port, isH2c: labels[HTTP_PROTOCOL_LABEL] === "h2c" },
+    ...(weight !== undefined && { weight: Number(weight) }),
     certificate,
   };
 }
@@ -160,28 +159,16 @@ export function parsePath(text: string): string {
   return path;
 }
 
-function numberOf(label: string, text: string, least: number, most: number): number {
-  const value = /^\d{1,5}$/.test(text) ? Number(text) : -1;
-  if (value < least || value > most) throw badValue(label, text, `a number from ${least} to ${most}`);
-  return value;
-}
-
-function isH2c(text: string): boolean {
-  if (text !== "http" && text !== "h2c") throw badValue(HTTP_PROTOCOL_LABEL, text, "http, or h2c for gRPC");
-  return text === "h2c";
+function numberFrom(least: number, most: number): Partial<Label> {
+  const parse = (text: string): boolean => /^\d{1,5}$/.test(text) && Number(text) >= least && Number(text) <= most;
+  return { form: `a number from ${least} to ${most}`, parse };
 }
 
 function parseCertificateSource(text: string): CertificateSource {
   if (text === "acme" || text === "private" || text === "none") return { kind: text };
-  const name = SECRET_SOURCE.exec(text)?.[1];
-  if (name === undefined) throw badValue(HTTP_CERTIFICATE_LABEL, text, "acme, private, secret:NAME or none");
-  return { kind: "secret", name };
+  return { kind: "secret", name: text.slice("secret:".length) };
 }
 
 function badValue(label: string, text: string, expected: string): HttpLabelError {
   return new HttpLabelError(`label ${label}: ${quoted(text)} is not ${expected}`);
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }

@@ -29,14 +29,9 @@ export function driverChoiceOf(cluster: ClusterSpec | undefined): DriverChoice {
   return parseDriverChoice(cluster?.annotations?.labels[DRIVER_LABEL]) ?? "auto";
 }
 
-/** Parses the value of {@link ALGORITHM_LABEL}. @returns undefined for anything but {@link ALGORITHMS} */
-export function parseAlgorithm(text: string | undefined): Algorithm | undefined {
-  return ALGORITHMS.find((algorithm) => algorithm === text);
-}
-
 /** Returns a service's algorithm. A label that cannot be parsed is ignored. */
 export function algorithmOf(service: ServiceSpec | undefined): Algorithm {
-  return parseAlgorithm(service?.annotations?.labels[ALGORITHM_LABEL]) ?? "round-robin";
+  return ALGORITHMS.find((one) => one === service?.annotations?.labels[ALGORITHM_LABEL]) ?? "round-robin";
 }
 
 /** Returns whether only IPVS has the algorithm. */

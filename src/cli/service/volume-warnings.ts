@@ -21,12 +21,11 @@ export async function warnOfVolumes(
 ): Promise<readonly string[]> {
   const networks = await networksToCheck(connection, change.spec);
   const found = [volumeWarnings(connection, change, checkOptions(invocation)), routeWarnings(connection, change)];
-  const warnings = [...(await Promise.all(found)).flat(), ...specWarnings(change.current?.spec, change.spec, networks)];
+  const own = specWarnings(change.current?.spec, change.spec, networks);
+  const warnings = [...(await Promise.all(found)).flat(), ...own];
   // A label that is going to be refused is named once, as the error.
-  const [refusal] = warnings.some((text) => text.startsWith("label "))
-    ? (await tryChange(connection, change)).refusals
-    : [];
-  if (refusal && warnings.includes(refusal.reason)) throw new ClientError(refusal.reason);
+  const [refusal] = own.length > 0 ? (await tryChange(connection, change)).refusals : [];
+  if (refusal && own.includes(refusal.reason)) throw new ClientError(refusal.reason);
   printWarnings(invocation.terminal, warnings);
   return warnings;
 }

@@ -10,7 +10,7 @@ import { watchWarnings } from "./strict.js";
 
 /** Implements `tsctl stack config`, which asks no cluster. */
 const showStackConfig: Action = async (given) => {
-  const { invocation, checkStrict } = watchWarnings(given);
+  const [invocation, checkStrict] = watchWarnings(given);
   const request = await readRequest(invocation);
   const notes = new ComposeWarnings();
   const content = readOrRefuse(() => {

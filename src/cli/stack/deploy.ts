@@ -22,7 +22,7 @@ import { watchWarnings } from "./strict.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (given) => {
-  const { invocation, checkStrict } = watchWarnings(given);
+  const [invocation, checkStrict] = watchWarnings(given);
   const flags = new FlagReader(invocation.flags);
   const waiting = readWaitFlags(invocation.flags);
   const rollsBack = flags.isSet("--rollback-on-failure");

@@ -8,8 +8,6 @@ import { LABEL_NAMES } from "./label-names.js";
 export type PlacedLabel = readonly [place: LabelPlace, name: string, value: string];
 
 export interface LabelFault {
-  readonly place: LabelPlace;
-  readonly name: string;
   readonly text: string;
   /** Whether the manager refuses the label when it is new. Otherwise it is accepted with a warning. */
   readonly isRefused: boolean;
@@ -46,7 +44,7 @@ export function labelFaults(
   return given.flatMap((label) => {
     const fault = faultOf(label, given, known);
     const isKept = fault && stored.some((one) => one.join() === label.join()) && faultOf(label, stored, known);
-    return fault && !isKept ? { place: label[0], name: label[1], ...fault } : [];
+    return fault && !isKept ? fault : [];
   });
 }
 
@@ -55,19 +53,14 @@ export function labelWarnings(place: LabelPlace, labels: Readonly<Record<string,
   return labelFaults(labelsAt(place, labels)).map(({ text }) => text);
 }
 
-type Fault = Pick<LabelFault, "text" | "isRefused">;
-
-function faultOf(
-  [place, name, value]: PlacedLabel,
-  all: readonly PlacedLabel[],
-  known: readonly Label[],
-): Fault | undefined {
+function faultOf(given: PlacedLabel, all: readonly PlacedLabel[], known: readonly Label[]): LabelFault | undefined {
+  const [place, name, value] = given;
   const label = known.find((one) => (one.name.endsWith(".") ? name.startsWith(one.name) : name === one.name));
   if (!label) return unknownFault(place, name, known);
   if (label.places.includes(place)) {
     const verdict = label.parse?.(value) ?? true;
     if (verdict === true) return undefined;
-    return { text: `label ${name}: ${verdict || `${JSON.stringify(value)} is not ${label.form}`}`, isRefused: true };
+    return { text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`, isRefused: true };
   }
   const isRefused = label.restrictsAccess === true;
   // Compose files often give one block of labels to both the container and the service.
@@ -76,7 +69,7 @@ function faultOf(
   return { text: `label ${name} has no effect on a ${place}: set it on the ${whereOf(label)}`, isRefused };
 }
 
-function unknownFault(place: LabelPlace, name: string, known: readonly Label[]): Fault | undefined {
+function unknownFault(place: LabelPlace, name: string, known: readonly Label[]): LabelFault | undefined {
   const [, prefix = "", rest = ""] = /^(?:(?:com|io|org)[._-])?([a-z]+)[._/-](.*)/is.exec(name) ?? [];
   if (!isNear(prefix, "tswarm")) return undefined;
   const isOurs = /^(?:com\.)?tswarm\./i.test(name);
@@ -87,16 +80,16 @@ function unknownFault(place: LabelPlace, name: string, known: readonly Label[]):
   const family = usable.find((one) => one.reserves?.test(name) && (one.restrictsAccess || one.places.includes(place)));
   if (!isOurs && !meant && !family) return undefined;
   const where = !meant || meant.places.includes(place) ? "" : ` on the ${whereOf(meant)}`;
-  const relatives = usable.filter((one) => family?.reserves?.test(one.name)).map((one) => one.name);
-  const advice = meant
-    ? `did you mean ${meant.name}${where}?`
-    : relatives.length > 0
-      ? `use ${relatives.join(", ")}`
-      : "see docs/labels.md";
-  const text = `label ${JSON.stringify(name.slice(0, 80)).slice(1, -1)} is unknown: ${advice}`;
-  return { text, isRefused: family !== undefined || meant?.restrictsAccess === true };
+  const relatives = usable.flatMap((one) => (family?.reserves?.test(one.name) ? one.name : [])).join(", ");
+  const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${relatives || "one of those in docs/labels.md"}`;
+  const isRefused = family !== undefined || meant?.restrictsAccess === true;
+  return { text: `label ${quoted(name).slice(1, -1)} is unknown: ${advice}`, isRefused };
 }
 
 function whereOf({ places: [place] }: Label): string | undefined {
   return WHERE[place!] ?? place;
+}
+
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > 80 ? `${text.slice(0, 79)}…` : text);
 }

@@ -53,7 +53,7 @@ export const SCHEDULE_LABELS: readonly Label[] = [
   }),
   serviceLabel(PAUSED_LABEL, "pauses the schedule", oneOf("true", "false")),
   serviceLabel(KEEP_LABEL, `how many ended runs keep their tasks and logs; by default ${DEFAULT_KEEP}`, COUNT),
-].map((label) => ({ ...label, reserves: /^tswarm\.schedule\./ }));
+].map((label) => ({ ...label, reserves: /^tswarm\.schedule(?:\.|$)/ }));
 
 /** Says what is wrong with the first bad label of a schedule; undefined when all are good. */
 export function scheduleLabelProblem(labels: Labels): string | undefined {

@@ -35,5 +35,14 @@ test("the nodes' SSH port can be published only with the label, or when it is pu
     "a port in host mode must not move to ingress mode",
   );
   await t.notThrowsAsync(create("udp", {}, [port(22, UDP)]));
+  const labelled = (value: string) => ({ labels: { "tswarm.takes-ssh-port": value } });
+  for (const no of ["no", "false", "False", "off", "0"])
+    await t.throwsAsync(create("bad", labelled(no), [port(2222)]), { message: /port 2222 is used by sshd/ });
+  for (const odd of ["", "never"]) await t.throwsAsync(create("bad", labelled(odd)), { message: /is not yes or no$/ });
+  const keeping = cluster.updateService(early.id, (spec) => ({
+    ...spec,
+    annotations: { ...spec.annotations!, ...labelled("no") },
+  }));
+  t.is((await keeping).spec?.endpoint?.ports[0]?.publishedPort, 2022);
   await t.notThrowsAsync(create("meant", { labels: { "tswarm.takes-ssh-port": "yes" } }, [port(2222)]));
 });

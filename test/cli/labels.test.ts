@@ -1,0 +1,142 @@
+/** Tests what users of a real manager are told about labels that are unknown or misplaced. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import { startApi } from "../engine-api/swarm/api-user.js";
+import { nodeId, TestCluster } from "../manager/test-cluster.js";
+import { execute, type Outcome } from "./run.js";
+
+/** With a digest, neither a registry nor a node is asked about the image. */
+const IMAGE = `db@sha256:${"0".repeat(64)}`;
+const MISSPELLED = "label tswarm.pre_start is unknown: did you mean tswarm.pre-start?";
+const MISPLACED =
+  "label tswarm.backup.schedule has no effect on a container: set it on the service (--label, or deploy.labels in Compose)";
+
+function userOf({ socket }: TestCluster): (line: string) => Promise<Outcome> {
+  return (line) => execute(["-s", socket, ...line.split(" ")]);
+}
+
+function fileWith(t: ExecutionContext, text: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "labels-"));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  writeFileSync(join(folder, "compose.yaml"), text);
+  return join(folder, "compose.yaml");
+}
+
+async function causes(tsctl: (line: string) => Promise<Outcome>): Promise<readonly string[]> {
+  const problems = JSON.parse((await tsctl("why --format json")).stdout) as readonly { cause: string }[];
+  return problems.map(({ cause }) => cause).filter((cause) => cause.startsWith("label "));
+}
+
+test("a misspelled label is warned of once, and is a problem until it is corrected", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 0));
+  const created = await tsctl("service create -d --name db --replicas 0 -l tswarm.pre_start=migrate -- true");
+  t.like(created, { status: 0, stderr: `tsctl: warning: ${MISSPELLED}\n` });
+  t.like(await tsctl("service update -d --env-add A=1 db"), { status: 0, stderr: "" });
+  t.deepEqual(await causes(tsctl), [MISSPELLED]);
+  t.regex((await tsctl("why db")).stdout, /one of its labels is ignored/i);
+  t.like(await tsctl("service update -d --label-rm tswarm.pre_start db"), { status: 0, stderr: "" });
+  t.deepEqual(await causes(tsctl), []);
+  t.is((await tsctl("service rollback -d db")).status, 0);
+});
+
+test("a label that fails to restrict access is refused in one line", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 1));
+  const stderr = "tsctl: label tswarm.publish_on is unknown: did you mean tswarm.publish-on?\n";
+  t.like(await tsctl("service create -d --name db -l tswarm.publish_on=lo:80 -- true"), { status: 1, stderr });
+  await tsctl("service create -d --name db --replicas 0 -- true");
+  t.like(await tsctl("service plan --label-add tswarm.publish_on=lo:80 db"), { status: 1, stderr });
+  for (const line of [
+    "network create -l tswarm.publish-on=lo:80 back",
+    `node update --label-add tswarm.publish-on=lo:80 ${nodeId(1)}`,
+  ]) {
+    const refused = await tsctl(line);
+    t.is(refused.status, 1, line);
+    t.regex(refused.stderr, /^tsctl: .*label tswarm.publish-on has no effect on a .*\n$/);
+  }
+});
+
+test("labels of networks, nodes and secrets are warned of", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 1));
+  for (const line of [
+    "network create -l tswarm.rebalance=auto back",
+    `node update --label-add tswarm.rebalance=auto ${nodeId(1)}`,
+    `secret create -l tswarm.rebalance=auto key ${fileWith(t, "secret")}`,
+  ]) {
+    const { status, stderr } = await tsctl(line);
+    t.is(status, 0, line);
+    t.regex(stderr, new RegExp(`^tsctl: warning: label tswarm.rebalance has no effect on a ${line.split(" ")[0]}: `));
+  }
+  t.is((await causes(tsctl)).length, 2);
+  t.regex((await tsctl(`why ${nodeId(1)}`)).stdout, /one of its labels is ignored/i);
+});
+
+test("the values of the cluster's labels are checked when they change", async (t) => {
+  const running = await TestCluster.start(t, 0);
+  const [cluster] = running.manager.store.view((read) => read.all("cluster"));
+  const annotations = { ...cluster!.spec!.annotations!, labels: { "tswarm.placement.strategy": "pack" } };
+  const request = {
+    clusterId: cluster!.id,
+    rotation: undefined,
+    clusterVersion: cluster!.meta?.version,
+    spec: { ...cluster!.spec!, annotations },
+  };
+  await t.throwsAsync(running.call(ControlService.updateCluster, request), {
+    message: /"pack" is not spread or binpack$/,
+  });
+});
+
+test("--strict fails on any warning, before the first change", async (t) => {
+  const tsctl = userOf(await TestCluster.start(t, 0));
+  const compose = (keys: string): string =>
+    fileWith(t, `services:\n  db: { image: "${IMAGE}", deploy: { replicas: 0 }, ${keys} }`);
+  const wrong = compose("labels: { tswarm.backup.schedule: '@daily' }");
+  const warning = `tsctl: warning: service db: ${MISPLACED}\n`;
+  const deploy = (flags: string): Promise<Outcome> => tsctl(`stack deploy -dq --resolve-image never ${flags} shop`);
+  const failure = (outcome: string): string => `${warning}tsctl: ${outcome}: --strict fails on the warning above\n`;
+
+  t.like(await execute(["stack", "config", "-c", wrong]), { status: 0, stderr: warning });
+  const offline = await execute(["stack", "config", "--strict", "-c", wrong]);
+  t.like(offline, { status: 1, stdout: "", stderr: failure("nothing was printed") });
+  t.like(await deploy(`--strict -c ${wrong}`), { status: 1, stdout: "", stderr: failure("nothing was changed") });
+  t.is((await deploy(`--strict -c ${compose("container_name: db")}`)).status, 1);
+  t.is((await tsctl("service ls -q")).stdout, "");
+
+  t.like(await deploy(`-c ${wrong}`), { status: 0, stderr: warning });
+  t.deepEqual(await causes(tsctl), [MISPLACED]);
+  t.is((await deploy(`--strict -c ${wrong}`)).status, 1, "a pipeline does not pass at its second try");
+  t.like(await deploy(`--strict -c ${compose("ports: ['127.0.0.1:5432:5432']")}`), { status: 0, stderr: "" });
+  t.deepEqual(await causes(tsctl), []);
+  const opening = await deploy(`--strict -c ${compose("ports: ['5432:5432']")}`);
+  t.regex(opening.stderr, /opens on all addresses\ntsctl: nothing was changed: /, "a warning that needs the cluster");
+});
+
+test("a Compose file is warned of for the labels of its volumes, networks and configs", async (t) => {
+  const file = fileWith(
+    t,
+    `services: { db: { image: db, volumes: ["data:/data"], networks: [back] } }
+volumes: { data: { labels: { tswarm.volume_scope: per-node } } }
+networks: { back: { labels: { tswarm.http.host: a.test } } }
+configs: { site: { content: text, labels: { tswarm.colour: red } } }`,
+  );
+  const { stderr } = await execute(["stack", "config", "--strict", "-c", file]);
+  t.regex(
+    stderr,
+    /service db: .*scope\?\n.*network stack_back: .*\n.*config stack_site: .*\n.* the 3 warnings above\n$/,
+  );
+});
+
+test("the Engine API returns the warnings", async (t) => {
+  const { user } = await startApi(t);
+  const ContainerSpec = { Image: IMAGE, Labels: { "tswarm.backup.schedule": "@daily" } };
+  const Labels = { "tswarm.pre_start": "migrate" };
+  const body = { Name: "db", Labels, Mode: { Replicated: { Replicas: 0 } }, TaskTemplate: { ContainerSpec } };
+  t.like(await user.ask("POST /services/create", { body }), {
+    status: 201,
+    body: { Warnings: [MISSPELLED, MISPLACED] },
+  });
+  const network = await user.ask("POST /networks/create", { body: { Name: "back", Driver: "overlay", Labels } });
+  t.regex((network.body as { Warning: string }).Warning, /^label tswarm.pre_start is unknown/);
+});

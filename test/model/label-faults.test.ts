@@ -1,0 +1,117 @@
+/** Tests the registry of labels, and what is said of labels that do not fit it. */
+import test from "ava";
+import { LABEL_NAMES_FILE, labelNamesSource } from "../../scripts/manual/label-reference.js";
+import { LABELS } from "../../src/manager/labels.js";
+import { type LabelPlace, oneOf, serviceLabel } from "../../src/model/labels/label.js";
+import { labelFaults, type PlacedLabel } from "../../src/model/labels/label-faults.js";
+import { projectFiles, sourceText } from "../sources.js";
+
+test("the clients' table of labels is up to date", (t) => {
+  t.is(sourceText(LABEL_NAMES_FILE), labelNamesSource(LABELS), `${LABEL_NAMES_FILE} is stale: run "npm run docs"`);
+});
+
+test("each label is declared once, and those of users are described", (t) => {
+  t.is(new Set(LABELS.map(({ name }) => name)).size, LABELS.length);
+  const bare = LABELS.filter(({ isInternal, description, form }) => !isInternal && !(description && form));
+  t.deepEqual(bare, []);
+});
+
+test("every constant that names a label of a specification is in the registry", (t) => {
+  const notOfSpecifications = /^src\/(agent\/|model\/labels\/(node-labels|task-label)\.ts)/;
+  const names = projectFiles()
+    .filter((path) => /^src\/.*\.ts$/.test(path) && !notOfSpecifications.test(path))
+    .flatMap((path) => [...sourceText(path).matchAll(/_LABEL = "((?:com\.)?tswarm\.[^"]+)"/g)].map(([, name]) => name));
+  const unknown = names.filter((name) => !LABELS.some((label) => label.name === name));
+  t.deepEqual(unknown, ["com.tswarm.node"], "only the agent sets this one, on the engine's containers");
+});
+
+const ON_SERVICE = "on the service \\(--label, or deploy.labels in Compose\\)";
+const ON_CONTAINER = "on the container \\(--container-label, or labels outside of deploy in Compose\\)";
+
+const WRONG_NAMES: readonly (readonly [LabelPlace, name: string, "warned" | "refused", ending: string])[] = [
+  ["container", "tswarm.backup.schedule", "warned", `has no effect on a container: set it ${ON_SERVICE}`],
+  ["container", "tswarm.pre-start", "warned", ON_SERVICE],
+  ["container", "tswarm.schedule", "warned", ON_SERVICE],
+  ["mount", "tswarm.at-most-one", "warned", `has no effect on a mount: set it ${ON_SERVICE}`],
+  ["volume", "tswarm.backup.schedule", "warned", ON_SERVICE],
+  ["network", "tswarm.http.host", "warned", ON_SERVICE],
+  ["node", "tswarm.placement.strategy", "warned", ON_SERVICE],
+  ["service", "com.tswarm.privileged", "warned", ON_CONTAINER],
+  ["service", "tswarm.load-balancer", "warned", "set it on the cluster"],
+  ["service", "tswarm.pre_start", "warned", "is unknown: did you mean tswarm.pre-start\\?"],
+  ["service", "tswarm.at-most-once", "warned", "did you mean tswarm.at-most-one\\?"],
+  ["service", "com.tswarm.backup.schedule", "warned", "did you mean tswarm.backup.schedule\\?"],
+  ["service", "io.tswarm.schedule", "warned", "did you mean tswarm.schedule\\?"],
+  ["service", "TSWARM_DRAIN_TIMEOUT", "warned", "did you mean tswarm.drain-timeout\\?"],
+  ["service", "tswarm.preStart", "warned", "did you mean tswarm.pre-start\\?"],
+  ["service", "tswram.schedule", "warned", "did you mean tswarm.schedule\\?"],
+  ["service", "tswarm.scheduel", "warned", "did you mean tswarm.schedule\\?"],
+  ["service", "tswarm.progress-deadline", "warned", "did you mean tswarm.update.progress-deadline\\?"],
+  ["service", "tswarm.privileged", "warned", `did you mean com.tswarm.privileged ${ON_CONTAINER}\\?`],
+  ["container", "tswarm.pre_start", "warned", `did you mean tswarm.pre-start ${ON_SERVICE}\\?`],
+  ["container", "tswarm.http.hosts", "warned", `did you mean tswarm.http.host ${ON_SERVICE}\\?`],
+  ["mount", "tswarm.volume-scope", "warned", "did you mean tswarm.volume.scope\\?"],
+  ["secret", "tswarm.colour", "warned", "is unknown: use one of those in docs/labels.md"],
+  ["service", "tswarm.a\nb", "warned", "^label tswarm.a\\\\nb is unknown: .*"],
+  ["service", "tswarm.http.hosts", "refused", "did you mean tswarm.http.host\\?"],
+  ["service", "tswarm.schedule.cron", "refused", "use tswarm.schedule, .*"],
+  ["mount", "tswarm.backup.cron", "refused", "use tswarm.backup.schedule, .*"],
+  ["service", "tswarm.publish", "refused", "use tswarm.publish-on"],
+  ["service", "tswarm_publish_on", "refused", "did you mean tswarm.publish-on\\?"],
+  ["service", "tswarm.pubilsh-on", "refused", "did you mean tswarm.publish-on\\?"],
+  ["container", "tswarm.publish-on", "refused", ON_SERVICE],
+  ["network", "tswarm.publish-on", "refused", ON_SERVICE],
+  ["service", "com.tswarm.docker-socket.read-only", "refused", ON_CONTAINER],
+  ["mount", "com.tswarm.docker-socket.read-only", "refused", ON_CONTAINER],
+  ["container", "tswarm.docker-socket.readonly", "refused", "did you mean com.tswarm.docker-socket.read-only\\?"],
+];
+
+for (const [place, name, outcome, ending] of WRONG_NAMES) {
+  test(`${JSON.stringify(name)} on a ${place} is ${outcome}, unless it is stored already`, (t) => {
+    const labels: readonly PlacedLabel[] = [[place, name, "true"]];
+    const faults = labelFaults(labels);
+    t.deepEqual(
+      faults.map(({ isRefused }) => (isRefused ? "refused" : "warned")),
+      [outcome],
+    );
+    t.regex(faults[0]!.text, new RegExp(`${ending}$`));
+    t.deepEqual(labelFaults(labels, [], LABELS), faults, "the manager and the clients agree");
+    t.deepEqual(labelFaults(labels, labels, LABELS), []);
+  });
+}
+
+test("nothing is said of labels in their places, nor of those of other programs", (t) => {
+  const ours = LABELS.flatMap(({ name, places }) => places.map((place): PlacedLabel => [place, name, ""]));
+  const others = [
+    ...["swarm.cronjob.schedule", "swarm.autoscaler", "com.docker.swarm.task.id", "traefik.http.routers.a.rule"],
+    ...["swarmpit.service.deployment.autoredeploy", "backup.schedule", "tswarm", "tswarm-test", "constructor", ""],
+  ].map((name): PlacedLabel => ["service", name, ""]);
+  t.deepEqual(labelFaults([...ours, ...others, ["cluster", "tswarm.client.alice", ""]]), []);
+});
+
+test("a copy of a label on the container is harmless while the service has the same", (t) => {
+  const copy: PlacedLabel = ["container", "tswarm.schedule", "@daily"];
+  const both: readonly PlacedLabel[] = [copy, ["service", "tswarm.schedule", "@daily"]];
+  t.deepEqual(labelFaults(both), []);
+  t.is(labelFaults([copy, ["service", "tswarm.schedule", "@hourly"]]).length, 1);
+  t.is(labelFaults([copy], both).length, 1, "the change that removes the service's label is warned of");
+});
+
+test("a switch takes no word that could be read as its opposite", (t) => {
+  const switches = LABELS.filter(({ form, parse }) => form === "true or false" && parse);
+  t.true(switches.length >= 4);
+  for (const { name, places } of switches) {
+    const text = `label ${name}: "no" is not true or false`;
+    t.deepEqual(labelFaults([[places[0]!, name, "no"]], [], LABELS), [{ text, isRefused: true }]);
+  }
+});
+
+test("a label is checked by its declaration alone", (t) => {
+  const known = [serviceLabel("tswarm.colour", "its colour", oneOf("red", "green", "blue"))];
+  const textsOf = (...label: PlacedLabel): string[] => labelFaults([label], [], known).map(({ text }) => text);
+  t.deepEqual(textsOf("service", "tswarm.colour", "red"), []);
+  t.deepEqual(textsOf("service", "tswarm.colour", "pink"), ['label tswarm.colour: "pink" is not red, green or blue']);
+  t.deepEqual(textsOf("service", "tswarm.color", "red"), [
+    "label tswarm.color is unknown: did you mean tswarm.colour?",
+  ]);
+});
