@@ -59,12 +59,13 @@ function problemLines(problem: Problem, explanation: Explanation | undefined, no
   const { severity, subject, summary, cause, sinceMs, command } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
   const label = `${capital(severity)}${sinceMs === undefined ? "" : ` for ${span(sinceMs, nowMs)}`}`;
+  const sentence = cause.endsWith("?") ? cause : `${cause}.`;
   const lines =
     summary === explanation?.summary
-      ? wrapped(`${label}: ${cause}.`)
+      ? wrapped(`${label}: ${sentence}`)
       : [
           ...wrapped(`${label}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}`),
-          ...indented(`${cause}.`, "  Cause: "),
+          ...indented(sentence, "  Cause: "),
         ];
   return explanation === undefined || explanation.command === command ? lines : [...lines, ...commandLines(command)];
 }
