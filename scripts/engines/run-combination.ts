@@ -1,5 +1,4 @@
 /** Runs test files on one combination of engine, image store and kernel. */
-
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";

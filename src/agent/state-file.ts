@@ -5,6 +5,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { bootTimeMs } from "../host/boot-time.js";
+import { unlessMissing } from "../host/missing-file.js";
 import { replaceFile, replaceFileSync } from "../security/at-rest/replace-file.js";
 
 export function replaceStateFileSync(path: string, contents: string | Uint8Array): void {
@@ -23,13 +24,8 @@ export async function replaceStateFile(path: string, contents: string | Uint8Arr
  * @throws Error that names the damaged file
  */
 export function readStateFile<Value>(path: string, parse: (contents: Buffer) => Value): Value | undefined {
-  let contents: Buffer;
-  try {
-    contents = readFileSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  const contents = unlessMissing(() => readFileSync(path));
+  if (contents === undefined) return undefined;
   try {
     return parse(contents);
   } catch (error) {

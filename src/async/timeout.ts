@@ -1,4 +1,4 @@
-/** Promises of passing time that end without an error when nobody waits for them any more, as most do. */
+/** Promises that wait for a time or for an abort signal. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Resolves after the given time, or as soon as the signal is aborted. */
@@ -25,4 +25,20 @@ export class Timeout {
   cancel(): void {
     clearTimeout(this.#timer);
   }
+}
+
+/** Resolves when the signal is aborted. */
+export function aborted(signal: AbortSignal): Promise<undefined> {
+  if (signal.aborted) return Promise.resolve(undefined);
+  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(undefined), { once: true }));
+}
+
+/** Waits for a promise. @throws the signal's reason as soon as it is aborted */
+export function abortable<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason);
+    if (signal.aborted) abort();
+    signal.addEventListener("abort", abort, { once: true });
+    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+  });
 }

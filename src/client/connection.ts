@@ -76,6 +76,19 @@ export class RpcError extends ClientError {
   }
 }
 
+/** Returns whether a call has failed with this status. */
+export function hasStatus(error: unknown, code: number): error is RpcError {
+  return error instanceof RpcError && error.code === code;
+}
+
+/** Returns the answer of a call; undefined when it fails with this status. */
+export function unlessStatus<Response>(code: number, call: Promise<Response>): Promise<Response | undefined> {
+  return call.catch((error: unknown) => {
+    if (hasStatus(error, code)) return undefined;
+    throw error;
+  });
+}
+
 /** Reports that no server answers at the address. */
 export class UnreachableError extends ClientError {
   override readonly name = "UnreachableError";

@@ -1,4 +1,5 @@
 import { ItemState, type NodeObservation, type ObservedItem } from "../api/generated/tswarm/v1/link.js";
+import { counted } from "../model/text/format.js";
 
 /** How many objects of one kind a node wants and has. */
 export interface KindTally {
@@ -61,10 +62,6 @@ export function verdict(nodes: readonly NodeObservation[]): string {
   const drift =
     drifted === 0
       ? "no drift on the others"
-      : `${plural(drifted, "object")} drifted on ${plural(driftedNodes, "node")}`;
-  return silentNodes === 0 ? drift : `${plural(silentNodes, "node")} did not respond completely; ${drift}`;
-}
-
-function plural(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+      : `${counted(drifted, "object")} drifted on ${counted(driftedNodes, "node")}`;
+  return silentNodes === 0 ? drift : `${counted(silentNodes, "node")} did not respond completely; ${drift}`;
 }

@@ -23,7 +23,8 @@ import type {
 import { LocalManagerService, type ManagerStatusResponse } from "../api/generated/tswarm/v1/manager.js";
 import { timestampMs } from "../api/time.js";
 import { nodeName } from "../model/node-name.js";
-import { type Connection, RpcError } from "./connection.js";
+import { compareBytes } from "../model/text/format.js";
+import { type Connection, unlessStatus } from "./connection.js";
 import { ClientError } from "./failure.js";
 import { mayBeId, pickOne } from "./resolve.js";
 import { Status } from "./rpc/status.js";
@@ -241,22 +242,13 @@ export function byName(a: string, b: string): number {
   const ofB: readonly string[] = b.match(PARTS) ?? [];
   for (let at = 0; at < Math.min(ofA.length, ofB.length); at++) {
     const [one, other] = [ofA[at]!, ofB[at]!];
-    const difference = Number(one) - Number(other) || compare(one.toLowerCase(), other.toLowerCase());
+    const difference = Number(one) - Number(other) || compareBytes(one.toLowerCase(), other.toLowerCase());
     if (difference !== 0) return difference;
   }
-  return ofA.length - ofB.length || compare(a, b);
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return ofA.length - ofB.length || compareBytes(a, b);
 }
 
 /** Returns the status of the manager that answers; undefined when it does not support the call. */
 export async function readManagerStatus(connection: Connection): Promise<ManagerStatusResponse | undefined> {
-  try {
-    return await connection.call(LocalManagerService.status, {});
-  } catch (error) {
-    if (error instanceof RpcError && error.code === Status.UNIMPLEMENTED) return undefined;
-    throw error;
-  }
+  return unlessStatus(Status.UNIMPLEMENTED, connection.call(LocalManagerService.status, {}));
 }

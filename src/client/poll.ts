@@ -1,5 +1,6 @@
 /** Polls until a result is there, and limits the load that waiting puts on the cluster. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { abortable } from "../async/timeout.js";
 import { ClientError } from "./failure.js";
 
 /** The time limit of a wait, and the clock that measures it. */
@@ -62,12 +63,4 @@ export async function pollOrFail<T>(
 /** Returns the pause after an attempt that took so long, in milliseconds. */
 export function pauseAfter(attemptMs: number): number {
   return Math.max(POLL_MS, Math.min(attemptMs / MAX_LOAD, MAX_PAUSE_MS), attemptMs);
-}
-
-function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
 }

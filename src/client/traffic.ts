@@ -1,6 +1,6 @@
 /** Reads what the nodes' load balancers have counted. */
 import { InspectorService, type TrafficRequest, type TrafficResponse } from "../api/generated/tswarm/v1/link.js";
-import { type Connection, RpcError } from "./connection.js";
+import { type Connection, hasStatus, RpcError } from "./connection.js";
 import { Status } from "./rpc/status.js";
 
 /** @throws ClientError, also when the managers cannot collect traffic */
@@ -16,7 +16,7 @@ export async function readTraffic(
       ...request,
     });
   } catch (error) {
-    const isUnknown = error instanceof RpcError && error.code === Status.UNIMPLEMENTED;
+    const isUnknown = hasStatus(error, Status.UNIMPLEMENTED);
     // While one of Docker's managers leads, ours say so themselves.
     if (!isUnknown || error.message.includes("Docker")) throw error;
     throw new RpcError("a manager runs a release that does not collect traffic: upgrade all managers", error.code);

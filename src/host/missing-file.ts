@@ -14,3 +14,8 @@ export function unlessMissing<Result>(operation: () => Result): Result | undefin
 export function readIfExists(path: string): string | undefined {
   return unlessMissing(() => readFileSync(path, "utf8"));
 }
+
+/** Handles the failure of an asynchronous file operation. @returns undefined if the file or directory does not exist @throws any other error */
+export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== "ENOENT") throw error;
+}

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import { PlannerService } from "../api/generated/tswarm/v1/planner.js";
 import { durationMs, humanDuration } from "../api/time.js";
-import { type Connection, RpcError } from "../client/connection.js";
+import { type Connection, unlessStatus } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { listServices, listTasks, serviceName } from "../client/objects.js";
 import { patientConnection } from "../client/patient-connection.js";
@@ -104,20 +104,10 @@ async function spreadService(
 /** Starts the move of a task. It may be repeated, as happens when the manager that answers lags behind the leader. */
 async function move(connection: Connection, { task, history }: SpreadStep & { readonly kind: "move" }): Promise<void> {
   const request = { serviceId: task.serviceId, dryRun: false };
-  const answer = await unless(Status.UNIMPLEMENTED, connection.call(PlannerService.rebalance, request));
+  const answer = await unlessStatus(Status.UNIMPLEMENTED, connection.call(PlannerService.rebalance, request));
   if (answer?.moves.length === 0) throw new ClientError(answer.reason || "the leader finds no task to move");
   if (answer) return;
   for (const { id } of [...history, task]) {
-    await unless(Status.NOT_FOUND, connection.call(ControlService.removeTask, { taskId: id }));
-  }
-}
-
-/** @returns undefined when the call fails with this code */
-async function unless<T>(code: number, call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof RpcError && error.code === code) return undefined;
-    throw error;
+    await unlessStatus(Status.NOT_FOUND, connection.call(ControlService.removeTask, { taskId: id }));
   }
 }

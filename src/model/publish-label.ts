@@ -3,7 +3,6 @@
  * `127.0.0.1:5432, [::1]:5432, 10.0.0.0/24:8000-8010/udp, wg0::80`. The last form names, by its target, a port whose number the cluster chooses.
  * The module is pure.
  */
-
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";

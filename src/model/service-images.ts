@@ -3,7 +3,6 @@
  * of every release follow it; a label tells how to show clients the tag that they wrote. An image that no registry has keeps its tag, and another label
  * lists the ids under which the nodes had it. The module is pure.
  */
-
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import { withoutSocketMark } from "./docker-socket.js";
@@ -145,7 +144,7 @@ function readMap(text: string | undefined): ReadonlyMap<string, string> {
   }
 }
 
-function isImageMount({ volumeOptions }: Mount): boolean {
+export function isImageMount({ volumeOptions }: Mount): boolean {
   return volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER;
 }
 

@@ -1,5 +1,4 @@
 /** What the steps of one run do on the node. None needs an earlier one, so a run survives a restart of the agent. */
-
 import { existsSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";

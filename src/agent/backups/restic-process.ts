@@ -1,6 +1,7 @@
 /** Runs restic once, and ends it when it stalls or its retries are hopeless. */
 import type { Readable, Writable } from "node:stream";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
+import { jsonOf } from "../../model/text/decode.js";
 import type { ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { isHopeless, isUnlisted, ResticError, resticFailure, retriedRequest, shownLocation } from "./restic-errors.js";
 import { type Confinement, GRACE_SECONDS, IO_LINE, resticInput, resticScript } from "./restic-scripts.js";
@@ -126,9 +127,5 @@ export async function runRestic(
 export function parseMessage(line: string): ResticMessage | undefined {
   // restic 0.12 clears the terminal's line first.
   const start = line.indexOf('{"message_type"');
-  try {
-    return start < 0 ? undefined : JSON.parse(line.slice(start));
-  } catch {
-    return undefined;
-  }
+  return start < 0 ? undefined : (jsonOf(line.slice(start)) as ResticMessage | undefined);
 }

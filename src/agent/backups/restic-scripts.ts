@@ -2,7 +2,6 @@
  * Builds the script that runs restic in confinement, and the input from which it reads what is secret. restic sees the host's programs, network and
  * root certificates, one volume and, if it is local, one repository. Pure.
  */
-
 import { posix } from "node:path";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
 import { type FilePurpose, localFolderOf } from "../../model/backups/repository-settings.js";

@@ -1,5 +1,4 @@
 /** restic's commands for one repository. Every start of restic derives a key, which takes half a second, so each method starts it once if it can. */
-
 import { randomBytes } from "node:crypto";
 import { existsSync, lstatSync, mkdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

@@ -6,6 +6,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { chmod, chown, mkdir, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreMissing } from "../../host/missing-file.js";
 import type { PayloadFile, TaskSandbox } from "../runtime/contract.js";
 import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
 
@@ -121,10 +122,6 @@ export class ContainerFiles {
 
 async function namesIn(folder: string): Promise<readonly string[]> {
   return (await readdir(folder).catch(ignoreMissing)) ?? [];
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== "ENOENT") throw error;
 }
 
 /** Mounts a file or folder of the host that the agent provides. */

@@ -4,6 +4,7 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
 import type { Duplex } from "node:stream";
+import { jsonOf } from "../../model/text/decode.js";
 import { ReadCoalescer } from "../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 
@@ -228,12 +229,8 @@ function parse<Answer>(text: string, path: string): Answer {
 }
 
 function messageOf(text: string): string {
-  try {
-    const { message } = JSON.parse(text) as { readonly message?: unknown };
-    return typeof message === "string" ? message : text;
-  } catch {
-    return text;
-  }
+  const { message } = (jsonOf(text) ?? {}) as { readonly message?: unknown };
+  return typeof message === "string" ? message : text;
 }
 
 async function readAll(answer: IncomingMessage, timeoutMs = TIMEOUT_MS): Promise<string> {

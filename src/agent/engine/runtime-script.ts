@@ -2,7 +2,6 @@
  * The text of the OCI runtime `tswarm`, which gives a container its networks before its first instruction and leaves everything else to the engine's
  * default runtime. If anything fails, the container does not start; it never runs in the host's network.
  */
-
 import { join } from "node:path";
 import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
 import { quote } from "../shell.js";

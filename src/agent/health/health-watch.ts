@@ -2,7 +2,6 @@
  * Runs a task's health checks one at a time, and derives its health by Docker's rules. It reports once when the task first becomes healthy, and once when it
  * becomes unhealthy, which ends the checks.
  */
-
 import type { Clock } from "../clock.js";
 import type { HealthMonitor, HealthOptions, TaskController } from "../runtime/contract.js";
 import type { HealthTimes } from "./health-spec.js";

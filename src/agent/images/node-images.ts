@@ -5,6 +5,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type NamedImage, NodeImage_State as State } from "../../api/generated/tswarm/v1/images.js";
+import { abortable } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { imageKey } from "../../model/image-key.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
@@ -279,14 +280,4 @@ function pulledNames({ names }: EngineImage, reference: string): readonly string
 
 function nameOf({ id, shownNames }: AssessedImage): string {
   return shortReference(shownNames[0] ?? id);
-}
-
-/** Waits for a promise. @throws the signal's reason as soon as it is aborted */
-function abortable(work: Promise<unknown>, signal: AbortSignal): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const abort = () => reject(signal.reason);
-    if (signal.aborted) abort();
-    signal.addEventListener("abort", abort, { once: true });
-    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
 }

@@ -1,5 +1,4 @@
 /** Starts and ends the proxy's processes: under systemd as a transient unit, elsewhere by themselves. */
-
 import { type ExecFileException, execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { pause } from "../../async/timeout.js";

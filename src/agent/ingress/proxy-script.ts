@@ -4,7 +4,6 @@
  * The script is process 1 of new PID, mount, IPC and UTS namespaces, in the network namespace of the ingress sandbox. It builds a root that has
  * the host's programs and libraries and HAProxy's own folder, and gives up every privilege.
  */
-
 import { dirname } from "node:path";
 import { NAMESPACE_FOLDER } from "../../../netns/namespace.js";
 import { quote } from "../shell.js";

@@ -1,5 +1,4 @@
 /** Opens the proxy's ports, and runs its script with them. What is started here outlives the caller. */
-
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";

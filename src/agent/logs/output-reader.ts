@@ -2,6 +2,7 @@
  * Reads the lines of one output file, each with the time when it was written, while the file grows and its oldest part is dropped.
  */
 import { type FileHandle, open } from "node:fs/promises";
+import { ignoreMissing } from "../../host/missing-file.js";
 import type { OutputFile } from "./output-file.js";
 import { offsetSince, type TimeMark, timeOf } from "./time-marks.js";
 
@@ -47,10 +48,7 @@ export class OutputReader {
 
   /** Opens an output file. @returns undefined when there is no such file @throws Error of the file system */
   static async open(file: OutputFile, from: ReadFrom): Promise<OutputReader | undefined> {
-    const handle = await open(file.path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "ENOENT") return undefined;
-      throw error;
-    });
+    const handle = await open(file.path).catch(ignoreMissing);
     if (!handle) return undefined;
     const reader = new OutputReader(file, handle);
     try {

@@ -6,6 +6,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { ignoreMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { OutputFile } from "./output-file.js";
 import { AdaptivePollInterval, OutputWatcher } from "./output-watcher.js";
@@ -88,10 +89,7 @@ export class OutputRecorder {
   async #listFolder(): Promise<void> {
     const { folder } = this.#options;
     this.#watchFolder();
-    const entries = await readdir(folder, { withFileTypes: true }).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "ENOENT") return [];
-      throw error;
-    });
+    const entries = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
     // The name of a folder that is about to be removed has a dot.
     const ids = new Set(
       entries.filter((entry) => entry.isDirectory() && !entry.name.includes(".")).map(({ name }) => name),

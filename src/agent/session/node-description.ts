@@ -6,6 +6,7 @@ import type {
   NodeTLSInfo,
   PluginDescription,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { compareBytes } from "../../model/text/format.js";
 
 export interface NodeDescriptionInput {
   readonly hostname?: string;
@@ -26,7 +27,7 @@ const MACHINES: Readonly<Record<string, string>> = { x64: "x86_64", arm64: "aarc
 
 export function describeNode(facts: NodeDescriptionInput): NodeDescription {
   const plugins = [...facts.runtimes.map((name) => ({ type: "Runtime", name })), ...(facts.plugins ?? [])];
-  plugins.sort((a, b) => (a.type === b.type ? compare(a.name, b.name) : compare(a.type, b.type)));
+  plugins.sort((a, b) => (a.type === b.type ? compareBytes(a.name, b.name) : compareBytes(a.type, b.type)));
   return {
     hostname: facts.hostname ?? hostname(),
     platform: { architecture: MACHINES[arch()] ?? arch(), os: "linux" },
@@ -40,9 +41,5 @@ export function describeNode(facts: NodeDescriptionInput): NodeDescription {
 
 /** Sorts the labels, so that the same facts encode to the same bytes in whatever order they came. */
 function sorted(labels: Readonly<Record<string, string>>): Record<string, string> {
-  return Object.fromEntries(Object.entries(labels).sort(([a], [b]) => compare(a, b)));
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
+  return Object.fromEntries(Object.entries(labels).sort(([a], [b]) => compareBytes(a, b)));
 }

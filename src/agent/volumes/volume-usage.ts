@@ -1,5 +1,4 @@
 /** Measures how much space volumes take, and when they last changed. */
-
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mountState } from "../../../netns/mount-point.js";

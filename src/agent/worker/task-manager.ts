@@ -12,6 +12,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { aborted } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
@@ -488,11 +489,6 @@ const CHANGED = new Error("the task's desired state changed");
 const REMOVAL_BACKOFF_ATTEMPT = 4;
 /** Progress is reported no more often than this, because each report is an entry in the managers' log. */
 const PROGRESS_INTERVAL_MS = 5000;
-
-function aborted(signal: AbortSignal): Promise<undefined> {
-  if (signal.aborted) return Promise.resolve(undefined);
-  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(undefined), { once: true }));
-}
 
 function ignore(): void {}
 

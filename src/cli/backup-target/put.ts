@@ -1,7 +1,8 @@
 /** Implements `tsctl backup-target create` and `update`. The leader checks the values, and tries them on the repository. */
 import type { Command } from "commander";
 import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
-import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { getBackups } from "../../client/backups/calls.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import { DEFAULT_KEEP } from "../../model/backups/labels.js";
 import { FILE_PURPOSES } from "../../model/backups/repository-settings.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -44,7 +45,7 @@ const updateTarget: Action = async (invocation) => {
 async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
   const connection = await invocation.connect();
   const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requireBackups("using backups", call)).warnings);
+  printWarnings(invocation.terminal, (await requireSupport("using backups", call)).warnings);
   printChanged(invocation, [{ id: target.name, name: target.name }], "name");
 }
 

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { type BackupRun, BackupsService, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
-import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { getBackups } from "../../client/backups/calls.js";
 import { followRun, untilRunning } from "../../client/backups/follow-run.js";
 import { type BackupSubject, backupCommand, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
 import type { Connection } from "../../client/connection.js";
@@ -10,6 +10,7 @@ import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
 import { listServices, serviceName } from "../../client/objects.js";
 import type { PollOptions } from "../../client/poll.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import { hasRunEnded, isFinalPass, missesNewWrites } from "../../model/backups/health.js";
 import { isJob } from "../../model/service-spec.js";
 import { CommandError } from "../failure.js";
@@ -37,7 +38,7 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   if (flags.cancel === true) return cancelBackup(invocation, connection, subject);
   const start = () => {
     const call = connection.call(BackupsService.startBackup, subject, settings.longTimeoutMs);
-    return requireBackups(`backing up ${subjectText(subject)}`, call);
+    return requireSupport(`backing up ${subjectText(subject)}`, call);
   };
   let started = await start();
   if (missesNewWrites(started)) {

@@ -2,8 +2,8 @@
 import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { requireBackups } from "../../client/backups/calls.js";
 import { type BackupSubject, consistencyText, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -15,7 +15,7 @@ import { formatRoughSize } from "../values/amount.js";
 export async function printSnapshots(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
   const connection = await invocation.connect();
   const call = connection.call(BackupsService.listSnapshots, subject, invocation.settings.longTimeoutMs);
-  const { target, snapshots } = await requireBackups("listing backups", call);
+  const { target, snapshots } = await requireSupport("listing backups", call);
   const nowMs = invocation.terminal.now();
   await printList(invocation, {
     rows: snapshots.toReversed(),

@@ -5,9 +5,10 @@ import {
   BackupsService,
   type BackupTarget,
 } from "../../api/generated/tswarm/v1/backups.js";
-import { getBackups, requireBackups } from "../../client/backups/calls.js";
+import { getBackups } from "../../client/backups/calls.js";
 import { NotFoundError } from "../../client/failure.js";
 import { byName } from "../../client/objects.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
@@ -129,7 +130,7 @@ export const TARGET_RM_COMMAND: CommandDefinition = {
   },
   run: removeAction(async (connection, name, { force }) => {
     const call = connection.call(BackupsService.removeTarget, { name, force: force === true });
-    await requireBackups("using backups", call);
+    await requireSupport("using backups", call);
     return { id: name, name };
   }),
 };

@@ -87,7 +87,7 @@ function tableRow({ paths, commands, flags, argument }: CompletionCommand): stri
 `;
 }
 
-function valueRows({ paths, flags }: CompletionCommand): string[] {
+export function valueRows({ paths, flags }: CompletionCommand): string[] {
   return flags.flatMap(({ names, value }) => {
     const text = value ? sourceText(value) : "";
     if (text === "") return [];

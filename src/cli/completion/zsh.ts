@@ -1,4 +1,4 @@
-import { sourceText } from "./bash.js";
+import { sourceText, valueRows } from "./bash.js";
 import { type CompletionCommand, quoted } from "./model.js";
 
 /** Generates a script for zsh, to be saved as _tsctl in a folder of fpath, or to be sourced. */
@@ -88,13 +88,4 @@ function tableRow({ paths, commands, flags, argument }: CompletionCommand): stri
       valued=(${valued.join(" ")})
       argument=${quoted(sourceText(argument))} ;;
 `;
-}
-
-function valueRows({ paths, flags }: CompletionCommand): string[] {
-  return flags.flatMap(({ names, value }) => {
-    const text = value ? sourceText(value) : "";
-    if (text === "") return [];
-    const patterns = paths.flatMap((path) => names.map((name) => quoted(`${path} ${name}`)));
-    return [`    ${patterns.join("|")}) source=${quoted(text)} ;;\n`];
-  });
 }

@@ -1,11 +1,12 @@
 /** Checks that this node can gossip. A cluster works without gossip, so nothing here is a failure. */
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
+import { hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { Status } from "../../client/rpc/status.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../model/gossip-port.js";
 import { localSockets } from "../../model/local-sockets.js";
 import type { Invocation } from "../invocation.js";
-import { isUnimplemented } from "../net/members/views.js";
 import type { Finding } from "./report.js";
 import { type PortHolder, portHolders, processAt } from "./security/processes.js";
 
@@ -34,7 +35,7 @@ export async function checkGossip(
     findings.unshift(isSwarmHost && !info?.nodeId ? NOT_MIGRATED : await checkPort(invocation, info));
   } catch (error) {
     // An older daemon does not gossip, and needs no port.
-    if (isUnimplemented(error)) return [];
+    if (hasStatus(error, Status.UNIMPLEMENTED)) return [];
     if (!(error instanceof ClientError)) throw error;
     findings.unshift({ name: PORT, state: "unknown", reason: error.message, remedy: "" });
   }

@@ -2,7 +2,7 @@
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeImage } from "../../api/generated/tswarm/v1/images.js";
 import { askEachNode, type NodeLocation } from "../../client/ask-each-node.js";
-import { RpcError } from "../../client/connection.js";
+import { hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { byName } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
@@ -54,7 +54,7 @@ async function ask(node: Node, name: string, call: (nodeId: string) => Promise<A
   try {
     return await call(node.id);
   } catch (error) {
-    if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) throw error;
+    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
     throw new ClientError(`cannot query node ${name} through a manager with an older tswarm: upgrade the managers`);
   }
 }

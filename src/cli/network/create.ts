@@ -3,6 +3,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { IPAMConfig_AddressFamily as Family } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { listNodes, nodeName } from "../../client/objects.js";
+import { overlaps } from "../../model/address.js";
 import { labelWarnings } from "../../model/labels/label-faults.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { canEncrypt, encryptionAdvice } from "../../model/node-encryption.js";
@@ -112,7 +113,7 @@ function readAddressing(flags: FlagReader) {
     if (texts.length > subnets.length) throw new UsageError(`${flag}: specified more often than --subnet`);
   }
   subnets.forEach((subnet, at) => {
-    const other = subnets.slice(0, at).find((earlier) => overlap(earlier, subnet));
+    const other = subnets.slice(0, at).find((earlier) => overlaps(earlier, subnet));
     if (other) throw new UsageError(`--subnet: ${subnet.text} overlaps ${other.text}`);
   });
   return subnets.map((subnet, at) => ({
@@ -129,8 +130,4 @@ function parseRangeIn(text: string, subnet: Cidr): string {
     throw new UsageError(`--ip-range: ${range.text} is outside of the subnet ${subnet.text}`);
   }
   return range.text;
-}
-
-function overlap(a: Cidr, b: Cidr): boolean {
-  return a.family === b.family && a.first <= b.last && b.first <= a.last;
 }

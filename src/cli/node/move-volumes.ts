@@ -7,7 +7,7 @@ import { ClientError } from "../../client/failure.js";
 import { changeNode } from "../../client/nodes/change-node.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
-import { type Pins, requirePins } from "../../client/volumes/pins.js";
+import { type Pins, requireSupport } from "../../client/volumes/pins.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
@@ -43,7 +43,7 @@ export async function drainWithVolumes(
 
 /** Moves the volumes one after the other, so that only one service is stopped at a time. */
 async function moveAll(invocation: Invocation, connection: Connection, node: Node): Promise<void> {
-  const list = () => requirePins("moving volumes", connection.call(VolumePinsService.listPins, {}));
+  const list = () => requireSupport("moving volumes", connection.call(VolumePinsService.listPins, {}));
   const tried = new Set<string>();
   for (;;) {
     const next = await nextVolume(connection, node, await list());

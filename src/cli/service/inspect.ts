@@ -5,6 +5,7 @@ import { serviceWithDefaults } from "../../engine-api/swarm/find.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
+import { counted } from "../../model/text/format.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { serviceShape } from "../docker-json.js";
 import { addPretty, inspectEach } from "../inspect.js";
@@ -91,10 +92,6 @@ function modeText(service: Service): string {
     default:
       return serviceMode(service);
   }
-}
-
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
 }
 
 /** Describes the run of a job. Runs are counted from 0, as in the tasks. */

@@ -1,6 +1,6 @@
 /**
  * Finds published ports that do not do what people may expect: those that programs on the nodes' hosts also listen at, which no longer get
- * connections there and are not told; those on an address that no node has; and those in host mode that lead to no task.
+ * connections there and are not told, and those on an address that no node has.
  */
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -10,13 +10,12 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
-import { listNetworks, listNodes, nodeName } from "../../client/objects.js";
+import { listNodes, nodeName } from "../../client/objects.js";
 import { isInterface } from "../../model/host-address.js";
 import { describeShadowedPort, shadowedPorts } from "../../model/host-listeners.js";
 import { hasFeature, isDockerNode, LISTENERS_LABEL } from "../../model/labels/node-labels.js";
 import { portKey, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
 import { openAddresses } from "../../model/publish-nodes.js";
-import { isInternalOnly } from "../../model/service-spec.js";
 import type { Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
 import { protocolName } from "../values/port.js";
@@ -64,20 +63,6 @@ function leaderWarnings(nodes: readonly Node[]): readonly string[] {
   return [`its ports may be open on all addresses, because the leader, ${nodeName(leader)}, runs ${runs}`];
 }
 
-/** Returns a line for each port in host mode when the service is only on internal networks, whose tasks have no route to or from the host. */
-async function closedPorts(
-  connection: Connection,
-  ports: readonly PortConfig[],
-  spec: ServiceSpec | undefined,
-): Promise<readonly string[]> {
-  const closed = ports.filter(({ publishMode }) => publishMode === PublishMode.HOST);
-  if (closed.length === 0 || !isInternalOnly(spec, await listNetworks(connection))) return [];
-  return closed.map(
-    ({ protocol, publishedPort }) =>
-      `port ${publishedPort}/${protocolName(protocol)} is unreachable: the service is only attached to internal networks`,
-  );
-}
-
 /** Warns about the ports of a service that was just created or changed, and only about ports that it did not have before. */
 export async function warnOfPorts(
   { terminal }: Invocation,
@@ -95,6 +80,5 @@ export async function warnOfPorts(
     (port) => (port.publishedPort > 0 || isRestricted) && !known.has(key(port)),
   );
   if (fresh.length === 0) return;
-  const [nodes, closed] = await Promise.all([listNodes(connection), closedPorts(connection, fresh, spec)]);
-  for (const line of [...portWarnings(fresh, spec, nodes), ...closed]) terminal.writeError(`${visible(line)}\n`);
+  for (const line of portWarnings(fresh, spec, await listNodes(connection))) terminal.writeError(`${visible(line)}\n`);
 }

@@ -1,7 +1,7 @@
 /** Holds what `init` and `join` share, the two commands that make this node a member of a swarm. */
 import type { Command } from "commander";
 import { LocalNodeService, LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
-import { type Connection, RpcError } from "../../client/connection.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
 import { Status } from "../../client/rpc/status.js";
 import { CommandError } from "../failure.js";
 import { type FlagReader, nonEmpty } from "../flag-reader.js";
@@ -38,7 +38,7 @@ export async function becomeMember<T>(node: Connection, call: () => Promise<T>):
   try {
     return await call();
   } catch (error) {
-    if (!(error instanceof RpcError) || error.code !== Status.FAILED_PRECONDITION) throw error;
+    if (!hasStatus(error, Status.FAILED_PRECONDITION)) throw error;
     const { state } = await node.call(LocalNodeService.info, {});
     throw MEMBERS.includes(state) ? new CommandError(ALREADY) : error;
   }

@@ -1,7 +1,7 @@
 import { type VolumeMove, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { movedText, untilCleanedUp } from "../../client/volumes/follow-move.js";
-import { requirePins } from "../../client/volumes/pins.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -24,7 +24,7 @@ const moveVolume: Action = async (invocation) => {
   const connection = await invocation.connect();
   const node = await findNode(connection, target);
   const request = { name, toNodeId: node.id };
-  const { move } = await requirePins(
+  const { move } = await requireSupport(
     "moving a volume",
     connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
   );
@@ -42,7 +42,7 @@ const moveVolume: Action = async (invocation) => {
 
 async function cancelMove(invocation: Invocation, name: string): Promise<undefined> {
   const connection = await invocation.connect();
-  const { move } = await requirePins("cancelling a move", connection.call(VolumePinsService.cancelMove, { name }));
+  const { move } = await requireSupport("cancelling a move", connection.call(VolumePinsService.cancelMove, { name }));
   if (!move) throw new CommandError(`volume ${name} is not being moved`);
   if (invocation.flags.detach !== true) {
     const { terminal, settings } = invocation;

@@ -1,7 +1,7 @@
 /** Implements the commands by which an operator decides which copy of a volume counts. */
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { findNode } from "../../client/objects.js";
-import { requirePins } from "../../client/volumes/pins.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -22,7 +22,7 @@ const pinVolume: Action = async (invocation) => {
   const connection = await invocation.connect();
   const request = { name, nodeId: (await findNode(connection, wanted)).id };
   const call = connection.call(VolumePinsService.pin, request, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requirePins("pinning a volume", call)).warnings);
+  printWarnings(invocation.terminal, (await requireSupport("pinning a volume", call)).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
   return undefined;
 };
@@ -48,7 +48,7 @@ const releaseVolume: Action = async (invocation) => {
   const name = volumeArgument(invocation);
   const connection = await invocation.connect();
   const call = connection.call(VolumePinsService.release, { name }, invocation.settings.longTimeoutMs);
-  printWarnings(invocation.terminal, (await requirePins("releasing a volume", call)).warnings);
+  printWarnings(invocation.terminal, (await requireSupport("releasing a volume", call)).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
   return undefined;
 };

@@ -6,10 +6,10 @@ import {
   type VolumeRestore,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { requireBackups } from "../../client/backups/calls.js";
 import { untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
 import { findNode } from "../../client/objects.js";
+import { requireSupport } from "../../client/volumes/pins.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
@@ -69,7 +69,7 @@ async function startRestore(
   const { terminal, settings } = invocation;
   const timeoutMs = Math.max(settings.longTimeoutMs, START_TIMEOUT_MS);
   const start = (asked: StartRestoreRequest) =>
-    requireBackups("restoring a volume", connection.call(RestoresService.startRestore, asked, timeoutMs));
+    requireSupport("restoring a volume", connection.call(RestoresService.startRestore, asked, timeoutMs));
   const { restore: plan, risks, warnings } = await start(request);
   const { id, snapshot, nodeId } = plan!;
   tell(invocation, restoreText(plan!), id === "");
@@ -92,7 +92,7 @@ async function cancelRestore(invocation: Invocation, volume: string): Promise<un
   const { terminal, settings, flags } = invocation;
   const connection = await invocation.connect();
   const call = connection.call(RestoresService.cancelRestore, { volume });
-  const restore = await requireBackups("cancelling a restore", call);
+  const restore = await requireSupport("cancelling a restore", call);
   if (flags.detach !== true) {
     const signal = new AbortController().signal;
     await untilRestoreEnded(connection, restore, { now: terminal.now, signal, waitTimeoutMs: settings.waitTimeoutMs });

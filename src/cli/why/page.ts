@@ -6,7 +6,7 @@ import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../clien
 import { leaderGaps } from "../../client/diagnosis/leader-gaps.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { routesOf } from "../../client/diagnosis/routes.js";
-import { counted } from "../../client/diagnosis/wording.js";
+import { counted } from "../../model/text/format.js";
 import { displayWidth, visible } from "../render/table.js";
 import { capital } from "../render/words.js";
 import { wrap } from "../render/wrap.js";

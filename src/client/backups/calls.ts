@@ -2,25 +2,14 @@
 import { type BackupOverview, BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
-import { outdatedError, unlessOutdated } from "../volumes/pins.js";
+import { requireSupport, unlessOutdated } from "../volumes/pins.js";
 
 /** What only adds backups to something else does not wait for the whole timeout of a call when there is no leader. */
 const OPTIONAL_TIMEOUT_MS = 3000;
 
-/**
- * Returns the answer of a call that cannot be done without.
- * @param what names the feature: "backing up a volume"
- * @throws ClientError, also when the manager is too old to know the call
- */
-export async function requireBackups<Response>(what: string, call: Promise<Response>): Promise<Response> {
-  const response = await unlessOutdated(call);
-  if (response === undefined) throw outdatedError(what);
-  return response;
-}
-
-/** Reads the targets and the state of all backups. @throws as {@link requireBackups} */
+/** Reads the targets and the state of all backups. @throws as {@link requireSupport} */
 export function getBackups(connection: Connection): Promise<BackupOverview> {
-  return requireBackups("using backups", connection.call(BackupsService.getBackups, {}));
+  return requireSupport("using backups", connection.call(BackupsService.getBackups, {}));
 }
 
 /** As {@link getBackups}, but undefined for a manager that is too old to make backups. @throws ClientError */

@@ -1,6 +1,7 @@
 /** Follows a request for a host name through the ingress: to its route, its certificate, the proxies, and the tasks. This module is pure. */
 import { certificateState } from "../../model/host-certificate.js";
 import { HTTP_HOST_LABEL, HTTP_PATH_LABEL } from "../../model/http-routes.js";
+import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { NotFoundError } from "../failure.js";
 import { nameList } from "../name-list.js";
@@ -26,7 +27,7 @@ import {
   siteName,
 } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
-import { counted, hostSubject, MAX_ALIKE, tsctl } from "./wording.js";
+import { hostSubject, MAX_ALIKE, tsctl } from "./wording.js";
 
 /** The limit on the services whose problems the page of a host shows. */
 const MAX_SERVICES = 10;

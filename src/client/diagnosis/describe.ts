@@ -8,7 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { certificateState } from "../../model/host-certificate.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
-import { formatEnum } from "../../model/text/format.js";
+import { counted, formatEnum } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
@@ -29,7 +29,7 @@ import { routeProblems } from "./route-problems.js";
 import { routesOf } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
-import { counted, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+import { nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
 /** @param leaderlessMs for how long the managers have had no leader @throws NotFoundError */
 export function describe(

@@ -5,6 +5,7 @@ import {
   type ObservedItem,
   ObserveRequest,
 } from "../../api/generated/tswarm/v1/link.js";
+import { counted } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Connection } from "../connection.js";
@@ -12,7 +13,7 @@ import { isDrifted, itemState, nodeError } from "../drift.js";
 import { networkName, serviceName } from "../objects.js";
 import { isDown } from "./facts.js";
 import type { Problem } from "./problem.js";
-import { counted, hostOf, onHost, readable, tsctl } from "./wording.js";
+import { hostOf, onHost, readable, tsctl } from "./wording.js";
 
 export interface DriftScope {
   /** Limits the kernel objects to those that a service depends on. */

@@ -7,6 +7,7 @@ import { Timeout } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { stateOf } from "../../model/task-states.js";
+import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { ClientError } from "../failure.js";
@@ -21,7 +22,7 @@ import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
 import { isDown } from "./facts.js";
 import { leaderGaps } from "./leader-gaps.js";
-import { counted, hostOf, readable, shownTaskName } from "./wording.js";
+import { hostOf, readable, shownTaskName } from "./wording.js";
 
 /** How long each source has to answer. */
 const DEFAULT_LIMIT_MS = 3000;

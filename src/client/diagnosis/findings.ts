@@ -20,7 +20,7 @@ import { portNoteOf } from "../../model/port-notes.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
-import { formatBytes, formatEnum } from "../../model/text/format.js";
+import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -35,7 +35,7 @@ import { nodeProxyFindings, routeFindings } from "./ingress-findings.js";
 import { quorumOf } from "./node-problems.js";
 import { routesOf } from "./routes.js";
 import { isFailure, type Slot } from "./slots.js";
-import { counted, hostOf, readable, shownTaskName } from "./wording.js";
+import { hostOf, readable, shownTaskName } from "./wording.js";
 
 /** The limit on the lines of one source, which keeps the page of a large service short. */
 const MAX_LINES = 4;

@@ -3,6 +3,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { certificateState, secretOf } from "../../model/host-certificate.js";
+import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
@@ -10,7 +11,7 @@ import type { Finding } from "./explanation.js";
 import { isDown } from "./facts.js";
 import { hasManyErrors } from "./route-problems.js";
 import { activeTasksOf, type HttpRoute, percentOf, routesOf, routingOf, type Share, urlOf } from "./routes.js";
-import { counted, hostOf, readable } from "./wording.js";
+import { hostOf, readable } from "./wording.js";
 
 /** @param only limits the requests to those of this service */
 export function routeFindings(

@@ -11,6 +11,7 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { ENGINE_LABEL, hasFeature, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
+import { counted } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -20,7 +21,6 @@ import type { Problem, Subject } from "./problem.js";
 import { routesOf, servicesOf } from "./routes.js";
 import {
   CLUSTER,
-  counted,
   hostOf,
   LIST_INGRESS,
   nodeArgument,

@@ -6,7 +6,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
-import { formatBytes } from "../../model/text/format.js";
+import { counted, formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -14,7 +14,7 @@ import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
-import { counted, hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "./wording.js";
+import { hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 
 const MIB = 2 ** 20;
 /** The least memory that a task may reserve. */

@@ -54,11 +54,6 @@ export function readable(snapshot: ClusterSnapshot, text: string): string {
   return named.length > MAX_TEXT_LENGTH ? `${named.slice(0, MAX_TEXT_LENGTH)}…` : named;
 }
 
-/** Counts things: "1 task", "2 tasks". */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}
-
 /** Writes a command line of tsctl. @param words the command and its flags @param values each is quoted where a shell needs that */
 export function tsctl(words: string, ...values: readonly string[]): string {
   return ["tsctl", words, ...values.map(quote)].join(" ");

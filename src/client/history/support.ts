@@ -1,7 +1,7 @@
 /** Explains why a cluster has no history, or one with gaps. */
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { type Connection, RpcError } from "../connection.js";
+import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { listNodes, nodeName } from "../objects.js";
 import { Status } from "../rpc/status.js";
 
@@ -10,7 +10,7 @@ export class NoHistoryError extends RpcError {}
 
 /** Replaces the error of a manager that does not know a call of the history; other errors are returned unchanged. */
 export function explainOutdated(error: unknown): unknown {
-  if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) return error;
+  if (!hasStatus(error, Status.UNIMPLEMENTED)) return error;
   return new NoHistoryError(
     "a manager runs an earlier release of tswarm, which keeps no history: upgrade all managers first",
     error.code,

@@ -5,6 +5,7 @@ import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { jsonOf } from "../../model/text/decode.js";
 
 export interface RegistryCredentials {
   readonly username: string;
@@ -72,17 +73,9 @@ async function readConfig(path: string): Promise<DockerConfig> {
 
 /** Parses the configuration. Error messages never quote the text, because it contains passwords. */
 function parse(text: string, where: string): DockerConfig {
-  const value = read(text.trim() || "{}");
+  const value = jsonOf(text.trim() || "{}");
   if (typeof value !== "object" || value === null) throw new Error(`${where} is not a JSON object`);
   return value;
-}
-
-function read(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }
 
 function fromEntries(key: string, entries: Entries = {}): RegistryCredentials | undefined {

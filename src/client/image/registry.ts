@@ -1,6 +1,7 @@
 /** Resolves a tag with the registry's API (OCI distribution specification). */
 import { createHash } from "node:crypto";
 import type { ImageReference } from "../../model/image-reference.js";
+import { jsonOf } from "../../model/text/decode.js";
 import type { RegistryCredentials } from "./credentials.js";
 import { type BufferedHttpResponse, type HttpRequest, send } from "./http.js";
 import { type ImageFacts, type ImagePlatform, knownPlatforms } from "./image-facts.js";
@@ -113,12 +114,6 @@ async function connect(host: string, signal: AbortSignal): Promise<HttpRequest> 
 
 /** Returns the registry's message, from `{"errors":[{"code":"MANIFEST_UNKNOWN","message":"manifest unknown"}]}`. */
 function reason({ status, body }: BufferedHttpResponse): string {
-  try {
-    const { errors } = JSON.parse(body.toString("utf8")) as {
-      readonly errors?: readonly { readonly message?: string }[];
-    };
-    return errors?.[0]?.message || `status ${status}`;
-  } catch {
-    return `status ${status}`;
-  }
+  const answer = jsonOf(body.toString("utf8")) as { errors?: readonly { message?: string }[] } | undefined;
+  return answer?.errors?.[0]?.message || `status ${status}`;
 }

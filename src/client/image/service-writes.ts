@@ -16,7 +16,7 @@ import {
 import { serviceRouting } from "../../model/http-routes.js";
 import { namedImages } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
-import { type Connection, RpcError } from "../connection.js";
+import { type Connection, hasStatus } from "../connection.js";
 import { checkScheduleSupport } from "../jobs/calls.js";
 import { Status } from "../rpc/status.js";
 
@@ -73,7 +73,7 @@ export async function previewImages(
   try {
     return (await connection.call(ServiceImagesService.preview, { writes }, timeoutMs)).reports;
   } catch (error) {
-    return error instanceof RpcError && error.code === Status.PERMISSION_DENIED ? undefined : ifOutdated(error);
+    return hasStatus(error, Status.PERMISSION_DENIED) ? undefined : ifOutdated(error);
   }
 }
 
@@ -84,6 +84,6 @@ function needsOptions(spec: ServiceSpec, { takesOverRoutes }: ImageOptions): boo
 
 /** A change that no manager supports, such as a new name, is refused with the same code. Control then refuses it again. */
 function ifOutdated(error: unknown): undefined {
-  if (error instanceof RpcError && error.code === Status.UNIMPLEMENTED) return undefined;
+  if (hasStatus(error, Status.UNIMPLEMENTED)) return undefined;
   throw error;
 }

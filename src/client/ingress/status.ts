@@ -1,7 +1,7 @@
 /** Reads the state of the ingress: settings, routes, certificates and proxies. */
 import { IngressService, type IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
-import { type Connection, RpcError } from "../connection.js";
+import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { Status } from "../rpc/status.js";
 
 /** @returns undefined while the leader runs Docker, or a manager runs an earlier release @throws ClientError */
@@ -9,7 +9,7 @@ export async function getIngress(connection: Connection, timeoutMs?: number): Pr
   try {
     return await connection.call(IngressService.getIngress, {}, timeoutMs);
   } catch (error) {
-    if (isOutdated(error) || isDockerLeaderRefusal(error)) return undefined;
+    if (hasStatus(error, Status.UNIMPLEMENTED) || isDockerLeaderRefusal(error)) return undefined;
     throw error;
   }
 }
@@ -21,11 +21,7 @@ export function requireIngress(connection: Connection): Promise<IngressStatus> {
 
 /** Throws the error, or a better one for a manager that does not know the ingress. */
 export function explainOutdated(error: unknown): never {
-  if (!isOutdated(error)) throw error;
+  if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
   const text = "a manager runs an earlier release of tswarm, which has no ingress: upgrade all managers first";
   throw new RpcError(text, Status.UNIMPLEMENTED);
-}
-
-function isOutdated(error: unknown): boolean {
-  return error instanceof RpcError && error.code === Status.UNIMPLEMENTED;
 }

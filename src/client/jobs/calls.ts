@@ -8,7 +8,7 @@ import {
   SchedulesService,
 } from "../../api/generated/tswarm/v1/schedules.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
-import { type Connection, RpcError } from "../connection.js";
+import { type Connection, hasStatus, RpcError } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { findService, serviceName } from "../objects.js";
 import { Status } from "../rpc/status.js";
@@ -27,7 +27,7 @@ export const NO_SERVICE = "none";
 
 /** Throws the error, or a better one for a manager that does not know schedules. */
 export function explainOutdated(error: unknown): never {
-  if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) throw error;
+  if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
   const text = "a manager runs an earlier release of tswarm, which has no schedules: upgrade all managers first";
   throw new RpcError(text, Status.FAILED_PRECONDITION);
 }

@@ -13,7 +13,7 @@ import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js
 import { LOG_SERVICES } from "../../api/log-codec.js";
 import { isNotice, NOTICES, TAIL_ALL } from "../../model/logs/log-protocol.js";
 import { ResumePoint } from "../../model/logs/resume-point.js";
-import { type Connection, RpcError, UnreachableError } from "../connection.js";
+import { type Connection, hasStatus, RpcError, UnreachableError } from "../connection.js";
 import { Status } from "../rpc/status.js";
 import { ReorderWindow, WINDOW_MS } from "./reorder-window.js";
 
@@ -161,5 +161,5 @@ export class ClusterLogReader {
 
 /** Tells whether an error is transient. */
 function isTransient(error: unknown): boolean {
-  return error instanceof UnreachableError || (error instanceof RpcError && error.code === Status.UNAVAILABLE);
+  return error instanceof UnreachableError || hasStatus(error, Status.UNAVAILABLE);
 }

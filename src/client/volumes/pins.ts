@@ -1,6 +1,6 @@
 /** Calls the leader's service for volume pins, which a leader of an earlier release does not have. */
 import { type ListPinsResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { type Connection, RpcError } from "../connection.js";
+import { type Connection, RpcError, unlessStatus } from "../connection.js";
 import { Status } from "../rpc/status.js";
 
 /** The pins of a cluster, the services that name each volume, and the moves. */
@@ -14,13 +14,8 @@ export async function listPins(connection: Connection): Promise<Pins> {
 }
 
 /** Returns the answer of a call; undefined when the manager is too old to know the call. */
-export async function unlessOutdated<Response>(call: Promise<Response>): Promise<Response | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof RpcError && error.code === Status.UNIMPLEMENTED) return undefined;
-    throw error;
-  }
+export function unlessOutdated<Response>(call: Promise<Response>): Promise<Response | undefined> {
+  return unlessStatus(Status.UNIMPLEMENTED, call);
 }
 
 /**
@@ -28,7 +23,7 @@ export async function unlessOutdated<Response>(call: Promise<Response>): Promise
  * @param what names the feature: "moving a volume"
  * @throws RpcError when the manager is too old to know the call
  */
-export async function requirePins<Response>(what: string, call: Promise<Response>): Promise<Response> {
+export async function requireSupport<Response>(what: string, call: Promise<Response>): Promise<Response> {
   const response = await unlessOutdated(call);
   if (response === undefined) throw outdatedError(what);
   return response;

@@ -4,10 +4,11 @@ import { stripVTControlCharacters } from "node:util";
 import { type LogMessage, LogStream } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { tailOf } from "../../model/logs/log-protocol.js";
 import { hasEnded } from "../../model/task-states.js";
-import { cut, routeService, routeTask, taskTitle } from "./objects.js";
+import { cut, routeService, routeTask } from "./objects.js";
 import { searchOf } from "./paging.js";
 import type { FollowedPart } from "./view.js";
 
@@ -42,7 +43,7 @@ export function logLine(snapshot: ClusterSnapshot, { context, timestamp, stream,
     timeMs: timestampMs(timestamp),
     stream: stream === LogStream.LOG_STREAM_STDERR ? "stderr" : "stdout",
     taskId,
-    task: task ? taskTitle(snapshot, task) : taskId.slice(0, 12),
+    task: task ? shownTaskName(snapshot, task) : taskId.slice(0, 12),
     text: cut(stripVTControlCharacters(text), MAX_LINE_LENGTH),
   };
 }

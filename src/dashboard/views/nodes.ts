@@ -6,6 +6,7 @@ import {
   RaftMemberStatus_Reachability as Reachability,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { byName, createdMs } from "../../client/objects.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { ENGINE_LABEL, isDockerNode, LOAD_BALANCER_LABEL } from "../../model/labels/node-labels.js";
@@ -15,7 +16,7 @@ import { capital, formatEnum } from "../../model/text/format.js";
 import type { Route } from "../protocol.js";
 import { diagnosisPart } from "./diagnosis.js";
 import { eventsPart } from "./history.js";
-import { nodeReference, type Reference, routeNode, taskTitle } from "./objects.js";
+import { nodeReference, type Reference, routeNode } from "./objects.js";
 import { mapPage, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./problems.js";
 import { isRunning, type TaskRow, taskRow, taskStatus } from "./task-rows.js";
@@ -158,7 +159,7 @@ export function nodeTaskRows(snapshot: ClusterSnapshot, { id }: Node, route: Rou
   const isShown = (task: Task) => task.serviceId !== "" && (hasEnded(task) && !isWanted(task)) === wantsEnded;
   const found = (snapshot.tasksByNode.get(id) ?? [])
     .filter(isShown)
-    .map((task) => ({ task, name: taskTitle(snapshot, task), status: taskStatus(snapshot, task) }))
+    .map((task) => ({ task, name: shownTaskName(snapshot, task), status: taskStatus(snapshot, task) }))
     .filter(({ name, status }) => matches(() => [name, status.text]))
     .sort((a, b) =>
       wantsEnded

@@ -2,7 +2,7 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { NotFoundError } from "../../client/failure.js";
-import { nodeName, serviceName, taskName } from "../../client/objects.js";
+import { nodeName, serviceName } from "../../client/objects.js";
 import type { ViewContext } from "./view.js";
 
 /** What a link to an object needs. */
@@ -26,13 +26,6 @@ export function nodeReference({ nodes }: ClusterSnapshot, id: string): Reference
 
 export function serviceReference(service: Service): Reference {
   return { id: service.id, name: serviceName(service) };
-}
-
-/** Names a task: `web.2`, and for a global service `web.` and its node's name. */
-export function taskTitle(snapshot: ClusterSnapshot, task: Task): string {
-  const service = task.serviceAnnotations?.name;
-  const isGlobal = service && task.slot === 0 && task.nodeId !== "";
-  return isGlobal ? `${service}.${nodeReference(snapshot, task.nodeId).name}` : taskName(task);
 }
 
 function found<Found>(object: Found | undefined, message: string): Found {

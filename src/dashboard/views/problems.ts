@@ -1,5 +1,4 @@
 /** The cluster's problems, found once for all views of a snapshot. */
-
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";

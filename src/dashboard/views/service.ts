@@ -5,6 +5,7 @@ import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { routesOf } from "../../client/diagnosis/routes.js";
+import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { byName, networkName } from "../../client/objects.js";
 import { bareAddress } from "../../model/address.js";
 import { serviceNetworks } from "../../model/service-spec.js";
@@ -14,7 +15,7 @@ import type { Role, Route } from "../protocol.js";
 import { diagnosisPart } from "./diagnosis.js";
 import { eventsPart, revisionsPart } from "./history.js";
 import { LOGS_PART } from "./logs.js";
-import { cut, nodeReference, type Reference, routeService, taskTitle } from "./objects.js";
+import { cut, nodeReference, type Reference, routeService } from "./objects.js";
 import { mapPage, PAGE_SIZE, type Page, pageOf, searchOf } from "./paging.js";
 import { type Assessment, assess, type ProblemRow, problemRowsOf } from "./problems.js";
 import { type RouteLink, routeLink } from "./route-links.js";
@@ -91,7 +92,7 @@ export function serviceData(assessment: Assessment, service: Service): ServiceDa
 export function slotRows(snapshot: ClusterSnapshot, service: Service, route: Route): Page<SlotRow> {
   const matches = searchOf(route);
   const found = slotsOf(snapshot.tasksByService.get(service.id) ?? [])
-    .map((slot) => ({ slot, status: slotStatus(snapshot, slot), name: taskTitle(snapshot, slot.current) }))
+    .map((slot) => ({ slot, status: slotStatus(snapshot, slot), name: shownTaskName(snapshot, slot.current) }))
     .filter(({ slot: { current }, status, name }) =>
       matches(() => [name, status.text, nodeReference(snapshot, current.nodeId).name]),
     );

@@ -6,6 +6,7 @@ import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isStopping, slotKey } from "../../client/convergence/view.js";
+import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { createdMs } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { bareAddress } from "../../model/address.js";
@@ -15,7 +16,7 @@ import { portNoteOf } from "../../model/port-notes.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
-import { cut, nodeReference, type Reference, taskTitle } from "./objects.js";
+import { cut, nodeReference, type Reference } from "./objects.js";
 import type { Status } from "./tone.js";
 
 export interface TaskRow extends Reference {
@@ -70,7 +71,7 @@ export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {
   const attachment = task.networks.find(({ network }) => !network?.spec?.ingress) ?? task.networks[0];
   return {
     id: task.id,
-    name: taskTitle(snapshot, task),
+    name: shownTaskName(snapshot, task),
     status: taskStatus(snapshot, task),
     reason: cut(reasonOf(task)),
     sinceMs: timestampMs(task.status?.timestamp),

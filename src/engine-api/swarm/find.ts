@@ -2,7 +2,7 @@
 
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Config, Network, Node, Secret, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type Connection, RpcError } from "../../client/connection.js";
+import { type Connection, unlessStatus } from "../../client/connection.js";
 import {
   listConfigs,
   listNetworks,
@@ -104,7 +104,7 @@ async function find<T extends { readonly id: string }>(
   given: string,
 ): Promise<T> {
   if (given.length === ID_LENGTH) {
-    const found = await unlessMissing(kind.get(connection, given));
+    const found = await unlessStatus(Status.NOT_FOUND, kind.get(connection, given));
     if (found !== undefined) return found;
   }
   const named = (await kind.list(connection, { names: [given] })).filter(
@@ -114,13 +114,4 @@ async function find<T extends { readonly id: string }>(
   if (found.length > 1) throw new ApiError(400, `${kind.word} ${given} is ambiguous (${found.length} matches found)`);
   if (found[0] === undefined) throw new ApiError(404, `${kind.word} ${given} not found`);
   return found[0];
-}
-
-async function unlessMissing<T>(call: Promise<T | undefined>): Promise<T | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (error instanceof RpcError && error.code === Status.NOT_FOUND) return undefined;
-    throw error;
-  }
 }

@@ -1,6 +1,7 @@
 /** Reads the header `X-Registry-Auth`: JSON in base64, of either alphabet, since clients use both. */
 import type { IncomingHttpHeaders } from "node:http";
 import { type RegistryCredentials, registryAuth } from "../../client/image/credentials.js";
+import { jsonOf } from "../../model/text/decode.js";
 
 /**
  * Returns the credentials of a client for a registry. Nothing that it sends in this header makes a request fail.
@@ -28,11 +29,7 @@ export function pullOptionsOf(headers: IncomingHttpHeaders): { readonly registry
 }
 
 function parse(header: string): Readonly<Record<string, unknown>> {
-  try {
-    // Node reads both alphabets, with or without padding.
-    const parsed: unknown = JSON.parse(Buffer.from(header, "base64").toString("utf8") || "{}");
-    return typeof parsed === "object" && parsed !== null ? (parsed as Record<string, unknown>) : {};
-  } catch {
-    return {};
-  }
+  // Node reads both alphabets, with or without padding.
+  const parsed = jsonOf(Buffer.from(header, "base64").toString("utf8"));
+  return typeof parsed === "object" && parsed !== null ? (parsed as Record<string, unknown>) : {};
 }

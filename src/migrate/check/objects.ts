@@ -2,7 +2,6 @@
  * Validates the objects of a Docker swarm with the rules of tswarm's managers. What tswarm's nodes could not run is refused; what only a later
  * change would be refused for is a warning. The module is pure.
  */
-
 import { status } from "@grpc/grpc-js";
 import type {
   Cluster,

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { LocalMigrationService } from "../../api/generated/tswarm/v1/migration.js";
-import { type Connection, RpcError } from "../../client/connection.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { currentCluster, listNodes } from "../../client/objects.js";
 import { poll } from "../../client/poll.js";
@@ -115,7 +115,7 @@ export class HostByHost implements Way {
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         // A removal whose answer was lost has voided the certificate.
-        if (isDenied(error)) return true;
+        if (hasStatus(error, Status.PERMISSION_DENIED)) return true;
         failure = error.message;
         pool.next();
         return undefined;
@@ -143,7 +143,7 @@ export class HostByHost implements Way {
       return access;
     } catch (error) {
       access.pool.close();
-      if (isDenied(error)) return undefined;
+      if (hasStatus(error, Status.PERMISSION_DENIED)) return undefined;
       throw error;
     }
   }
@@ -176,8 +176,4 @@ async function ownToken(host: ThisHost): Promise<string | undefined> {
   } finally {
     connection?.close();
   }
-}
-
-function isDenied(error: unknown): boolean {
-  return error instanceof RpcError && error.code === Status.PERMISSION_DENIED;
 }

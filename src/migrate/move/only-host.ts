@@ -1,10 +1,11 @@
 /** Moves the only host of a swarm: tswarmd imports a copy of Docker's state, and the way back restores that copy. */
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { LocalMigrationService } from "../../api/generated/tswarm/v1/migration.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
+import { readIfExists } from "../../host/missing-file.js";
 import { makeFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
@@ -113,11 +114,6 @@ export class OnlyHost implements Way {
   }
 
   #rememberedKey(): string | undefined {
-    try {
-      return readFileSync(join(this.options.secretFolder, "unlock-key"), "utf8");
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
+    return readIfExists(join(this.options.secretFolder, "unlock-key"));
   }
 }

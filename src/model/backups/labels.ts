@@ -1,10 +1,10 @@
 /** The labels that say how a volume is backed up. They are on a service, for all of its volumes, or on a volume in its mount. The module is pure. */
-
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Retention } from "../../api/generated/tswarm/v1/restic.js";
 import { type Label, serviceLabel } from "../labels/label.js";
 import { labelFaults, labelsAt } from "../labels/label-faults.js";
 import { PRE_START_OF_LABEL } from "../pre-start.js";
+import { jsonOf } from "../text/decode.js";
 import { readWorkload } from "../workload.js";
 import { BackupSettingError } from "./setting-error.js";
 
@@ -160,12 +160,4 @@ function parseDump(text: string): readonly string[] {
   const words = jsonOf(text);
   if (Array.isArray(words) && words[0] && words.every((word) => typeof word === "string")) return words;
   throw new BackupSettingError('the value is not a JSON list of words, such as ["pg_dumpall", "-U", "postgres"]');
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,4 +1,4 @@
-/** Decodes text as people's editors save it: UTF-8 or UTF-16, with or without a byte order mark. */
+/** Decodes text as people's editors save it: UTF-8 or UTF-16, with or without a byte order mark. Also parses JSON that may be malformed. */
 
 /** The text of a file, or the number of the first line that is neither UTF-8 nor UTF-16. */
 export type Decoded = { readonly text: string } | { readonly badLine: number };
@@ -44,4 +44,13 @@ function firstBadLine(bytes: Buffer): number {
     from = to;
   }
   return line;
+}
+
+/** Parses JSON. @returns undefined when the text is not JSON */
+export function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }

@@ -1,4 +1,4 @@
-/** Formats sizes and enum values for display. */
+/** Formats sizes, counts and enum values for display, and orders texts. */
 
 /** The binary units of IEC 80000-13, each 1024 times the one before. */
 const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
@@ -22,4 +22,14 @@ export function formatEnum(names: Readonly<Record<number, string>>, value: numbe
 
 export function capital(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Counts things: "1 task", "2 tasks". */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Compares strings without a locale, as Docker sorts its lists. The same file must give the same order, or tasks would restart needlessly. */
+export function compareBytes(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
 }

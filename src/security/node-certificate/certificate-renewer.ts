@@ -1,5 +1,6 @@
 /** Keeps a node's certificate valid. */
 import { DeadlineTimer, type TimerClock } from "../../async/deadline-timer.js";
+import { abortable } from "../../async/timeout.js";
 import { checkChain } from "../pki/chain.js";
 import { makeCsr } from "../pki/csr.js";
 import { roleOfOrganizationalUnit } from "../pki/distinguished-name.js";
@@ -185,7 +186,7 @@ export class CertificateRenewer {
       role: this.#options.acceptsEitherRole ? undefined : roleOfOrganizationalUnit(organizationalUnit),
     };
     const { csrPem, keyPem } = makeCsr();
-    const answer = await unlessAborted(this.#options.request(csrPem, signal), signal);
+    const answer = await abortable(this.#options.request(csrPem, signal), signal);
     const nowMs = this.#options.clock.now();
     return acceptCertificate({ keyPem, answer, expected, nowMs });
   }
@@ -222,13 +223,6 @@ function outcome(): Outcome {
     resolve = settle;
   });
   return { promise, resolve };
-}
-
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-    promise.then(resolve, reject);
-  });
 }
 
 function chains({ certificatePem }: NodeCertificate, rootPem: string): boolean {

@@ -7,12 +7,13 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ConfigReference, HealthConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { capabilityName } from "../../model/process-rules.js";
+import { compareBytes } from "../../model/text/format.js";
 import { readEnvironment, readVariableFile } from "./environment.js";
 import { readRightsLabels, readSecurityOptions } from "./extra-rights.js";
 import type { Field } from "./field.js";
 import { CREDENTIAL_SPEC, checkKeys, HEALTH } from "./keys.js";
 import { readMounts } from "./mounts.js";
-import { compareBytes, type StackNames } from "./names.js";
+import type { StackNames } from "./names.js";
 import type { Networks } from "./networks.js";
 import type { Payloads } from "./payloads.js";
 import type { PublishedPorts } from "./ports.js";

@@ -1,8 +1,8 @@
 /** Reads the environment of a service, from the Compose file and from its files with variables. */
 
+import { compareBytes } from "../../model/text/format.js";
 import { readServiceEnv } from "./env-file.js";
 import type { Field } from "./field.js";
-import { compareBytes } from "./names.js";
 import { StackFileError } from "./node.js";
 import type { ProjectReader } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";

@@ -1,7 +1,7 @@
 /** Merges a Compose file over an earlier one, by the rules of the Compose specification. */
 
+import { compareBytes } from "../../model/text/format.js";
 import { Field } from "./field.js";
-import { compareBytes } from "./names.js";
 import type { List, Mapping, Node } from "./node.js";
 import { LiteralVariables } from "./variables.js";
 

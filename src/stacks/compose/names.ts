@@ -35,11 +35,6 @@ export class StackNames {
   }
 }
 
-/** Compares strings without a locale, as Docker sorts its lists. The same file must give the same order, or tasks would restart needlessly. */
-export function compareBytes(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
-}
-
 /**
  * Returns the name of an object that the stack uses without owning it; undefined for one of its own.
  * @param key the name of the object in the file, which it has unless the file gives another

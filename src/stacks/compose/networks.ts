@@ -6,9 +6,10 @@ import {
   type NetworkAttachmentConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { encryptionProblem } from "../../model/network-encryption.js";
+import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { ATTACHMENT, checkKeys, IPAM, NETWORK, SUBNET } from "./keys.js";
-import { compareBytes, externalName, type StackNames } from "./names.js";
+import { externalName, type StackNames } from "./names.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 const DEFAULT = "default";

@@ -1,9 +1,10 @@
 /** Reads secrets and configs: the objects themselves, and the files that services have of them. */
 import { type SecretSpec, SecretSpec as SecretSpecCodec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { FileTarget } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { CONFIG, checkKeys, FILE_REFERENCE, SECRET } from "./keys.js";
-import { compareBytes, externalName, type StackNames } from "./names.js";
+import { externalName, type StackNames } from "./names.js";
 import type { ProjectReader } from "./project.js";
 import type { ComposeWarnings } from "./warnings.js";
 

@@ -17,9 +17,9 @@ import {
   withoutAddress,
 } from "../../model/ports.js";
 import { PUBLISH_LABEL, portKey, readRestriction, writeLabel } from "../../model/publish-label.js";
+import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { checkKeys, PORT } from "./keys.js";
-import { compareBytes } from "./names.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 /** The published ports of a stack, each with the service that has it. Two services that want one would stop a deployment halfway. */

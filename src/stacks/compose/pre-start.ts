@@ -6,9 +6,9 @@ import {
   readPreStart,
   writePreStart,
 } from "../../model/pre-start.js";
+import { compareBytes } from "../../model/text/format.js";
 import type { Field } from "./field.js";
 import { checkKeys, STEP } from "./keys.js";
-import { compareBytes } from "./names.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 /** Returns the label, or no labels for a service without steps. @throws StackFileError */

@@ -5,7 +5,7 @@ import type { Config, Network, Secret, Service } from "../../api/generated/docke
 import type { SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
-import { type Connection, RpcError } from "../../client/connection.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { isVersionConflict } from "../../client/retry-on-conflict.js";
 import { Status } from "../../client/rpc/status.js";
@@ -58,13 +58,13 @@ async function holds(connection: Connection, secret: Secret, spec: SecretSpec): 
   try {
     return (await connection.call(PlannerService.compareSecret, { secretId: secret.id, data: spec.data })).equal;
   } catch (error) {
-    if (!(error instanceof RpcError) || error.code !== Status.UNIMPLEMENTED) throw error;
+    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
   }
   // A manager of 0.1.0 checks the data of an update before its version. No object has version 0, so this update changes nothing.
   const annotations = { name: nameOf(secret), labels: {}, indices: [] };
   const update = { secretId: secret.id, secretVersion: { index: 0 }, spec: { ...spec, annotations } };
   const error = await connection.call(ControlService.updateSecret, update).catch((failure: unknown) => failure);
-  if (error instanceof RpcError && error.code === Status.INVALID_ARGUMENT) return false;
+  if (hasStatus(error, Status.INVALID_ARGUMENT)) return false;
   if (isVersionConflict(error)) return true;
   throw error;
 }

@@ -1,5 +1,4 @@
 /** Which rows a node uses as Docker's nodes come and go, and as leaders of both kinds take turns. */
-
 import test from "ava";
 import type { TaskRow } from "../../../src/agent/cluster-view.js";
 import { MergedDirectory, type RowGossip } from "../../../src/agent/link/merged-directory.js";

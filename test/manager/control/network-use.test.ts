@@ -1,5 +1,4 @@
 /** Tests how the API lists node-local networks and lets services use them. */
-
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";

@@ -3,6 +3,7 @@
  * can read the files, and change none.
  */
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { unlessMissing } from "../../../host/missing-file.js";
 import { selfSignedCertificate } from "../../../security/pki/self-signed.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import type { Config } from "./config.js";
@@ -137,12 +138,7 @@ export class HaproxyFolder {
 }
 
 function readNote<Name extends keyof Notes>(paths: Paths, name: Name): Notes[Name] | undefined {
-  try {
-    return JSON.parse(readFileSync(`${paths.folder}/${name}`, "utf8")) as Notes[Name];
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return unlessMissing(() => JSON.parse(readFileSync(`${paths.folder}/${name}`, "utf8")) as Notes[Name]);
 }
 
 function removeOthers(folder: string, kept: { has(name: string): boolean }): void {

@@ -8,6 +8,7 @@ import { parsePrefix, readIpv4 } from "../../../../overlay/ipv4.js";
 import { isIpv6, isSubnetAddress6 } from "../../../../overlay/ipv6.js";
 import { isUnicastMac } from "../../../../overlay/mac-address.js";
 import { EndpointState, type ServicePort } from "../../../api/generated/tswarm/v1/link.js";
+import { compareBytes } from "../../../model/text/format.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { transportProtocol } from "./virtual-services.js";
@@ -42,7 +43,7 @@ export function usableRows(rows: NetworkRows, context: RowContext): UsableRows {
   const serving = new Set(endpoints.filter(isActive).map(({ serviceId }) => serviceId));
   const rank = ({ serviceId }: ServiceRow) => Number(serving.has(serviceId));
   const services = rows.services
-    .toSorted((a, b) => rank(b) - rank(a) || compareTexts(a.serviceId, b.serviceId))
+    .toSorted((a, b) => rank(b) - rank(a) || compareBytes(a.serviceId, b.serviceId))
     .map((row) => choice.service(row));
   return { endpoints, services, ignored: choice.ignored };
 }
@@ -50,11 +51,7 @@ export function usableRows(rows: NetworkRows, context: RowContext): UsableRows {
 /** Orders the node's own rows first, then signed ones, then those that serve, then the newer. */
 function compareEndpoints(a: Endpoint, b: Endpoint, nodeId: string): number {
   const rank = (row: Endpoint) => (row.isDocker ? 0 : row.nodeId === nodeId ? 4 : 2) + Number(isActive(row));
-  return rank(b) - rank(a) || b.revision - a.revision || compareTexts(a.id, b.id);
-}
-
-function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
+  return rank(b) - rank(a) || b.revision - a.revision || compareBytes(a.id, b.id);
 }
 
 function isActive({ state }: Endpoint): boolean {

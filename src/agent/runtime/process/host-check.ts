@@ -1,5 +1,4 @@
 /** Checks before a task starts whether the host has what it needs, and reports in one line what is missing. */
-
 import { constants } from "node:fs";
 import { access, stat } from "node:fs/promises";
 import { resolve } from "node:path";

@@ -2,7 +2,6 @@
  * Starts tasks by running unshare(1) within the task's network namespace and in a session of its own; unshare(1) creates the namespaces of
  * all other kinds. What is started here outlives the agent.
  */
-
 import { closeSync, constants, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { reapChild, spawnChild } from "../../../../native-bindings/spawn.js";

@@ -1,6 +1,7 @@
 /** Finds the host's files over which a task's own resolv.conf, hosts and hostname are mounted. */
 import { mkdirSync, readlinkSync, realpathSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { unlessMissing } from "../../../host/missing-file.js";
 
 export const OWN_FILES = ["resolv.conf", "hosts", "hostname"] as const;
 
@@ -20,11 +21,8 @@ const MAX_LINKS = 40;
  * file, an empty one is created, because a mount needs one; on the host it means the same as none.
  */
 export function mountTarget(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
+  const real = unlessMissing(() => realpathSync.native(path));
+  if (real !== undefined) return real;
   let target = path;
   for (let count = 0; count < MAX_LINKS; count++) {
     const next = linkTarget(target);

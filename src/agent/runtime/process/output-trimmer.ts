@@ -9,6 +9,7 @@
 import { execFile } from "node:child_process";
 import { stat, truncate } from "node:fs/promises";
 import { promisify } from "node:util";
+import { ignoreMissing } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
 
 const run = promisify(execFile);
@@ -59,10 +60,7 @@ export class OutputTrimmer {
   }
 
   async #trimFile(path: string): Promise<void> {
-    const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "ENOENT") return undefined;
-      throw error;
-    });
+    const found = await stat(path).catch(ignoreMissing);
     if (!found) return;
     const lengthBytes = planTrim(found.size, found.blocks * 512, this.#keptBytes);
     if (lengthBytes === 0) return;

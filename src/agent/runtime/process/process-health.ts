@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { aborted } from "../../../async/timeout.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import type { HealthTimes } from "../../health/health-spec.js";
 import type { CheckResult } from "../../health/health-text.js";
@@ -122,9 +123,4 @@ export class ProcessHealth implements HealthCheck {
     this.#pending?.resolve(result);
     this.#pending = undefined;
   }
-}
-
-function aborted(signal: AbortSignal): Promise<undefined> {
-  if (signal.aborted) return Promise.resolve(undefined);
-  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(undefined), { once: true }));
 }

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { mkfifo } from "../../../../native-bindings/libc.js";
 import type { SystemCallError } from "../../../../native-bindings/system-call-error.js";
 import { bootTimeMs } from "../../../host/boot-time.js";
-import { readIfExists } from "../../../host/missing-file.js";
+import { ignoreMissing, readIfExists, unlessMissing } from "../../../host/missing-file.js";
 import { TaskError } from "../contract.js";
 import type { ProcessIdentity } from "./process-identity.js";
 import { STOPPED } from "./task-unit.js";
@@ -156,24 +156,14 @@ const publicFiles = new Set(["hosts", "resolv.conf", "hostname"]);
 async function removeFolder(folder: string): Promise<void> {
   const tombstone = `${folder}${REMOVED_SUFFIX}`;
   await rm(tombstone, { recursive: true, force: true });
-  try {
-    await rename(folder, tombstone);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    throw error;
-  }
+  await rename(folder, tombstone).catch(ignoreMissing);
   await rm(tombstone, { recursive: true, force: true });
 }
 
 function removeFolderSync(folder: string): void {
   const tombstone = `${folder}${REMOVED_SUFFIX}`;
   rmSync(tombstone, { recursive: true, force: true });
-  try {
-    renameSync(folder, tombstone);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
-    throw error;
-  }
+  unlessMissing(() => renameSync(folder, tombstone));
   rmSync(tombstone, { recursive: true, force: true });
 }
 
@@ -184,13 +174,7 @@ export async function listTaskFolders(folders: TaskFolders): Promise<readonly st
 }
 
 async function listFolder(folder: string): Promise<readonly string[]> {
-  let names: readonly string[];
-  try {
-    names = await readdir(folder);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-    throw error;
-  }
+  const names = (await readdir(folder).catch(ignoreMissing)) ?? [];
   const removed = names.filter((name) => name.endsWith(REMOVED_SUFFIX));
   await Promise.all(removed.map((name) => rm(join(folder, name), { recursive: true, force: true })));
   return names.filter((name) => !name.endsWith(REMOVED_SUFFIX));

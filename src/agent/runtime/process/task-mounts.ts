@@ -2,7 +2,6 @@
  * Reads the mounts that a service asks for (bind mounts, volumes and tmpfs), and generates the shell lines that prepare its volumes. Only `checkTaskMounts`
  * does I/O.
  */
-
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import {

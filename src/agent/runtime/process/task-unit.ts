@@ -9,7 +9,6 @@
  * When systemd stops the unit, as at a shutdown of the host, {@link stopScript} does what the agent would: it signals the command alone and
  * waits for the grace period. Whatever is left after that is killed.
  */
-
 import { constants } from "node:os";
 import { join } from "node:path";
 import type { CgroupHierarchy } from "../../../host/cgroup-hierarchies.js";

@@ -2,7 +2,6 @@
  * Runs the shell scripts of one transfer or backup, so that they can be stopped and awaited. Scripts that need all of root's rights cannot be children of an
  * agent in a sandboxed systemd unit: there each is a transient unit.
  */
-
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

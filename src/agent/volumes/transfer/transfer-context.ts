@@ -1,5 +1,4 @@
 /** What the source and the target of a transfer have in common: the node, a folder to work in, and the scripts that they run. */
-
 import { existsSync, mkdirSync, mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";

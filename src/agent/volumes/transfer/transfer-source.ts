@@ -1,5 +1,4 @@
 /** The steps of a transfer on the node that has the volume. */
-
 import { existsSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";

@@ -3,7 +3,7 @@ import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js"
 import { NodeStatus_State as NodeState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { type MembersResponse, NodeMembersService } from "../../../api/generated/tswarm/v1/members.js";
 import { askEachNode } from "../../../client/ask-each-node.js";
-import { type Connection, RpcError } from "../../../client/connection.js";
+import { type Connection, hasStatus } from "../../../client/connection.js";
 import { byName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { isDockerNode } from "../../../model/labels/node-labels.js";
@@ -24,10 +24,6 @@ export function hasAnswered(node: NodeView): node is AnsweredView {
 
 export function isGossiping(node: NodeView): boolean {
   return hasAnswered(node) && node.view.problem === "";
-}
-
-export function isUnimplemented(error: unknown): error is RpcError {
-  return error instanceof RpcError && error.code === Status.UNIMPLEMENTED;
 }
 
 /**
@@ -52,7 +48,7 @@ export async function askForViews(
       const view = await connection.call(NodeMembersService.view, { nodeId, problemOnly });
       return { status: "answered", view } as const;
     } catch (error) {
-      if (!isUnimplemented(error)) throw error;
+      if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
       // A manager that knows the call says which node does not; the connection names a server that does not know it.
       return error.message.startsWith("tswarmd at ")
         ? ({

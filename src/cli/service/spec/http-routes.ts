@@ -17,15 +17,10 @@ import {
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
+import { isAsked, type ListEdit } from "./lists.js";
 import { type NamedValues, withChanges } from "./named-values.js";
 
 type FlagsOf = "create" | "update";
-
-interface ListEdit {
-  readonly flag: string;
-  readonly add: readonly string[];
-  readonly remove: readonly string[];
-}
 
 export function addHttpFlags(command: Command, of: FlagsOf): void {
   command.optionsGroup("HTTP routes:");
@@ -97,10 +92,6 @@ function readListEdit(flags: FlagReader, flag: string, of: FlagsOf, parse: (text
       .flatMap((text) => text.split(","))
       .map((item) => inTermsOfFlags(suffix, () => parse(item.trim())));
   return { flag, add: items(of === "update" ? "-add" : ""), remove: items("-rm") };
-}
-
-function isAsked({ add, remove }: ListEdit): boolean {
-  return add.length + remove.length > 0;
 }
 
 function edited(current: readonly string[], { flag, add, remove }: ListEdit, what: string): readonly string[] {

@@ -14,7 +14,7 @@ export interface Lists {
   readonly dnsOptions: readonly string[];
 }
 
-interface ListEdit {
+export interface ListEdit {
   readonly flag: string;
   readonly add: readonly string[];
   readonly remove: readonly string[];
@@ -68,14 +68,14 @@ export function editLists(current: Lists, edits: ListEdits | undefined): Lists {
 }
 
 export function asksForLists(edits: ListEdits | undefined): boolean {
-  return edits !== undefined && Object.values(edits).some(asks);
+  return edits !== undefined && Object.values(edits).some(isAsked);
 }
 
 export function asksForDns(edits: ListEdits | undefined): boolean {
-  return edits !== undefined && DNS_LISTS.some((name) => asks(edits[name]));
+  return edits !== undefined && DNS_LISTS.some((name) => isAsked(edits[name]));
 }
 
-function asks({ add, remove }: ListEdit): boolean {
+export function isAsked({ add, remove }: ListEdit): boolean {
   return add.length + remove.length > 0;
 }
 

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { type Mount, Mount_Type as Type } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
+import { isImageMount } from "../../../model/service-images.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
@@ -58,20 +58,16 @@ export function editMounts(
   if (isProcess) add.forEach(refuseForProcess);
   const isGone = ({ target }: Mount) => remove.includes(target) || add.some((one) => one.target === target);
   const mounts = [...current.filter((mount) => !isGone(mount)), ...add];
-  const images = mounts.filter(isImage).map(({ source }) => source);
+  const images = mounts.filter(isImageMount).map(({ source }) => source);
   const twice = images.find((source, at) => images.indexOf(source) < at);
   if (twice !== undefined)
     throw new UsageError(`--mount: ${twice} is mounted twice, but an image can only be mounted once`);
   return mounts;
 }
 
-function isImage({ volumeOptions }: Mount): boolean {
-  return volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER;
-}
-
 function refuseForProcess(mount: Mount): void {
   const { target, bindOptions } = mount;
-  if (isImage(mount)) {
+  if (isImageMount(mount)) {
     throw new UsageError(`--mount: ${target}: a process cannot mount an image`);
   }
   const { nonrecursive: _, ...others } = bindOptions ?? {};
@@ -84,13 +80,13 @@ function refuseForProcess(mount: Mount): void {
 export function mountText(mount: Mount): string {
   const { type, source, target, readonly, volumeOptions, tmpfsOptions } = mount;
   const { name: driver = "", options = {} } = volumeOptions?.driverConfig ?? {};
-  const name = isImage(mount)
+  const name = isImageMount(mount)
     ? "image"
     : (Object.entries(TYPES).find(([, value]) => value === type)?.[0] ?? String(type));
   const details = [
     ...(readonly ? ["read-only"] : []),
     ...(tmpfsOptions && tmpfsOptions.sizeBytes > 0 ? [formatSize(tmpfsOptions.sizeBytes)] : []),
-    ...(driver === "" || isImage(mount) ? [] : [`driver ${driver}`]),
+    ...(driver === "" || isImageMount(mount) ? [] : [`driver ${driver}`]),
     ...Object.entries(options).map(([option, value]) => (value === "" ? option : `${option}=${value}`)),
     ...(volumeOptions?.subpath ? [`only ${volumeOptions.subpath}`] : []),
   ];

@@ -6,7 +6,7 @@ import {
   type LogSubscriptionOptions,
 } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { LOG_SERVICES } from "../../../api/log-codec.js";
-import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
+import { type Connection, hasStatus, UnreachableError } from "../../../client/connection.js";
 import { Status } from "../../../client/rpc/status.js";
 import { TAIL_ALL, tailOf } from "../../../model/logs/log-protocol.js";
 import { ResumePoint } from "../../../model/logs/resume-point.js";
@@ -111,8 +111,7 @@ async function* messagesOf(
       }
       return;
     } catch (error) {
-      const isTransient =
-        error instanceof UnreachableError || (error instanceof RpcError && error.code === Status.UNAVAILABLE);
+      const isTransient = error instanceof UnreachableError || hasStatus(error, Status.UNAVAILABLE);
       if (!options.follow || !isTransient || failures >= MAX_FAILURES) throw error;
     }
     await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined);

@@ -1,8 +1,7 @@
 /** The networks of the swarm. Those of the node's own engine are not known here. */
-
 import { setTimeout as pause } from "node:timers/promises";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
-import { type Connection, RpcError, UnreachableError } from "../../../client/connection.js";
+import { type Connection, hasStatus, RpcError, UnreachableError } from "../../../client/connection.js";
 import { listNetworks, listServices, listTasks, networkName } from "../../../client/objects.js";
 import { Status } from "../../../client/rpc/status.js";
 import { labelWarnings } from "../../../model/labels/label-faults.js";
@@ -36,7 +35,7 @@ export const networkHandlers: Handlers = {
       if (error instanceof RpcError && (await listNetworks(connection, { names: [name] })).length > 0) {
         throw new ApiError(409, `network with name ${name} already exists`);
       }
-      if (spec.ingress && error instanceof RpcError && error.code === Status.FAILED_PRECONDITION) {
+      if (spec.ingress && hasStatus(error, Status.FAILED_PRECONDITION)) {
         throw new ApiError(409, `rpc error: code = AlreadyExists desc = ${error.message}`);
       }
       throw await forbidden(error, () => cluster.node());

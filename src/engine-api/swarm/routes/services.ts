@@ -5,7 +5,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ResolveImages } from "../../../api/generated/tswarm/v1/service_images.js";
-import { type Connection, RpcError } from "../../../client/connection.js";
+import { type Connection, hasStatus, RpcError } from "../../../client/connection.js";
 import { SERVICE_FILTERS } from "../../../client/filters.js";
 import { type Written, writeNewService, writeService } from "../../../client/image/service-writes.js";
 import { serviceName, servicesRequest } from "../../../client/objects.js";
@@ -136,7 +136,7 @@ function allWarnings(ofVolumes: readonly string[] | null, { report }: Written): 
 
 /** Throws an error of a creation, with Docker's words for a name that is taken. */
 function asNameConflict(error: unknown): never {
-  if (!(error instanceof RpcError) || error.code !== Status.ALREADY_EXISTS) throw error;
+  if (!hasStatus(error, Status.ALREADY_EXISTS)) throw error;
   throw new RpcError(`name conflicts with an existing object: ${error.message}`, error.code);
 }
 

@@ -1,5 +1,4 @@
 /** Rows and entries for the tests of NetworkDB. */
-
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import type { TaskRow } from "../../../../src/agent/cluster-view.js";
 import type { TableChange } from "../../../../src/agent/gossip/networkdb/messages.js";

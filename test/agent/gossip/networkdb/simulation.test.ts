@@ -1,5 +1,4 @@
 /** Members change their rows and restart, on a network that delays, reorders and loses messages. Once it is quiet, all have the same rows. */
-
 import test from "ava";
 import type { TaskRow } from "../../../../src/agent/cluster-view.js";
 import { believedRows } from "../../../../src/agent/gossip/networkdb/believed-rows.js";
