@@ -27,6 +27,12 @@ export class Timeout {
   }
 }
 
+/** Waits for a promise, but no longer than the given time. @returns undefined when the time is over first */
+export function within<T>(durationMs: number, work: Promise<T>): Promise<T | undefined> {
+  const timeout = new Timeout(durationMs);
+  return Promise.race([work, timeout.expired.then(() => undefined)]).finally(() => timeout.cancel());
+}
+
 /** Resolves when the signal is aborted. */
 export function aborted(signal: AbortSignal): Promise<undefined> {
   if (signal.aborted) return Promise.resolve(undefined);

@@ -1,4 +1,4 @@
-/** The policies and times that apply when a specification has none. The values are SwarmKit's (api/defaults/service.go). */
+/** The words for policies, and the policies and times that apply when a specification has none. The values are SwarmKit's (api/defaults/service.go). */
 import {
   UpdateConfig_FailureAction as FailureAction,
   RestartPolicy_RestartCondition as RestartCondition,
@@ -7,6 +7,15 @@ import {
   UpdateConfig_UpdateOrder as UpdateOrder,
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
+
+export const RESTART_CONDITIONS = {
+  none: RestartCondition.NONE,
+  "on-failure": RestartCondition.ON_FAILURE,
+  any: RestartCondition.ANY,
+} as const;
+export const UPDATE_ORDERS = { "stop-first": UpdateOrder.STOP_FIRST, "start-first": UpdateOrder.START_FIRST } as const;
+export const ROLLBACK_ACTIONS = { pause: FailureAction.PAUSE, continue: FailureAction.CONTINUE } as const;
+export const UPDATE_ACTIONS = { ...ROLLBACK_ACTIONS, rollback: FailureAction.ROLLBACK } as const;
 
 export const DEFAULT_RESTART: RestartPolicy = {
   condition: RestartCondition.ANY,

@@ -7,7 +7,7 @@ import {
   ResticStepResponse,
   type Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
@@ -71,16 +71,13 @@ export class ResticSteps {
     if (runId === "") throw invalidArgument("the backup has no ID");
     const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
     const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request.repository);
-    const timeout = new Timeout(WAIT_MS);
     try {
-      const snapshots = await Promise.race([result, timeout.expired]);
+      const snapshots = await within(WAIT_MS, result);
       const progress = this.#runs.get(key)?.work.progress;
       return ResticStepResponse.fromPartial({ isDone: !!snapshots, progress, snapshots: [...(snapshots ?? [])] });
     } catch (error) {
       this.#checkRunning();
       throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
-    } finally {
-      timeout.cancel();
     }
   }
 

@@ -5,7 +5,7 @@ import {
   RestoreStepResponse,
   RestoreStepsService,
 } from "../../api/generated/tswarm/v1/restores.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
@@ -52,11 +52,10 @@ export class RestoreSteps {
       volumeNameProblem(volume) ?? (step.$case === "switch" ? volumeNameProblem(step.value.oldCopyName) : undefined);
     if (problem !== undefined || restoreId === "") throw invalidArgument(problem ?? "the restore has no ID");
     const restore = this.#restoreFor({ moveId: restoreId, volume });
-    const timeout = new Timeout(WAIT_MS);
     const work = restore.start(step);
     const forget = () => this.#forget(restore);
     try {
-      const result = await Promise.race([work, timeout.expired]);
+      const result = await within(WAIT_MS, work);
       if (result && (isEnding(step) || step.$case === "claim")) forget();
       const progress = step.$case === "fill" ? await restore.progress() : undefined;
       return RestoreStepResponse.fromPartial({ ...result, progress, isDone: result !== undefined });
@@ -64,8 +63,6 @@ export class RestoreSteps {
       if (isEnding(step) || step.$case === "begin" || step.$case === "claim") forget();
       if (error instanceof StatusError) throw error;
       throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
-    } finally {
-      timeout.cancel();
     }
   }
 

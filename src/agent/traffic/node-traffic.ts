@@ -3,7 +3,7 @@
  * the last minutes are there when somebody does; a question of the leader reads no kernel.
  */
 import type { TrafficQuery, TrafficReport } from "../../api/generated/tswarm/v1/link.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { TRAFFIC_STEP_MS } from "../../model/traffic.js";
 import type { ClusterView } from "../cluster-view.js";
@@ -76,9 +76,8 @@ export class NodeTraffic {
 
   /** Reads the counters. It answers within half a second, and never fails. */
   async counters(): Promise<NodeCounters> {
-    const timeout = new Timeout(SCRAPE_WAIT_MS);
-    const wasRead = await Promise.race([this.#read().then(() => true), timeout.expired]);
-    timeout.cancel();
+    const read = this.#read().then(() => true);
+    const wasRead = await within(SCRAPE_WAIT_MS, read);
     const paths = this.#options.paths();
     const nodes = (some: readonly PathView[]) => new Set(some.map(({ nodeId }) => nodeId)).size;
     return {

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mountState } from "../../../netns/mount-point.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { SETUP_PATH } from "../shell.js";
 import { LOCAL_DRIVER, type Volume } from "./contract.js";
@@ -55,11 +55,6 @@ async function runDu(paths: readonly string[], limitMs: number): Promise<string>
   });
   // The pipe breaks when the time is up before all paths are read.
   child.stdin.on("error", () => undefined).end(paths.join("\0"));
-  const timeout = new Timeout(limitMs);
-  try {
-    await Promise.race([new Promise((ended, fail) => child.on("close", ended).on("error", fail)), timeout.expired]);
-  } finally {
-    timeout.cancel();
-  }
+  await within(limitMs, new Promise((ended, fail) => child.on("close", ended).on("error", fail)));
   return output;
 }

@@ -3,7 +3,7 @@
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { stateOf } from "../../model/task-states.js";
@@ -86,16 +86,14 @@ async function ask<Answer>(
     stream: (method, request) => connection.stream(method, request, ended.signal),
   };
   const late = { failed: [{ source, reason: `no answer within ${humanDuration(limitMs)}` }] };
-  const timeout = new Timeout(limitMs);
   try {
     const answered = question(limited).then((answer) => ({ answer, failed: [] }));
-    return await Promise.race([answered, timeout.expired.then(() => late)]);
+    return (await within(limitMs, answered)) ?? late;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (error instanceof TimeoutError) return late;
     return { failed: [{ source, reason: error.message }] };
   } finally {
-    timeout.cancel();
     ended.abort();
   }
 }

@@ -15,7 +15,7 @@ import {
   LocalNodeState,
   type NodeInfoResponse,
 } from "../../api/generated/tswarm/v1/node.js";
-import { Timeout } from "../../async/timeout.js";
+import { within } from "../../async/timeout.js";
 import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
@@ -343,13 +343,8 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
   /** Answers the caller only once the cluster has registered this node. */
   async #ready<T>(entering: Promise<T>): Promise<T> {
     const answer = await entering;
-    const timeout = new Timeout(READY_TIMEOUT_MS);
-    const timedOut = timeout.expired.then(() => Promise.reject(unavailable(READY_TEXT)));
-    try {
-      await Promise.race([this.#node!.registered, timedOut]);
-    } finally {
-      timeout.cancel();
-    }
+    const registered = this.#node!.registered.then(() => true);
+    if (!(await within(READY_TIMEOUT_MS, registered))) throw unavailable(READY_TEXT);
     return answer;
   }
 

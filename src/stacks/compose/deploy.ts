@@ -8,6 +8,7 @@ import {
   type Resources,
   type UpdateConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { RESTART_CONDITIONS, UPDATE_ACTIONS, UPDATE_ORDERS } from "../../model/policy-defaults.js";
 import { readPlatform } from "../../model/text/platform.js";
 import type { Field } from "./field.js";
 import { checkKeys, LIMITS, PLACEMENT, RESERVATIONS, RESOURCES, RESTART, UPDATE } from "./keys.js";
@@ -18,13 +19,6 @@ const MODES = {
   global: "global",
   "replicated-job": "job",
   "global-job": "globalJob",
-} as const;
-const CONDITIONS = { none: Condition.NONE, "on-failure": Condition.ON_FAILURE, any: Condition.ANY } as const;
-const ORDERS = { "stop-first": Order.STOP_FIRST, "start-first": Order.START_FIRST } as const;
-const ACTIONS = {
-  pause: FailureAction.PAUSE,
-  continue: FailureAction.CONTINUE,
-  rollback: FailureAction.ROLLBACK,
 } as const;
 
 /** Reads how many tasks a service has. @returns the mode, and whether the file gives a number */
@@ -54,10 +48,10 @@ export function readUpdate(
   return {
     parallelism: field.get("parallelism")?.whole() ?? 1,
     delay: field.get("delay")?.duration(),
-    failureAction: field.get("failure_action")?.oneOf(ACTIONS) ?? FailureAction.PAUSE,
+    failureAction: field.get("failure_action")?.oneOf(UPDATE_ACTIONS) ?? FailureAction.PAUSE,
     monitor: field.get("monitor")?.duration(),
     maxFailureRatio: field.get("max_failure_ratio")?.ratio() ?? 0,
-    order: field.get("order")?.oneOf(ORDERS) ?? Order.STOP_FIRST,
+    order: field.get("order")?.oneOf(UPDATE_ORDERS) ?? Order.STOP_FIRST,
   };
 }
 
@@ -67,7 +61,7 @@ export function readRestart(service: Field, name: string, notes: ComposeWarnings
   if (policy) {
     checkKeys(policy, RESTART, notes, name, "deploy.restart_policy.");
     return {
-      condition: policy.get("condition")?.oneOf(CONDITIONS) ?? Condition.ANY,
+      condition: policy.get("condition")?.oneOf(RESTART_CONDITIONS) ?? Condition.ANY,
       delay: policy.get("delay")?.duration(),
       maxAttempts: policy.get("max_attempts")?.whole() ?? 0,
       window: policy.get("window")?.duration(),

@@ -2,7 +2,7 @@
 
 import { closeSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { Timeout } from "../../../async/timeout.js";
+import { within } from "../../../async/timeout.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Gate, Semaphore } from "../../concurrency.js";
 import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
@@ -181,9 +181,7 @@ export class ProcessController implements TaskController {
     const lifeline = this.#supervision.lifeline();
     const command = this.#supervision.command();
     if (lifeline && command && signalProcess(command, this.#task.stopSignal)) {
-      const grace = new Timeout(this.#task.stopGraceMs);
-      await Promise.race([lifeline.ended, grace.expired]);
-      grace.cancel();
+      await within(this.#task.stopGraceMs, lifeline.ended);
     }
     await this.terminate();
   }
@@ -337,14 +335,9 @@ export class ProcessController implements TaskController {
   }
 
   async #awaitStarted(lifeline: Lifeline): Promise<void> {
-    const timeout = new Timeout(SETUP_DEADLINE_MS);
-    const outcome = await Promise.race([
-      lifeline.started.then(() => "started" as const),
-      lifeline.ended.then(() => "ended" as const),
-      timeout.expired.then(() => "late" as const),
-    ]);
-    timeout.cancel();
-    if (outcome === "late") throw new TaskError(`${this.#task.label}: timed out setting up the sandbox`, false);
+    const setUp = Promise.race([lifeline.started.then(() => "started"), lifeline.ended.then(() => "ended")]);
+    const outcome = await within(SETUP_DEADLINE_MS, setUp);
+    if (outcome === undefined) throw new TaskError(`${this.#task.label}: timed out setting up the sandbox`, false);
     if (outcome === "ended") this.#setupFailed();
     this.#supervision.dismissLauncher();
   }

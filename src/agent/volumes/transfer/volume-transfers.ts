@@ -5,7 +5,7 @@ import {
   TransferStepResponse,
   VolumeTransferService,
 } from "../../../api/generated/tswarm/v1/volume_transfer.js";
-import { Timeout } from "../../../async/timeout.js";
+import { within } from "../../../async/timeout.js";
 import { hostAccessRefusal } from "../../../model/host-access.js";
 import { volumeNameProblem } from "../../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../../rpc/status-error.js";
@@ -62,17 +62,14 @@ export class VolumeTransfers {
     const isEnding = ENDINGS.includes(step.$case);
     if (this.#node.noHostAccess && !isEnding) throw failedPrecondition(hostAccessRefusal("volume moves"));
     const transfer = this.#transferFor({ moveId, volume }, step);
-    const timeout = new Timeout(WAIT_MS);
     try {
-      const result = await Promise.race([transfer.start(step), timeout.expired]);
+      const result = await within(WAIT_MS, transfer.start(step));
       if (result && isEnding) this.#forget(transfer);
       const progress = step.$case === "copy" ? { bytes: transfer.source.sentBytes } : {};
       return TransferStepResponse.fromPartial({ ...progress, ...result, isDone: result !== undefined });
     } catch (error) {
       if (isEnding) this.#forget(transfer);
       throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
-    } finally {
-      timeout.cancel();
     }
   }
 

@@ -1,14 +1,19 @@
 import type { Command } from "commander";
-import {
-  RestartPolicy_RestartCondition as Condition,
+import type {
   UpdateConfig_FailureAction as FailureAction,
-  UpdateConfig_UpdateOrder as Order,
-  type ResourceRequirements,
-  type Resources,
-  type RestartPolicy,
-  type UpdateConfig,
+  ResourceRequirements,
+  Resources,
+  RestartPolicy,
+  UpdateConfig,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { DEFAULT_RESTART, DEFAULT_UPDATE } from "../../../model/policy-defaults.js";
+import {
+  DEFAULT_RESTART,
+  DEFAULT_UPDATE,
+  RESTART_CONDITIONS,
+  ROLLBACK_ACTIONS,
+  UPDATE_ACTIONS,
+  UPDATE_ORDERS,
+} from "../../../model/policy-defaults.js";
 import { UsageError } from "../../failure.js";
 import type { FlagReader } from "../../flag-reader.js";
 import {
@@ -25,15 +30,6 @@ import { parseDuration } from "../../values/duration.js";
 import { addProgressDeadlineFlag } from "./behaviour-labels.js";
 import { addGenericResourceFlags, readGenericEdit } from "./generic-resource.js";
 import { addPidsLimitFlag, withoutUndefined } from "./runtime.js";
-
-const CONDITIONS = { none: Condition.NONE, "on-failure": Condition.ON_FAILURE, any: Condition.ANY } as const;
-const ORDERS = { "stop-first": Order.STOP_FIRST, "start-first": Order.START_FIRST } as const;
-const UPDATE_ACTIONS = {
-  pause: FailureAction.PAUSE,
-  continue: FailureAction.CONTINUE,
-  rollback: FailureAction.ROLLBACK,
-} as const;
-const ROLLBACK_ACTIONS = { pause: FailureAction.PAUSE, continue: FailureAction.CONTINUE } as const;
 
 /** Changes one part of a service; undefined stays undefined when no change was requested. */
 export type Edit<T> = (current: T | undefined) => T | undefined;
@@ -72,7 +68,7 @@ export function addPolicyFlags(command: Command): void {
 /** Reads --restart-*. @throws UsageError */
 export function readRestartEdit(flags: FlagReader): Edit<RestartPolicy> {
   const given = withoutUndefined({
-    condition: flags.value("--restart-condition", word(CONDITIONS)),
+    condition: flags.value("--restart-condition", word(RESTART_CONDITIONS)),
     delay: flags.value("--restart-delay", parseDuration),
     maxAttempts: flags.value("--restart-max-attempts", parseWhole),
     window: flags.value("--restart-window", parseDuration),
@@ -91,7 +87,7 @@ export function readUpdateEdit(flags: FlagReader, prefix: "update" | "rollback")
     ),
     monitor: flags.value(`--${prefix}-monitor`, parseDuration),
     maxFailureRatio: flags.value(`--${prefix}-max-failure-ratio`, parseRatio),
-    order: flags.value(`--${prefix}-order`, word(ORDERS)),
+    order: flags.value(`--${prefix}-order`, word(UPDATE_ORDERS)),
   });
   return over(DEFAULT_UPDATE, given);
 }
