@@ -9,6 +9,8 @@ import { THREE_HOSTS, useHttpsBed } from "./use-bed.js";
 const PAGE_HOLDER = "host3";
 /** An error that Miniflux itself has sent. Its old version runs on migrated tables for some seconds, as the page warns. */
 const OF_APPLICATION = /^\{"error_message":/;
+/** The share of an update's requests that may get one. Usually none does. */
+const MOST_ERRORS = 0.25;
 const bed = useHttpsBed(test, "ha", { hosts: THREE_HOSTS, managers: THREE_HOSTS, engines: {} });
 
 test.serial("the page's commands deploy, update and move the application, and its rows survive", async (t) => {
@@ -65,6 +67,10 @@ test.serial("the page's commands deploy, update and move the application, and it
     failures.filter((failure) => !OF_APPLICATION.test(failure)),
     [],
     "every request has reached the application, and got its answer",
+  );
+  t.true(
+    failures.length <= attempts * MOST_ERRORS,
+    `the application has refused ${failures.length} of ${attempts} rows`,
   );
   t.deepEqual(await lostAt(THREE_HOSTS), []);
 
