@@ -10,7 +10,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   /** `npm run test:promises`. docs/testing.md says what each file stands for. */
   promises: [
     "backups/disaster",
-    "cluster/leader-loss",
+    "cluster/manager-life",
     "cluster/network-faults",
     "cluster/upgrade-under-load",
     "daemon/recorded-import",
