@@ -2,12 +2,14 @@
  * Measures what pinned volumes cost the scheduler: the time from a new leader's first read until 10,000 tasks are ASSIGNED in an in-memory log, with a
  * volume per slot and without any, in alternating runs.
  */
+
 import { Node, Service } from "../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   Mount_Type as MountType,
   NodeStatus_State as NodeState,
   TaskState,
 } from "../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../src/manager/features.js";
 import { ControlLoop } from "../src/manager/loop/control-loop.js";
 import { newTask } from "../src/manager/orchestrator/new-task.js";
 import { Scheduler } from "../src/manager/scheduler/scheduler.js";
@@ -49,7 +51,7 @@ async function schedule(volumes: Volumes): Promise<number> {
   const loop = new ControlLoop(
     store,
     systemClock,
-    [new Scheduler(store, systemClock, { awaitsSurveys: true })],
+    [new Scheduler(store, systemClock, { features: FEATURES, awaitsSurveys: true })],
     console.error,
   );
   const start = performance.now();

@@ -3,8 +3,10 @@
  * leader's first read of the nodes until the last task is ASSIGNED in an in-memory log, as in SwarmKit's benchmark. CPU time covers all threads of this
  * process, so other load affects it only through the caches.
  */
+
 import { Node, Task } from "../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../src/manager/features.js";
 import { ControlLoop } from "../src/manager/loop/control-loop.js";
 import { Scheduler } from "../src/manager/scheduler/scheduler.js";
 import { systemClock } from "../src/store/clock.js";
@@ -93,7 +95,7 @@ interface Alone {
 async function decide(one: Case): Promise<Alone> {
   const store = new Store(new MemoryProposer(), systemClock);
   await store.batch(nodesOf(one), (tx, node) => tx.create("node", node));
-  const scheduler = new Scheduler(store, systemClock);
+  const scheduler = new Scheduler(store, systemClock, { features: FEATURES });
   store.viewAndWatch(
     (read) => scheduler.begin(read),
     scheduler.selectors,
@@ -121,7 +123,12 @@ async function withStore(one: Case): Promise<{ readonly wallMs: number; readonly
   const store = new Store(new MemoryProposer(), systemClock);
   await store.batch(nodesOf(one), (tx, node) => tx.create("node", node));
   await store.batch(tasksOf(one), (tx, task) => tx.create("task", task));
-  const loop = new ControlLoop(store, systemClock, [new Scheduler(store, systemClock)], console.error);
+  const loop = new ControlLoop(
+    store,
+    systemClock,
+    [new Scheduler(store, systemClock, { features: FEATURES })],
+    console.error,
+  );
   const cpuStart = cpuMs();
   const start = performance.now();
   loop.start();

@@ -1,4 +1,5 @@
 /** `one-size.js AGENTS TASKS`: one cluster in this process. Prints a {@link ScaleResult} as JSON. */
+
 import { randomBytes } from "node:crypto";
 import { Metadata } from "@grpc/grpc-js";
 import { Cluster, Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -8,6 +9,7 @@ import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
 import { Allocator } from "../../src/manager/allocator/allocator.js";
 import { Dispatcher } from "../../src/manager/dispatcher/dispatcher.js";
 import { Registrar } from "../../src/manager/dispatcher/registrar.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { ControlLoop } from "../../src/manager/loop/control-loop.js";
 import { newNode } from "../../src/manager/new-node.js";
 import { ServiceOrchestrator } from "../../src/manager/orchestrator/service-orchestrator.js";
@@ -75,7 +77,7 @@ await store.update((tx) => {
 const numbers = Array.from({ length: agents }, (_, number) => number + 1);
 await store.batch(numbers, (tx, number) => tx.create("node", newNode(nodeIdOf(number), NodeRole.WORKER, undefined)));
 
-const registrar = new Registrar({ store, clock, managerNodeId: MANAGER, log });
+const registrar = new Registrar({ features: FEATURES, store, clock, managerNodeId: MANAGER, log });
 const dispatcher = new Dispatcher({
   ...{ store, clock, random, identity, log },
   managerNodeId: MANAGER,
@@ -86,9 +88,9 @@ const loop = new ControlLoop(
   clock,
   [
     new ConstraintEnforcer(store),
-    new ServiceOrchestrator({ store, clock, random }),
+    new ServiceOrchestrator({ features: FEATURES, store, clock, random }),
     new Allocator({ store, clock, subnetSources: [], log }),
-    new Scheduler(store, clock),
+    new Scheduler(store, clock, { features: FEATURES }),
   ],
   log,
 );

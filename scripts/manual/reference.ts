@@ -2,11 +2,14 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { LABELS } from "../../src/manager/labels.js";
+import { labelRegistry } from "../../src/manager/control/validation/service-labels.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { LABEL_NAMES_FILE, labelBlocks, labelNamesSource } from "./label-reference.js";
 import { fillBlocks } from "./markdown.js";
 import { tsctlBlocks } from "./tsctl-reference.js";
 import { tswarmdBlocks } from "./tswarmd-page.js";
+
+const LABELS = labelRegistry(FEATURES);
 
 /** The pages that have generated blocks. */
 export const REFERENCE_PAGES: Readonly<Record<string, () => ReadonlyMap<string, string>>> = {

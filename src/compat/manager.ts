@@ -11,14 +11,15 @@ import {
 } from "../manager/allocator/address-allocations.js";
 import type { Allocation } from "../manager/allocator/allocation.js";
 import type { NetworkPools } from "../manager/allocator/network-pools.js";
+import { CORE_LABELS } from "../manager/control/validation/core-labels.js";
 import { checkLabels } from "../manager/control/validation/service-labels.js";
 import { AgentSession, type AgentSessionOptions } from "../manager/dispatcher/agent-session.js";
 import { SessionUpdates } from "../manager/dispatcher/session-updates.js";
-import { LABELS } from "../manager/labels.js";
 import { nodeCondition } from "../manager/orchestrator/node-condition.js";
 import { type Pass as CurrentPass, ServiceReconciler } from "../manager/orchestrator/service-reconciler.js";
 import type { ServiceStoreView } from "../manager/orchestrator/service-store-view.js";
 import { labelsAt } from "../model/labels/label-faults.js";
+import { LOAD_BALANCING_LABELS } from "../model/load-balancing.js";
 import type { Clock } from "../store/clock.js";
 import type { Store } from "../store/store.js";
 import type { ObjectTypes, StoreReader } from "../store/tables.js";
@@ -151,5 +152,5 @@ export class ServiceDesk extends ServiceReconciler {
 }
 
 export function checkServiceLabels(labels: Readonly<Record<string, string>> | undefined): void {
-  checkLabels(labelsAt("service", labels), [], LABELS);
+  checkLabels(labelsAt("service", labels), [], [...CORE_LABELS, ...LOAD_BALANCING_LABELS]);
 }

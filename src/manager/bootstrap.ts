@@ -10,10 +10,10 @@ import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import type { Store } from "../store/store.js";
 import { nameKey, type StoreReader } from "../store/tables.js";
 import type { SubnetSource } from "./allocator/subnet-pool.js";
-import type { NewCluster } from "./ca/new-cluster.js";
+import type { NewCluster } from "./new-cluster.js";
 import { newNode } from "./new-node.js";
 
-export type { ClusterDefaults } from "./ca/new-cluster.js";
+export type { ClusterDefaults } from "./new-cluster.js";
 
 /** The default prefix length of a network's IPv4 subnet, as in Docker. */
 const SUBNET_LENGTH = 24;

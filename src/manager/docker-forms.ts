@@ -2,6 +2,7 @@
  * Keeps tasks acceptable to Docker's managers. Our leader replaces a task only when its meaning has changed, and theirs whenever it is written in
  * another way than the service. So while one of them could take over, a task that is up to date gets the form of its service.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
@@ -10,19 +11,21 @@ import type { Store } from "../store/store.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Selector } from "../store/watch-hub.js";
 import { dockerManagers, isDockerManager } from "./docker-support.js";
-import { replacesForRoutes } from "./ingress/route-claims.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import { DirtyCheck } from "./orchestrator/dirty.js";
 import { isJob, specOf } from "./orchestrator/new-task.js";
+import type { TaskHooks } from "./orchestrator/task-hooks.js";
 
 export class DockerForms implements Reconciler {
   readonly name = "forms for Docker";
   readonly selectors: readonly Selector[] = [{ kind: "node" }, { kind: "service" }];
   readonly #store: Store;
+  readonly #features: TaskHooks;
   readonly #managerIds = new Set<string>();
   readonly #due = new Set<string>();
 
-  constructor(store: Store) {
+  constructor(store: Store, features: TaskHooks) {
+    this.#features = features;
     this.#store = store;
   }
 
@@ -61,7 +64,7 @@ export class DockerForms implements Reconciler {
   async #rewrite(serviceId: string): Promise<void> {
     const service = this.#store.view((read) => read.get("service", serviceId));
     if (!service || isJob(service)) return;
-    const check = this.#store.view((read) => new DirtyCheck(service, replacesForRoutes(read, service)));
+    const check = this.#store.view((read) => new DirtyCheck(service, this.#features.replacesForRoutes(read, service)));
     const tasks = this.#store.view((read) => read.find("task", "service", serviceId));
     await this.#store.batch(
       tasks.filter((task) => inFormOf(service, task) !== task),

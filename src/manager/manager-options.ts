@@ -5,6 +5,7 @@ import type { RaftSettings } from "../raft/node/settings.js";
 import type { CertificateStore } from "../security/node-certificate/certificate-store.js";
 import type { Clock } from "../store/clock.js";
 import type { RandomBytes } from "../store/object-id.js";
+import type { Features } from "./feature.js";
 import type { Issue } from "./member/manager-certificate.js";
 
 export interface ManagerOptions {
@@ -42,6 +43,8 @@ export interface ManagerOptions {
   /** Replaces the system's clock for the log and the connections between its members. */
   readonly raftClock?: Clock;
   readonly random?: RandomBytes;
+  /** When absent, those of `features.ts`. */
+  readonly features?: Features;
   /** Returns a number in [0, 1) for each certificate, which says where in its renewal window it is renewed; when absent, the number is random. */
   readonly renewalPoint?: () => number;
   /** Called when this manager was removed from the cluster's managers; it does nothing more. */

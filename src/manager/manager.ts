@@ -26,8 +26,9 @@ import type { Store } from "../store/store.js";
 import { advertisedAddress, listeningAddress, portOf } from "./address.js";
 import { unlockKeyOf } from "./autolock/cluster-key.js";
 import type { ClusterDefaults } from "./bootstrap.js";
-import { firstManagerCertificate, type NewCluster, newCluster } from "./ca/new-cluster.js";
 import { isClient, KnownClients } from "./clients/known-clients.js";
+import type { Features } from "./feature.js";
+import { FEATURES } from "./features.js";
 import { listenTcp, listenUnix } from "./listener.js";
 import { asStartError, ManagerStartError } from "./manager-error.js";
 import { DEFAULT_HEARTBEAT_MS, DEFAULT_REMOTE_PORT, type ManagerOptions } from "./manager-options.js";
@@ -37,6 +38,7 @@ import { MemberStarter } from "./member/member-starter.js";
 import { renewOverSocket } from "./member/own-renewal.js";
 import type { RunningMember } from "./member/running-member.js";
 import { leaveManagers } from "./membership/leaving.js";
+import { firstManagerCertificate, type NewCluster, newCluster } from "./new-cluster.js";
 import type { Phase } from "./serving/phase.js";
 import { RemoteServer, shutDown } from "./serving/remote-server.js";
 import type { ServedMember } from "./serving/served-member.js";
@@ -67,6 +69,7 @@ export class Manager implements ServingManager {
   #phase: Phase | undefined;
   #member: RunningMember | undefined;
   #starting: Promise<void> = Promise.resolve();
+  readonly features: Features;
   readonly #clients: KnownClients;
   #remotePort: number | undefined;
   #advertiseAddress: string | undefined;
@@ -77,6 +80,7 @@ export class Manager implements ServingManager {
     this.#advertiseAddress = options.advertiseAddress;
     this.nodeId = options.nodeId;
     this.log = options.log;
+    this.features = options.features ?? FEATURES;
     const store = () => this.#member?.store;
     this.#callers = new CertificateIdentity(() => this.#tls.subject?.organization, knownNodes(store));
     this.identity = new LocalIdentity(() => this.nodeId, this.#callers);
@@ -245,6 +249,7 @@ export class Manager implements ServingManager {
       defaults: this.#defaults,
       newCluster: cluster,
       signal: this.#end.signal,
+      features: this.features,
       onLeaderChange: () => this.#services.leaderChanged(),
     });
   }
@@ -314,7 +319,7 @@ export class Manager implements ServingManager {
     if (await hasLog(stateDir)) {
       throw new ManagerStartError(`${stateDir} already contains a cluster: use another directory for a new one`);
     }
-    return newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now() });
+    return newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now(), features: this.features });
   }
 
   /** Closes the connections of nodes at once when the cluster has removed them. */

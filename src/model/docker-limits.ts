@@ -1,16 +1,15 @@
 /**
- * Lists the features of tswarm that Docker's Swarm mode would ignore, fail on, or run less safely. The Control API, the scheduler and the migration all
- * read this one list. The module is pure.
+ * Lists the settings that Docker's Swarm mode would ignore, fail on, or run less safely. The Control API, the scheduler and the migration all
+ * read this list. The module is pure.
  */
 
-import type { Network, Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
-import { usesBackupLabels } from "./backups/labels.js";
 import { chosenSocket, isSocketMount, READ_ONLY_SOCKET_LABEL } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
-import { HTTP_HOST_LABEL, serviceRouting } from "./http-routes.js";
+import { HTTP_HOST_LABEL } from "./http-routes.js";
 import { clientCertificates } from "./labels/client-labels.js";
 import {
   IMAGE_VOLUME_DRIVER,
@@ -19,13 +18,11 @@ import {
   REBALANCE_LABEL,
   STRATEGY_LABEL,
 } from "./labels/spec-labels.js";
-import { algorithmOf, driverChoiceOf } from "./load-balancing.js";
+import { driverChoiceOf } from "./load-balancing.js";
 import { encryptionOf } from "./network-encryption.js";
-import { PRE_START_LABEL, stepsOf } from "./pre-start.js";
-import { PUBLISH_LABEL, restrictsPorts } from "./publish-label.js";
-import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL } from "./schedules/labels.js";
+import { PUBLISH_LABEL } from "./publish-label.js";
 import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "./service-traffic.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, slotUser, volumeBinding, volumeUses } from "./volume-use.js";
+import { slotUser, volumeBinding, volumeUses } from "./volume-use.js";
 import { containerOf, runtimeName } from "./workload.js";
 
 export interface DockerLimit {
@@ -44,7 +41,7 @@ export interface DockerLimit {
   readonly volume?: string;
 }
 
-function harmful(lackedBy: DockerLimit["lackedBy"], what: string, effect: string): DockerLimit {
+export function harmful(lackedBy: DockerLimit["lackedBy"], what: string, effect: string): DockerLimit {
   return { what, lackedBy, effect, isHarmless: false };
 }
 
@@ -52,18 +49,17 @@ function harmless(lackedBy: DockerLimit["lackedBy"], what: string, effect: strin
   return { what, lackedBy, effect, isHarmless: true };
 }
 
-const HTTP_ROUTES = harmful("node", `the label ${HTTP_HOST_LABEL}`, "Docker routes no HTTP requests to tasks");
-const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
+export const HTTP_ROUTES = harmful("node", `the label ${HTTP_HOST_LABEL}`, "Docker routes no HTTP requests to tasks");
+export const READ_ONLY_SOCKET = harmful(
+  "node",
+  `the label ${READ_ONLY_SOCKET_LABEL}`,
+  "Docker's nodes give the container all rights",
+);
+export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
 
-/** Lists the limits of a service itself; its networks have their own. */
+/** Lists the limits of a service itself, but for those that the manager's features declare. Its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
   return [...ofTask(spec?.task), ...ofLabels(spec), ...ofPlacement(spec)];
-}
-
-/** Lists the limit of a service that is scheduled by the labels of swarm-cronjob, which its specification does not tell. */
-export function cronjobLimits(service: Service): readonly DockerLimit[] {
-  if (!runsOnSchedule(service) || hasSchedule(service.spec)) return [];
-  return [harmful("manager", "the switch for swarm-cronjob's labels", "Docker's managers start no runs")];
 }
 
 /** Lists the limits that a change adds to a service. @param before undefined for a new service */
@@ -118,9 +114,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
   for (const right of wantedPrivileges(readHostPrivileges(labels))) {
     yield harmful("node", RIGHTS[right], "Docker's nodes start the container without it");
   }
-  if (chosenSocket(labels) === "read-only" && mounts.some(isSocketMount)) {
-    yield harmful("node", `the label ${READ_ONLY_SOCKET_LABEL}`, "Docker's nodes give the container all rights");
-  }
+  if (chosenSocket(labels) === "read-only" && mounts.some(isSocketMount)) yield READ_ONLY_SOCKET;
   if (mounts.some(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER)) {
     yield harmful("node", "mounting an image", "Docker's nodes reject such tasks");
   }
@@ -131,21 +125,6 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
 
 function* ofLabels(spec: ServiceSpec | undefined): Iterable<DockerLimit> {
   const labels = spec?.annotations?.labels ?? {};
-  if (serviceRouting(spec)) yield HTTP_ROUTES;
-  if (stepsOf(spec).length > 0) {
-    yield harmful("manager", `the label ${PRE_START_LABEL}`, "Docker's managers skip the steps");
-  }
-  if (hasSchedule(spec)) {
-    yield harmful("manager", `the label ${SCHEDULE_LABEL}`, "Docker's managers run the job at each update instead");
-  }
-  if (atMostOneSetting(spec) === true) {
-    yield harmful("manager", `the label ${AT_MOST_ONE_LABEL}=true`, "Docker's managers may start a second task");
-  }
-  if (usesBackupLabels(spec)) yield harmful("node", "a label of backups", "Docker makes no backups");
-  if (restrictsPorts(spec)) yield RESTRICTED_PORTS;
-  if (algorithmOf(spec) !== "round-robin") {
-    yield harmful("caller", `the algorithm ${algorithmOf(spec)}`, "Docker's nodes balance by round robin");
-  }
   yield* ofStrategy(labels);
   if (labels[REBALANCE_LABEL] === "auto") {
     yield harmless("manager", `the label ${REBALANCE_LABEL}`, "Docker's managers do not rebalance");

@@ -2,7 +2,9 @@ import test from "ava";
 import { Network } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { type DockerLimit, networkLimits, serviceLimits } from "../../src/model/docker-limits.js";
+import { dockerLimitsOf } from "../../src/manager/feature-use.js";
+import { FEATURES } from "../../src/manager/features.js";
+import { type DockerLimit, networkLimits } from "../../src/model/docker-limits.js";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -37,7 +39,7 @@ test("a service is limited by what only tswarm has", (t) => {
     [service({}, { mounts: [VOLUME] }), "manager ignores"],
     [service({}, { mounts: [VOLUME] }, ["node.id==a"]), ""],
   ] as const) {
-    t.is(verdicts(serviceLimits(spec)), expected, JSON.stringify(spec));
+    t.is(verdicts(dockerLimitsOf({ spec }, FEATURES)), expected, JSON.stringify(spec));
   }
 });
 

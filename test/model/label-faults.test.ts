@@ -1,10 +1,14 @@
 /** Tests the registry of labels, and what is said of labels that do not fit it. */
+
 import test from "ava";
 import { LABEL_NAMES_FILE, labelNamesSource } from "../../scripts/manual/label-reference.js";
-import { LABELS } from "../../src/manager/labels.js";
+import { labelRegistry } from "../../src/manager/control/validation/service-labels.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { type LabelPlace, oneOf, serviceLabel } from "../../src/model/labels/label.js";
 import { labelFaults, type PlacedLabel } from "../../src/model/labels/label-faults.js";
 import { projectFiles, sourceText } from "../sources.js";
+
+const LABELS = labelRegistry(FEATURES);
 
 test("the clients' table of labels is up to date", (t) => {
   t.is(sourceText(LABEL_NAMES_FILE), labelNamesSource(LABELS), `${LABEL_NAMES_FILE} is stale: run "npm run docs"`);

@@ -7,7 +7,8 @@ import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { serviceLimits } from "../../src/model/docker-limits.js";
+import { dockerLimitsOf } from "../../src/manager/feature-use.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { hostAccessOf } from "../../src/model/host-access.js";
 import { PUBLISH_LABEL, publishesAlike, readRestriction, writeLabel } from "../../src/model/publish-label.js";
 import { openingWarnings, unaskedOpening } from "../../src/model/publish-opening.js";
@@ -132,7 +133,8 @@ test("only another meaning replaces tasks, and only a restriction is beyond Dock
     [undefined, "nonsense", true],
   ] as const;
   for (const [known, wanted, isAlike] of cases) t.is(publishesAlike(specOf(known), specOf(wanted)), isAlike, wanted);
-  const isHarmless = (label: string) => serviceLimits(specOf(label)).map((limit) => limit.isHarmless);
+  const isHarmless = (label: string) =>
+    dockerLimitsOf({ spec: specOf(label) }, FEATURES).map((limit) => limit.isHarmless);
   t.deepEqual([isHarmless("wg0:54"), isHarmless("0.0.0.0:54")], [[false], []]);
 });
 

@@ -1,7 +1,9 @@
 /** The shared environment of a simulated cluster of managers and nodes. */
+
 import { Cluster } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { durationOf } from "../../src/api/time.js";
-import { type NewCluster, newCluster } from "../../src/manager/ca/new-cluster.js";
+import { FEATURES } from "../../src/manager/features.js";
+import { type NewCluster, newCluster } from "../../src/manager/new-cluster.js";
 import type { Store } from "../../src/store/store.js";
 import type { ManagerContext } from "../simulation/manager.js";
 import { NO_BUGS } from "../simulation/planted.js";
@@ -93,6 +95,7 @@ function clusterOf({ seed, heartbeatMs, settings, subnetBits }: ClusterPlan): Ne
     keepSnapshots = 0,
   } = settings;
   const made = newCluster({
+    features: FEATURES,
     defaults: { heartbeatPeriodMs: heartbeatMs, dataPathPort: 4789 },
     random: random.bytes,
     nowMs: EPOCH_MS,

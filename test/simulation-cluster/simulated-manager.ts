@@ -1,7 +1,9 @@
 /** A manager of the simulated cluster: the real components on top of a running Raft member, serving nodes and users. */
+
 import { Metadata } from "@grpc/grpc-js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { knownNodes } from "../../src/manager/manager.js";
 import { RunningMember } from "../../src/manager/member/running-member.js";
 import { Services } from "../../src/manager/serving/services.js";
@@ -43,6 +45,7 @@ export class SimulatedManager {
     );
     const subject = { nodeId, organizationalUnit: "swarm-manager", organization: world.clusterId };
     this.member = new RunningMember({
+      features: FEATURES,
       store,
       raft: raft as never,
       keys: { isLocked: false, version: 0, reseal: async () => undefined },
@@ -65,6 +68,7 @@ export class SimulatedManager {
     });
     const { served, watch } = this.member;
     const services = new Services({
+      features: FEATURES,
       nodeId,
       phase: "running",
       autolock: false,

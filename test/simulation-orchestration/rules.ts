@@ -1,4 +1,5 @@
 /** The invariants of the orchestration simulation, checked after every step. */
+
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeStatus_State as NodeState,
@@ -6,6 +7,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { nodeCondition } from "../../src/manager/orchestrator/node-condition.js";
 import { ServiceReconciler } from "../../src/manager/orchestrator/service-reconciler.js";
 import { serviceStoreView } from "../../src/manager/orchestrator/service-store-view.js";
@@ -44,7 +46,7 @@ function breach(world: World, text: string): void {
 
 /** Checks that a fresh reconciler, given the full state, finds no work that the incrementally updated leader has missed. */
 function anotherWouldWantNothing(world: World): void {
-  const view = serviceStoreView(world.store, world.clock.now());
+  const view = serviceStoreView(world.store, world.clock.now(), FEATURES);
   const gone = world.tasks().map(({ serviceId }) => serviceId);
   for (const id of new Set([...world.services().map((service) => service.id), ...gone])) {
     const work = new ServiceReconciler(

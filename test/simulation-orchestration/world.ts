@@ -1,4 +1,5 @@
 /** Runs the orchestrators with fake nodes, a store, a clock and successive leaders, deterministically from one seed. */
+
 import { Node, Service, type Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   NodeSpec_Availability as Availability,
@@ -11,6 +12,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../src/api/time.js";
+import { FEATURES } from "../../src/manager/features.js";
 import { ControlLoop } from "../../src/manager/loop/control-loop.js";
 import { nextJobStatus } from "../../src/manager/orchestrator/new-task.js";
 import { ServiceOrchestrator } from "../../src/manager/orchestrator/service-orchestrator.js";
@@ -51,7 +53,12 @@ export class World {
   async lead(): Promise<void> {
     await this.unlead();
     this.leaders++;
-    const orchestrator = new ServiceOrchestrator({ store: this.store, clock: this.clock, random: this.random.bytes });
+    const orchestrator = new ServiceOrchestrator({
+      features: FEATURES,
+      store: this.store,
+      clock: this.clock,
+      random: this.random.bytes,
+    });
     this.#loop = new ControlLoop(this.store, this.clock, [orchestrator], (line) => this.defects.push(line));
     this.#loop.start();
     await this.settle();

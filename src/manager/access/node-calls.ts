@@ -42,6 +42,9 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   NodeMembersService,
 ];
 
+/** Their methods that change nothing: what tasks use, which processes they have, which volumes and images there are, and what a node knows of the others. */
+export const NODE_READS: readonly string[] = ["usage", "processes", "list", "view"];
+
 export interface NodeCallsOptions {
   readonly store: Store;
   readonly clock: Clock;

@@ -20,7 +20,7 @@ import { slotUser, type VolumeUse, volumeUses } from "../../model/volume-use.js"
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { checkManagers } from "../manager-support.js";
+import type { ServiceWrite } from "../control/hooks.js";
 import { readConstraints } from "../scheduler/requirements.js";
 import { PINS } from "../volumes/records.js";
 import type { Survey } from "../volumes/survey.js";
@@ -32,10 +32,9 @@ import { timetableProblem } from "./timetable.js";
 
 const MAX_WARNINGS = 5;
 
-/** @param serviceId empty for a new service @throws StatusError */
-export function checkBackupLabels(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+/** @throws StatusError */
+export function checkBackupLabels({ serviceId, spec, stored }: ServiceWrite, read: StoreReader): void {
   if (!usesBackupLabels(spec)) return;
-  const stored = read.get("service", serviceId);
   const service = { ...Service.fromPartial({ id: serviceId }), spec };
   const dumped = dumpedVolumes(read, service);
   // A new mount can cause this as well as a new label. A change of the replicas must not be refused.
@@ -51,10 +50,12 @@ export function checkBackupLabels(read: StoreReader, serviceId: string, spec: Se
   checkValues(labels.ofService, "");
   for (const [target, own] of Object.entries(labels.ofMounts)) checkValues(own, `the mount at ${target}: `);
   checkCoverage(read, service);
-  checkManagers(read, selfId, "backups", "a label of backups");
 }
 
-function labelsOf(spec: ServiceSpec | undefined) {
+export function labelsOf(spec: ServiceSpec | undefined): {
+  ofService: Labels;
+  ofMounts: Readonly<Record<string, Labels>>;
+} {
   return { ofService: backupLabelsOf(spec?.annotations?.labels), ofMounts: mountBackupLabels(spec?.task) };
 }
 

@@ -1,4 +1,5 @@
 /** Checks that a volume can be restored, chooses the node, and lists what the operator has to agree to. It reads the store and changes nothing. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -13,7 +14,6 @@ import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/statu
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf, nodeNameOf, serviceName } from "../names.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
-import { placementView } from "../scheduler/plan-placement.js";
 import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
@@ -21,7 +21,7 @@ import { PINS } from "../volumes/records.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
-import { VolumePlacement } from "../volumes/volume-placement.js";
+import { trialPlacement } from "../volumes/volume-placement.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
@@ -146,8 +146,7 @@ interface Ties {
 
 function chooseNode(wish: RestoreWish, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
   const { source, volume, nodeId, survey, nowMs } = wish;
-  const { state, strategy } = placementView(read, nowMs);
-  const placement = new VolumePlacement(state, strategy, read);
+  const { state, placement } = trialPlacement(read, nowMs);
   const tasks = plannedTasks(slots, read);
   const refusal = (entry: NodeEntry): string | undefined => {
     const node = entry.node!;

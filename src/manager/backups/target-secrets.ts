@@ -18,10 +18,11 @@ function targetUsing(read: StoreReader, secretName: string): BackupTarget | unde
   return TARGETS.all(read).find((target) => secretsOf(target).map(nameKey).includes(nameKey(secretName)));
 }
 
-/** @throws StatusError (INVALID_ARGUMENT) */
-export function checkSecretRemoval(read: StoreReader, name: string): void {
+/** @returns the services that use the secret for backups, which none does @throws StatusError (INVALID_ARGUMENT) */
+export function checkSecretRemoval(read: StoreReader, name: string): readonly never[] {
   const target = targetUsing(read, name);
   if (target) throw invalidArgument(`secret '${name}' is in use by backup target ${target.name}`);
+  return [];
 }
 
 /** Refuses a service that would bring a target's secret to a node. @throws StatusError (INVALID_ARGUMENT) */

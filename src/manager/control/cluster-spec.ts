@@ -7,8 +7,8 @@ import { labelsAt } from "../../model/labels/label-faults.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { MIN_NODE_CERTIFICATE_EXPIRY_MS, nodeCertificateExpiryMs, normalizedPem } from "../ca/cluster-root.js";
 import { httpsAddress } from "../ca/external/tls-probe.js";
-import { LABELS } from "../labels.js";
-import { checkLabels } from "./validation/service-labels.js";
+import type { SpecFeatures } from "./validation/service-labels.js";
+import { checkLabels, labelRegistry } from "./validation/service-labels.js";
 
 /** This is more than a cluster has use for; the number is limited because each external CA is asked in turn. */
 const MAX_EXTERNAL_CAS = 16;
@@ -21,11 +21,15 @@ const MAX_EXPIRY_MS = 100 * 365 * 86_400_000;
  * Validates a cluster specification against the one that it replaces.
  * @throws StatusError (INVALID_ARGUMENT)
  */
-export function checkClusterSpec(spec: ClusterSpec, before: ClusterSpec | undefined, labels = LABELS): void {
+export function checkClusterSpec(spec: ClusterSpec, before: ClusterSpec | undefined, features: SpecFeatures): void {
   if (spec.annotations?.name !== before?.annotations?.name) {
     throw invalidArgument("modification of cluster name is not allowed");
   }
-  checkLabels(labelsAt("cluster", spec.annotations?.labels), labelsAt("cluster", before?.annotations?.labels), labels);
+  checkLabels(
+    labelsAt("cluster", spec.annotations?.labels),
+    labelsAt("cluster", before?.annotations?.labels),
+    labelRegistry(features),
+  );
   checkRaft(spec);
   if (durationMs(spec.dispatcher?.heartbeatPeriod, 0) <= 0) {
     throw invalidArgument("heartbeat time period must be greater than 0");

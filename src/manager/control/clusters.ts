@@ -14,6 +14,7 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
 import { StoreError } from "../../store/errors.js";
 import type { RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
 import { unlockKeyOf, withNewUnlockKey, withoutUnlockKey } from "../autolock/cluster-key.js";
 import { freshTokens } from "../ca/cluster-root.js";
 import { withoutExpired } from "../ca/removed-nodes.js";
@@ -21,7 +22,6 @@ import { desiredRoot } from "../ca/rotation/desired-root.js";
 import { checkClusterSpec } from "./cluster-spec.js";
 import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
-import { checkDriverChoice } from "./validation/load-balancing.js";
 import { checkId } from "./validation/name.js";
 
 export function clusterMethods(context: ControlContext): Methods {
@@ -59,8 +59,7 @@ async function updateCluster(
   if (!spec) throw invalidArgument("invalid argument: cluster spec is missing");
   const before = store.view((read) => read.get("cluster", clusterId));
   if (!before) throw notFound(`cluster ${clusterId} not found`);
-  checkClusterSpec(spec, before.spec);
-  store.view((read) => checkDriverChoice(read, spec, before.spec, context.nodeId));
+  store.view((read) => checkClusterUpdate(context, spec, read));
   const rootCa = await rootFor(context, atVersion(before, clusterVersion), before, spec);
   await store.update((tx) => {
     const cluster = tx.get("cluster", clusterId);
@@ -135,4 +134,11 @@ function withoutKeys(cluster: Cluster): Cluster {
     rootCa: rootCa && { ...rootCa, caKey: none, rootRotation },
     spec: spec && withoutRoot(spec),
   };
+}
+
+/** Validates a new specification of the cluster, whoever leads. @throws StatusError */
+export function checkClusterUpdate({ features, nodeId }: ControlContext, spec: ClusterSpec, read: StoreReader): void {
+  const before = read.all("cluster")[0]?.spec;
+  checkClusterSpec(spec, before, features);
+  for (const feature of features.all) feature.checkCluster?.(read, spec, before, nodeId);
 }

@@ -1,17 +1,15 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../log/log.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
-import { invalidArgument } from "../../rpc/status-error.js";
-import type { Cause } from "../../store/cause.js";
-import type { Clock } from "../../store/clock.js";
+import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
 import type { CauseOf } from "../events/authors.js";
-import type { ImageResolver } from "../images/image-resolver.js";
 import { writing } from "../write-error.js";
-import type { ClusterPort } from "./validation/endpoint-spec.js";
+import type { WriteContext } from "./hooks.js";
+import { checkId } from "./validation/name.js";
 
 /** The part of Raft that the Control API needs. */
 export interface ControlLog {
@@ -25,24 +23,12 @@ export interface ControlLog {
 }
 
 /** The control context is what the calls of the Control API work with. */
-export interface ControlContext {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface ControlContext extends WriteContext {
   readonly random: RandomBytes;
   readonly raft: ControlLog;
   /** The external authorities that hold the root's key. */
   readonly authorities: Authorities;
-  /** Refuses what a specification asks of volumes in vain; see ServiceChecks. The id is empty for a new service. */
-  readonly checkVolumes?: (serviceId: string, spec: ServiceSpec) => Promise<void> | undefined;
-  /** Returns what resolves the tags of images; undefined while this manager does not lead. */
-  readonly images?: () => ImageResolver | undefined;
-  /** The id of this manager's node. */
-  readonly nodeId?: string;
   readonly causeOf?: CauseOf;
-  /** Who makes the present call; only the handlers of {@link controlWrite} have it. */
-  readonly cause?: Cause | undefined;
-  /** Ports that no service may publish. */
-  readonly clusterPorts: readonly ClusterPort[];
   readonly log: Log;
 }
 
@@ -101,4 +87,11 @@ export function atVersion<T extends { readonly meta: { readonly version: unknown
 ): T {
   if (!version) throw invalidArgument("invalid argument: the version of the object to update is missing");
   return { ...object, meta: { ...object.meta, version } };
+}
+
+/** @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
+export function findService(read: StoreReader, id: string): Service {
+  const service = read.get("service", checkId("service", id));
+  if (!service) throw notFound(`service ${id} not found`);
+  return service;
 }

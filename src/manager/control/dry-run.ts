@@ -1,41 +1,30 @@
 /** Validates a series of changes against a copy of the store, so that a deployment can fail before its first change. */
 
-import type { Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   CheckChangesRequest,
   CheckChangesResponse,
+  CompareSecretRequest,
   CheckChangesResponse_Refusal as Refusal,
 } from "../../api/generated/tswarm/v1/planner.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
-import { checkBackupLabels } from "../backups/label-checks.js";
-import { checkNetworkUnderDocker, checkServiceUnderDocker } from "../docker-support.js";
-import { checkRoutes, checkSecret, routeWarnings } from "../ingress/route-checks.js";
-import { queueClaims } from "../ingress/route-claims.js";
-import { resolvedSource } from "../ingress/route-secrets.js";
-import { checkReadOnlySocket } from "../manager-support.js";
-import { checkSteps } from "../pre-start/step-checks.js";
 import type { RecordWriter } from "../resource-records.js";
-import { checkScheduleSupport } from "../schedules/schedule-checks.js";
-import type { ControlContext } from "./context.js";
-import { checkReferences } from "./services.js";
-import { checkAlgorithm } from "./validation/load-balancing.js";
-import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
+import { checkWrite, resolveWrite, verifyWrite } from "./admission.js";
+import type { ControlContext, Methods } from "./context.js";
+import type { DryRun, ServiceWrite, WriteContext } from "./hooks.js";
+import { checkNewNetwork } from "./networks.js";
+import { compareSecret } from "./payloads.js";
 import { checkConfigSpec, checkSecretSpec } from "./validation/payload.js";
-import { checkPublishAddresses } from "./validation/publish-addresses.js";
-import { checkServiceSpec } from "./validation/service-spec.js";
-import { checkWireguardPortIsFree } from "./validation/wireguard-port.js";
 
-type CheckContext = Pick<ControlContext, "clusterPorts" | "nodeId"> & Partial<Pick<ControlContext, "clock">>;
 type Kind = "network" | "secret" | "config" | "service";
 
 /** Returns the first error of each object that would be refused. */
 export function checkChanges(
   { networks, secrets, configs, services, removed, isRollback }: CheckChangesRequest,
   store: StoreReader,
-  context: CheckContext,
+  context: WriteContext,
 ): CheckChangesResponse {
   const read = new Overlay(store);
   const refusals: Refusal[] = [];
@@ -50,70 +39,50 @@ export function checkChanges(
     // What services use counts as there even if it is refused, so that they are not blamed for it.
     if (kind !== "service") read.put(kind, object);
   };
-  for (const network of networks) {
-    attempt("network", network, () => {
-      checkNetworkSpec(network.spec!);
-      checkNetworkUnderDocker(read, network.spec!);
-      checkNetworkConflicts(network.spec!, read.all("network"));
-      checkWireguardPortIsFree(network.spec!, read);
-    });
-  }
+  for (const network of networks) attempt("network", network, () => checkNewNetwork(network.spec!, read));
   for (const secret of secrets) attempt("secret", secret, () => checkSecretSpec(secret.spec!));
   for (const config of configs) attempt("config", config, () => checkConfigSpec(config.spec!));
-  const accepted: Service[] = [];
+  const writes: ServiceWrite[] = [];
   for (const service of services) {
     attempt("service", service, () => {
-      if (isRollback) put(read, service);
-      else putService(service, read, context);
-      accepted.push(read.get("service", service.id)!);
+      const stored = read.get("service", service.id);
+      const asked: ServiceWrite = { context, path: "dry-run", serviceId: service.id, spec: service.spec!, stored };
+      if (!isRollback) checkWrite(asked, read);
+      const write = isRollback ? asked : resolveWrite(asked, read);
+      // It has the ports that it asks for in place of those that it has.
+      read.put("service", {
+        ...service,
+        spec: write.spec,
+        meta: stored?.meta,
+        endpoint: isRollback ? service.endpoint : undefined,
+      });
+      writes.push(write);
     });
   }
-  // Routes may pass from one service to another, so what counts is who has them in the end.
+  // Routes may pass from one service to another, so what counts for the rest is who has them in the end.
+  const tried = writes.map((write) => [read.get("service", write.serviceId)!, write] as const);
   for (const id of removed?.serviceIds ?? []) read.remove("service", id);
-  const nowMs = context.clock?.now() ?? Date.now();
-  const renewed = new Set(secrets.length > 0 ? usersOfSecrets(read, secrets) : []);
-  for (const service of isRollback ? [] : new Set([...accepted, ...renewed])) {
-    attempt("service", service, () => {
-      const write = { serviceId: service.id, spec: service.spec!, stored: store.get("service", service.id) };
-      checkRoutes(read, write, nowMs, context.nodeId);
-      if (renewed.has(service)) checkSecret(read, service.spec, nowMs);
-    });
-  }
-  const warnings = routeWarnings(
-    read,
-    accepted.map(({ id }) => id),
-  );
-  return { refusals, routes: { warnings } };
+  for (const [service, write] of isRollback ? [] : tried) attempt("service", service, () => verifyWrite(write, read));
+  const run: DryRun = {
+    ...{ read: writerOf(read), writes, secrets, isRollback, nowMs: context.clock.now() },
+    attempt: (service, check) => attempt("service", service, check),
+  };
+  return {
+    refusals,
+    routes: { warnings: context.features.all.flatMap((feature) => feature.reviewDryRun?.(run) ?? []) },
+  };
 }
 
-/** Lists the services whose certificate comes from one of the secrets. A new version of a stack's secret changes no label. */
-function usersOfSecrets(read: StoreReader, secrets: readonly Secret[]): readonly Service[] {
-  const names = new Set(secrets.map(({ spec }) => spec?.annotations?.name));
-  return read.all("service").filter(({ spec }) => {
-    const routing = serviceRouting(spec);
-    const source = routing && resolvedSource(read, spec, routing.certificate);
-    return source?.kind === "secret" && names.has(source.name);
-  });
-}
-
-/** Validates a service and stores it, with the ports that it asks for in place of those that it has. @throws StatusError */
-function putService(service: Service, read: Overlay, { clusterPorts, nodeId }: CheckContext): void {
-  checkServiceSpec(service.spec!, clusterPorts, read.get("service", service.id)?.spec);
-  checkServiceUnderDocker(read, service.id, service.spec!);
-  checkSteps(read, service.id, service.spec!, nodeId);
-  checkScheduleSupport(read, service.id, service.spec!, nodeId);
-  checkReadOnlySocket(read, service.id, service.spec!, nodeId);
-  checkAlgorithm(read, service.id, service.spec!, nodeId);
-  checkPublishAddresses(read, service.id, service.spec!, nodeId);
-  checkBackupLabels(read, service.id, service.spec!, nodeId);
-  const spec = checkReferences(service.id, service.spec!, read);
-  put(read, { ...service, spec, endpoint: undefined });
-}
-
-function put(read: Overlay, service: Service): void {
-  const stored = read.get("service", service.id);
-  queueClaims(writerOf(read), service, stored);
-  read.put("service", { ...service, meta: stored?.meta });
+/** Creates the methods of tswarm.v1.Planner that need nothing but the store. */
+export function checkMethods(context: ControlContext): Methods {
+  const { store, log } = context;
+  return {
+    compareSecret: unary((request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)), log),
+    checkChanges: unary(
+      (request: CheckChangesRequest) => store.view((read) => checkChanges(request, read, context)),
+      log,
+    ),
+  };
 }
 
 function writerOf(read: Overlay): RecordWriter {

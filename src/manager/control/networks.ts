@@ -9,14 +9,13 @@ import type {
   RemoveNetworkResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../docker-support.js";
-import { ingressSettings } from "../ingress/settings.js";
 import { isOver, isWanted } from "../task-life.js";
 import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { fitsFilters } from "./filter.js";
@@ -50,19 +49,24 @@ async function createNetwork(
   { spec }: CreateNetworkRequest,
 ): Promise<CreateNetworkResponse> {
   if (!spec) throw invalidArgument("invalid argument: network spec is missing");
-  checkNetworkSpec(spec);
   const id = newObjectId(random);
   await store.update((tx) => {
-    checkNetworkUnderDocker(tx, spec);
-    checkNetworkConflicts(spec, tx.all("network"));
-    checkWireguardPortIsFree(spec, tx);
+    checkNewNetwork(spec, tx);
     tx.create("network", Network.fromPartial({ id, spec }));
   }, cause);
   return { network: store.view((read) => read.get("network", id)) };
 }
 
+/** Validates a new network, whoever leads. @throws StatusError */
+export function checkNewNetwork(spec: NetworkSpec, read: StoreReader): void {
+  checkNetworkSpec(spec);
+  checkNetworkUnderDocker(read, spec);
+  checkNetworkConflicts(spec, read.all("network"));
+  checkWireguardPortIsFree(spec, read);
+}
+
 async function removeNetwork(
-  { store, cause }: ControlContext,
+  { store, features, cause }: ControlContext,
   request: RemoveNetworkRequest,
 ): Promise<RemoveNetworkResponse> {
   await store.update((tx) => {
@@ -77,17 +81,7 @@ async function removeNetwork(
         `ingress network ${name} cannot be removed: service ${publishing.spec?.annotations?.name} publishes ports on it`,
       );
     }
-    const routed = network.spec?.ingress ? tx.all("service").find(({ spec }) => serviceRouting(spec)) : undefined;
-    if (routed) {
-      throw failedPrecondition(
-        `ingress network ${name} cannot be removed: service ${routed.spec?.annotations?.name} has HTTP routes over it`,
-      );
-    }
-    if (network.spec?.ingress && ingressSettings(tx).isEnabled) {
-      throw failedPrecondition(
-        `ingress network ${name} cannot be removed: the ingress proxy needs it; run "tsctl ingress disable" first`,
-      );
-    }
+    for (const feature of features.all) feature.checkNetworkRemoval?.(tx, network);
     const [service] = tx.find("service", "network", network.id);
     if (service) throw failedPrecondition(`network ${name} is in use by service ${service.spec?.annotations?.name}`);
     // Our own clients wait for tasks that are stopping. Docker's managers do not, and `docker stack rm` does not come back for the network.

@@ -18,7 +18,7 @@ import { labelsAt } from "../../model/labels/label-faults.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
-import { checkPromotion } from "../manager-support.js";
+import { checkPromotion } from "../feature-use.js";
 import { hasEnded, statusAt } from "../task-life.js";
 import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
@@ -73,7 +73,8 @@ async function updateNode(
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
       checkDemotion(context, nodeId, tx);
     }
-    if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER) checkPromotion(tx, node);
+    if (spec.desiredRole === NodeRole.MANAGER && node.spec?.desiredRole !== NodeRole.MANAGER)
+      checkPromotion(tx, node, context.features);
     tx.update("node", { ...atVersion(node, nodeVersion), spec });
   }, cause);
   return { node: store.view((read) => read.get("node", nodeId)) };

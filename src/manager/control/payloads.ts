@@ -8,11 +8,10 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
-import { checkSecretRemoval } from "../backups/target-secrets.js";
-import { routesUsing } from "../ingress/certificates/secret-use.js";
 import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
 import { type CommonFilters, fitsPayloadFilters } from "./filter.js";
+import type { ControlHooks } from "./hooks.js";
 import { checkId } from "./validation/name.js";
 
 type Spec<K extends "secret" | "config"> = NonNullable<ObjectTypes[K]["spec"]>;
@@ -30,10 +29,10 @@ export interface PayloadKind<K extends "secret" | "config"> {
 }
 
 export class Payloads<K extends "secret" | "config"> {
-  readonly #context: Pick<ControlContext, "store" | "random">;
+  readonly #context: Pick<ControlContext, "store" | "random" | "features">;
   readonly #kind: PayloadKind<K>;
 
-  constructor(context: Pick<ControlContext, "store" | "random">, kind: PayloadKind<K>) {
+  constructor(context: Pick<ControlContext, "store" | "random" | "features">, kind: PayloadKind<K>) {
     this.#context = context;
     this.#kind = kind;
   }
@@ -104,7 +103,7 @@ export class Payloads<K extends "secret" | "config"> {
     const { kind } = this.#kind;
     await this.#context.store.update((tx) => {
       const { spec } = this.#find(tx, id);
-      refuseWhileUsed(kind, id, spec?.annotations?.name ?? "", tx);
+      refuseWhileUsed(kind, id, spec?.annotations?.name ?? "", tx, this.#context.features);
       tx.remove(kind, id);
     }, cause);
   }
@@ -139,16 +138,22 @@ function isSameData(a: Buffer, b: Buffer): boolean {
 const UPDATE_IN_PROGRESS: readonly UpdateState[] = [UpdateState.UPDATING, UpdateState.ROLLBACK_STARTED];
 
 /**
- * Refuses the removal of a secret or config that a service uses, in its tasks or as the certificate of its routes.
+ * Refuses the removal of a secret or config that a service uses, in its tasks or through a feature.
  * @throws StatusError (INVALID_ARGUMENT) in SwarmKit's words
  */
-export function refuseWhileUsed(kind: "secret" | "config", id: string, name: string, read: StoreReader): void {
-  if (kind === "secret") checkSecretRemoval(read, name);
+export function refuseWhileUsed(
+  kind: "secret" | "config",
+  id: string,
+  name: string,
+  read: StoreReader,
+  features: ControlHooks,
+): void {
+  const others = kind === "secret" ? features.all.flatMap((feature) => feature.secretUsers?.(read, name) ?? []) : [];
   const mounting = read
     .all("service")
     .filter((service) => uses(service, kind, id))
     .map(({ spec }) => spec?.annotations?.name ?? "");
-  const users = [...new Set([...mounting, ...(kind === "secret" ? routesUsing(read, name) : [])])];
+  const users = [...new Set([...mounting, ...others])];
   if (users.length === 0) return;
   const services = users.length > 1 ? "services" : "service";
   throw invalidArgument(`${kind} '${name}' is in use by the following ${services}: ${users.sort().join(", ")}`);

@@ -6,27 +6,18 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { asWritten } from "../../model/service-images.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { readWorkload } from "../../model/workload.js";
-import { failedPrecondition, notFound } from "../../rpc/status-error.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { checkServiceUnderDocker } from "../docker-support.js";
-import { checkRoutes } from "../ingress/route-checks.js";
-import { queueClaims, replacesForRoutes } from "../ingress/route-claims.js";
-import { checkReadOnlySocket } from "../manager-support.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
-import { nextJobStatus } from "../orchestrator/new-task.js";
-import { pendingRun, saveRun } from "../pre-start/pending-runs.js";
-import { checkSteps } from "../pre-start/step-checks.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { withCredentialsOf } from "../registry-credentials.js";
-import { checkScheduleSupport } from "../schedules/schedule-checks.js";
-import { holdForSchedule, takeoverFacts, versionAcrossRuns } from "../schedules/takeover.js";
-import { atVersion, type ControlContext } from "./context.js";
+import { writeService } from "./admission.js";
+import type { ControlContext } from "./context.js";
+import { findService } from "./context.js";
+import type { ServiceWrite } from "./hooks.js";
 import { returnedTo } from "./service-revision.js";
-import { checkReferences } from "./services.js";
-import { checkAlgorithm } from "./validation/load-balancing.js";
-import { checkPublishAddresses } from "./validation/publish-addresses.js";
 
 export interface KeptRevision {
   readonly number: number;
@@ -42,44 +33,34 @@ export async function rollBackToSpec(
   { serviceId, serviceVersion }: { readonly serviceId: string; readonly serviceVersion: Version | undefined },
   revision: KeptRevision,
 ): Promise<void> {
-  const { store, nodeId } = context;
-  await context.checkVolumes?.(serviceId, asWritten(revision.spec));
-  await store.update((tx) => {
-    const service = tx.get("service", serviceId);
-    if (!service) throw notFound(`service ${serviceId} not found`);
-    checkObjectsExist(tx, revision);
-    const spec = checkReferences(serviceId, restoredSpec(tx, service, revision.spec), tx);
-    checkServiceUnderDocker(tx, serviceId, spec);
-    for (const check of [checkSteps, checkScheduleSupport, checkReadOnlySocket, checkAlgorithm])
-      check(tx, serviceId, spec, nodeId);
-    checkPublishAddresses(tx, serviceId, spec, nodeId);
-    const nowMs = store.clock.now();
-    checkRoutes(tx, { spec, stored: service }, nowMs, nodeId);
-    queueClaims(tx, { id: serviceId, spec }, service);
-    const jobStatus = nextJobStatus({ spec }, service, nowMs);
-    const revised = atVersion(
-      { ...returnedTo(service, spec, revision.number, nowMs), jobStatus },
-      versionAcrossRuns(tx, service, serviceVersion),
-    );
-    // As every rollback, this one skips the steps, unless the revision never passed them.
-    const { specVersion } = revision;
-    const run = specVersion && pendingRun(tx, { ...service, spec, specVersion });
-    if (run) saveRun(tx, revised, { version: revised.specVersion!.index, passed: run.passed });
-    tx.update("service", holdForSchedule(tx, revised, service, takeoverFacts(context)));
-  }, context.cause);
+  const write = context.store.view((read): ServiceWrite => {
+    const stored = findService(read, serviceId);
+    checkObjectsExist(read, revision);
+    const spec = restoredSpec(read, stored, revision.spec, context.features);
+    return {
+      context,
+      path: "rollback-to",
+      serviceId,
+      serviceVersion,
+      revisionVersion: revision.specVersion,
+      spec,
+      stored,
+    };
+  });
+  await writeService(write, ({ stored, spec }, nowMs) => returnedTo(stored!, spec, revision.number, nowMs));
 }
 
 /** Returns a revision's specification with what does not roll back: the newest credentials, a migration's hold, and forced updates. */
-function restoredSpec(read: StoreReader, service: Service, kept: ServiceSpec): ServiceSpec {
+function restoredSpec(read: StoreReader, service: Service, kept: ServiceSpec, features: TaskHooks): ServiceSpec {
   const spec = withHold([service.previousSpec, service.spec].reduce(withCredentialsOf, kept), heldNode(service.spec));
   const forced = { ...spec, task: spec.task && { ...spec.task, forceUpdate: service.spec?.task?.forceUpdate ?? 0 } };
   // The counter means nothing by itself, so it gets the value that restarts the fewest tasks.
-  return keptTasks(read, service, spec) > keptTasks(read, service, forced) ? spec : forced;
+  return keptTasks(read, service, spec, features) > keptTasks(read, service, forced, features) ? spec : forced;
 }
 
-function keptTasks(read: StoreReader, service: Service, spec: ServiceSpec): number {
+function keptTasks(read: StoreReader, service: Service, spec: ServiceSpec, features: TaskHooks): number {
   const changed = { ...service, spec, specVersion: undefined };
-  const check = new DirtyCheck(changed, replacesForRoutes(read, changed));
+  const check = new DirtyCheck(changed, features.replacesForRoutes(read, changed));
   return read
     .find("task", "service", service.id)
     .filter((task) => task.desiredState <= TaskState.RUNNING && !check.isDirty(task, undefined)).length;

@@ -12,7 +12,6 @@ import type {
   UpdateSecretResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { checkNewSecret } from "../ingress/certificates/secret-use.js";
 import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { Payloads } from "./payloads.js";
 import { checkSecretSpec } from "./validation/payload.js";
@@ -21,7 +20,9 @@ export function secretMethods(context: ControlContext): Methods {
   const secrets = new Payloads(context, {
     kind: "secret",
     check: checkSecretSpec,
-    checkCreated: (read, name) => checkNewSecret(read, name, context.store.clock.now()),
+    checkCreated: (read, name) => {
+      for (const feature of context.features.all) feature.checkNewSecret?.(read, name, context.store.clock.now());
+    },
     make: (id, spec) => Secret.fromPartial({ id, spec }),
   });
   return {

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import {
   type CreateServiceRequest,
   type GetServiceRequest,
@@ -12,58 +11,26 @@ import {
   UpdateServiceRequest_Rollback as Rollback,
   type UpdateServiceRequest,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { NetworkAttachmentConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
-import { withSocketMark } from "../../model/docker-socket.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
-import { asWritten, withRecords } from "../../model/service-images.js";
-import { isSameEndpoint, withStoredForm } from "../../model/task-meaning.js";
+import { asWritten } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
-import { failedPrecondition, invalidArgument, notFound, unimplemented } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
-import { nameKey, type StoreReader } from "../../store/tables.js";
-import { isAllocated } from "../allocator/published-ports.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
-import { checkNoTargetSecret } from "../backups/target-secrets.js";
-import { checkServiceUnderDocker, dockerManagers } from "../docker-support.js";
-import type { ImageWrite, Resolution } from "../images/image-resolver.js";
-import { DEFAULT_RESOLVE, type ResolveOptions } from "../images/resolution-plan.js";
-import { checkProxyPorts } from "../ingress/proxy-ports.js";
-import { checkRoutes, type RouteWrite } from "../ingress/route-checks.js";
-import { forgetClaims, queueClaims } from "../ingress/route-claims.js";
-import { checkReadOnlySocket } from "../manager-support.js";
-import { isJob, nextJobStatus } from "../orchestrator/new-task.js";
-import { holdForSteps } from "../pre-start/pending-runs.js";
-import { checkSteps } from "../pre-start/step-checks.js";
-import { removeSteps } from "../pre-start/step-runner.js";
-import {
-  differInCredentialsOnly,
-  redactService,
-  withCredentialsOf,
-  withStoredCredentials,
-} from "../registry-credentials.js";
-import { checkScheduleSupport } from "../schedules/schedule-checks.js";
-import { holdForSchedule, takeoverFacts, versionAcrossRuns } from "../schedules/takeover.js";
-import { withReferences } from "../task-references.js";
-import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
+import { serviceName } from "../names.js";
+import { isJob } from "../orchestrator/new-task.js";
+import { differInCredentialsOnly, redactService, withCredentialsOf } from "../registry-credentials.js";
+import { writeService } from "./admission.js";
+import { type ControlContext, control, controlWrite, findService, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
+import type { ServiceWrite } from "./hooks.js";
 import { refreshed, rolledBack, updated } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
-import { checkPortConflicts, checkRemoteLogin } from "./validation/endpoint-spec.js";
-import { checkFilesExist } from "./validation/file-references.js";
-import { checkAlgorithm } from "./validation/load-balancing.js";
-import { checkId } from "./validation/name.js";
-import { checkNodeLocalUse } from "./validation/network-use.js";
-import { checkPublishAddresses } from "./validation/publish-addresses.js";
-import { checkServiceSpec, hasSameRuntime } from "./validation/service-spec.js";
-import { checkNamedTemplates } from "./validation/templates.js";
-import { checkWireguardPort } from "./validation/wireguard-port.js";
-import { checkEffect } from "./validation/without-effect.js";
 
-type WriteOptions = ResolveOptions & Pick<RouteWrite, "takesOverRoutes">;
+type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">;
 
 export function serviceMethods(context: ControlContext): Methods {
   return {
@@ -77,10 +44,7 @@ export function serviceMethods(context: ControlContext): Methods {
 }
 
 function getService({ store }: ControlContext, { serviceId, insertDefaults }: GetServiceRequest): GetServiceResponse {
-  checkId("service", serviceId);
-  const service = store.view((read) => read.get("service", serviceId));
-  if (!service) throw notFound(`service ${serviceId} not found`);
-  const shown = redactService(service);
+  const shown = redactService(store.view((read) => findService(read, serviceId)));
   return { service: insertDefaults && shown.spec ? { ...shown, spec: withDefaults(shown.spec) } : shown };
 }
 
@@ -97,139 +61,57 @@ function listServices({ store }: ControlContext, { filters }: ListServicesReques
 export async function createService(
   context: ControlContext,
   request: CreateServiceRequest,
-  options: WriteOptions = DEFAULT_RESOLVE,
+  options: WriteOptions = {},
 ): Promise<ServiceWriteResponse> {
-  const { store, random, cause } = context;
-  if (!request.spec) throw invalidArgument("invalid argument: service spec is missing");
-  const asked = asWritten(request.spec);
-  checkServiceSpec(asked, context.clusterPorts);
-  store.view((read) => checkServiceUnderDocker(read, "", asked));
-  store.view((read) => checkSteps(read, "", asked, context.nodeId));
-  store.view((read) => checkScheduleSupport(read, "", asked, context.nodeId));
-  store.view((read) => checkReadOnlySocket(read, "", asked, context.nodeId));
-  store.view((read) => checkAlgorithm(read, "", asked, context.nodeId));
-  store.view((read) => checkPublishAddresses(read, "", asked, context.nodeId));
-  await context.checkVolumes?.("", asked);
-  const { records, report } = await resolveImages(context, { written: asked, stored: undefined, options });
-  const id = newObjectId(random);
-  await store.update((tx) => {
-    const spec = checkReferences(id, withSocketMark(withRecords(asked, records), undefined), tx);
-    const nowMs = store.clock.now();
-    checkRoutes(tx, { spec, stored: undefined, takesOverRoutes: options.takesOverRoutes }, nowMs, context.nodeId);
-    queueClaims(tx, { id, spec }, undefined);
-    const service = holdForSteps(tx, newService(id, spec, nowMs), undefined, nowMs);
-    tx.create("service", holdForSchedule(tx, service, undefined, takeoverFacts(context)));
-  }, cause);
-  return { service: shownService(store, id), report };
-}
-
-function newService(id: string, spec: ServiceSpec, nowMs: number): Service {
-  const service: Service = {
-    id,
-    meta: undefined,
-    spec,
-    specVersion: { index: 0 },
-    previousSpec: undefined,
-    previousSpecVersion: undefined,
-    endpoint: undefined,
-    updateStatus: undefined,
-    jobStatus: nextJobStatus({ spec }, undefined, nowMs),
-    pendingDelete: false,
-  };
-  return { ...service, endpoint: endpointWithoutChoice(service) };
+  const asked = writtenSpec(request);
+  const serviceId = newObjectId(context.random);
+  return writeService(
+    { ...options, context, path: "create", serviceId, spec: asked, stored: undefined },
+    ({ spec }) => {
+      const service = { ...Service.fromPartial({ id: serviceId, specVersion: { index: 0 } }), spec };
+      return { ...service, endpoint: endpointWithoutChoice(service) };
+    },
+  );
 }
 
 export async function updateService(
   context: ControlContext,
   request: UpdateServiceRequest,
-  options: WriteOptions = DEFAULT_RESOLVE,
+  options: WriteOptions = {},
 ): Promise<ServiceWriteResponse> {
-  const { store, cause } = context;
-  const { serviceId, serviceVersion, rollback } = request;
-  checkId("service", serviceId);
-  const stored = store.view((read) => read.get("service", serviceId));
-  const written = request.spec && asWritten(request.spec);
-  let images: Partial<Resolution> = {};
-  if (rollback === Rollback.NONE) {
-    if (!written) throw invalidArgument("invalid argument: service spec is missing");
-    checkServiceSpec(written, context.clusterPorts, stored?.spec);
-    store.view((read) => checkServiceUnderDocker(read, serviceId, written));
-    store.view((read) => checkSteps(read, serviceId, written, context.nodeId));
-    store.view((read) => checkReadOnlySocket(read, serviceId, written, context.nodeId));
-    store.view((read) => checkAlgorithm(read, serviceId, written, context.nodeId));
-    store.view((read) => checkPublishAddresses(read, serviceId, written, context.nodeId));
-    await context.checkVolumes?.(serviceId, written);
-    // A write with another version fails below.
-    const seen = stored && store.view((read) => versionAcrossRuns(read, stored, serviceVersion));
-    if (stored && stored.meta?.version?.index === seen?.index) {
-      images = await resolveImages(context, { written: withStoredCredentials(written, stored), stored, options });
-    }
-  }
-  await store.update((tx) => {
-    const service = tx.get("service", serviceId);
-    if (!service) throw notFound(`service ${serviceId} not found`);
-    const name = service.spec?.annotations?.name;
-    const isRollback = rollback === Rollback.PREVIOUS;
-    const asked = isRollback
-      ? service.previousSpec
-      : written && withSocketMark(withRecords(written, images.records), service.spec);
-    if (!asked) throw failedPrecondition(`service ${name} does not have a previous spec`);
-    if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
-    if (asked.mode?.$case !== service.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
-    const checked = checkReferences(serviceId, withCredentials(asked, request, service), tx);
-    if (isRollback) checkServiceUnderDocker(tx, serviceId, checked);
-    if (isRollback) checkPublishAddresses(tx, serviceId, checked, context.nodeId);
-    checkScheduleSupport(tx, serviceId, checked, context.nodeId);
-    const spec = !isRollback && dockerManagers(tx).length > 0 ? withStoredForm(checked, service.spec) : checked;
-    const nowMs = store.clock.now();
-    const { takesOverRoutes } = options;
-    if (!isRollback) checkRoutes(tx, { spec, stored: service, takesOverRoutes }, nowMs, context.nodeId);
-    queueClaims(tx, { id: serviceId, spec }, service);
-    const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
-    const isRefresh = !isRollback && hasCredentials && differInCredentialsOnly(spec, service.spec!);
-    const revise = isRollback ? rolledBack : isRefresh ? refreshed : updated;
-    const jobStatus = nextJobStatus({ spec }, service, nowMs);
-    // A look-up may take seconds. What the cluster itself has written meanwhile, such as the status of an update, is no conflict.
-    const isCurrent = images.report?.isLookedUp && service.spec === stored?.spec;
-    const revised = atVersion(
-      { ...revise(service, spec, nowMs), jobStatus },
-      isCurrent ? service.meta?.version : versionAcrossRuns(tx, service, serviceVersion),
-    );
-    const held = isRollback ? revised : holdForSteps(tx, revised, service, nowMs);
-    tx.update("service", holdForSchedule(tx, held, service, takeoverFacts(context)));
-  }, cause);
-  return { service: shownService(store, serviceId), report: images.report };
+  const { serviceId, serviceVersion } = request;
+  const stored = context.store.view((read) => findService(read, serviceId));
+  const name = serviceName(stored);
+  const isRollback = request.rollback === Rollback.PREVIOUS;
+  if (isRollback && !stored.previousSpec) throw failedPrecondition(`service ${name} does not have a previous spec`);
+  // A rollback gets the newest credentials that are known for the registry of its image.
+  const asked = isRollback
+    ? [stored.spec, request.spec].reduce<ServiceSpec>(withCredentialsOf, stored.previousSpec!)
+    : writtenSpec(request);
+  if (asked.annotations?.name !== name) throw unimplemented("renaming services is not supported");
+  if (asked.mode?.$case !== stored.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
+  const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
+  const path = isRollback ? "rollback" : "update";
+  return writeService({ ...options, context, path, serviceId, serviceVersion, spec: asked, stored }, (write, nowMs) => {
+    const isRefresh = hasCredentials && differInCredentialsOnly(write.spec, write.stored!.spec!);
+    return (isRollback ? rolledBack : isRefresh ? refreshed : updated)(write.stored!, write.spec, nowMs);
+  });
 }
 
-/** Finds the records of a specification's tags. @throws StatusError (INVALID_ARGUMENT) for a tag that does not exist */
-async function resolveImages({ images }: ControlContext, write: ImageWrite): Promise<Partial<Resolution>> {
-  const resolution = await images?.()?.resolve(write);
-  if (resolution?.report.refusal) throw invalidArgument(resolution.report.refusal);
-  return resolution ?? {};
-}
-
-/** Adds the newest credentials that are known for the registry of the specification's image. */
-function withCredentials(asked: ServiceSpec, request: UpdateServiceRequest, service: Service): ServiceSpec {
-  if (request.rollback === Rollback.PREVIOUS) return [service.spec, request.spec].reduce(withCredentialsOf, asked);
-  return withStoredCredentials(asked, service);
-}
-
-function shownService(store: Store, id: string): Service | undefined {
-  const service = store.view((read) => read.get("service", id));
-  return service && redactService(service);
+/** Returns the specification of a request without what managers add to it. @throws StatusError (INVALID_ARGUMENT) */
+export function writtenSpec({ spec }: { readonly spec: ServiceSpec | undefined }): ServiceSpec {
+  if (!spec) throw invalidArgument("invalid argument: service spec is missing");
+  return asWritten(spec);
 }
 
 /** Removes a service at once; its tasks are removed afterwards. */
 async function removeService(
-  { store, cause }: ControlContext,
+  { store, features, cause }: ControlContext,
   { serviceId }: RemoveServiceRequest,
 ): Promise<RemoveServiceResponse> {
-  checkId("service", serviceId);
   await store.update((tx) => {
-    const service = tx.get("service", serviceId);
-    if (!service) throw notFound(`service ${serviceId} not found`);
-    removeSteps(tx, service);
-    forgetClaims(tx, serviceId);
+    const service = findService(tx, serviceId);
+    for (const feature of features.all) feature.removeService?.(tx, service);
     tx.remove("service", serviceId);
   }, cause);
   return {};
@@ -240,60 +122,6 @@ function listStatuses(
   { services }: ListServiceStatusesRequest,
 ): ListServiceStatusesResponse {
   return store.view((read) => ({ statuses: services.map((id) => serviceStatus(id, read)) }));
-}
-
-/**
- * Checks what a service needs from the cluster.
- * @returns the specification with the ids of its networks, and with references to the secrets and configs that its process names
- * @throws StatusError
- */
-export function checkReferences(serviceId: string, asked: ServiceSpec, read: StoreReader): ServiceSpec {
-  const spec = withReferences(asked);
-  if (spec.task) checkFilesExist(spec.task, read);
-  checkNoTargetSecret(read, spec);
-  checkNamedTemplates(spec, read);
-  checkPortConflicts(serviceId, spec.endpoint, read);
-  checkWireguardPort(spec.endpoint, read);
-  checkProxyPorts(spec, read.get("service", serviceId)?.spec, read);
-  checkEffect(spec, read.get("service", serviceId), read);
-  checkRemoteLogin(spec, read.get("service", serviceId)?.spec, read);
-  const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);
-  if (needsIngress && !read.all("network").some((network) => network.spec?.ingress)) {
-    throw failedPrecondition("service needs ingress network, but no ingress network is present");
-  }
-  if (!spec.task?.networks.length && spec.networks.length === 0) return spec;
-  const byId = (attachments: readonly NetworkAttachmentConfig[]) => resolveNetworks(attachments, read);
-  const resolved = {
-    ...spec,
-    task: spec.task && { ...spec.task, networks: byId(spec.task.networks) },
-    networks: byId(spec.networks),
-  };
-  const stored = read.get("service", serviceId)?.spec;
-  // Docker stores combinations that are refused here, and such a service must still be scaled.
-  const isKnown = stored && hasSameRuntime(resolved, stored) && isSameEndpoint(resolved.endpoint, stored.endpoint);
-  if (!isKnown || !isDeepStrictEqual(resolved.task?.networks, stored.task?.networks)) checkNodeLocalUse(resolved, read);
-  return resolved;
-}
-
-function resolveNetworks(
-  attachments: readonly NetworkAttachmentConfig[],
-  read: StoreReader,
-): readonly NetworkAttachmentConfig[] {
-  const resolved = attachments.map((attachment) => {
-    const { target } = attachment;
-    const network = read.get("network", target) ?? read.find("network", "name", nameKey(target))[0];
-    if (!network) throw notFound(`network ${target} not found`);
-    if (network.spec?.ingress) {
-      throw invalidArgument(
-        `Service cannot be explicitly attached to the ingress network "${network.spec.annotations?.name}"`,
-      );
-    }
-    return target === network.id ? attachment : { ...attachment, target: network.id };
-  });
-  if (new Set(resolved.map(({ target }) => target)).size < resolved.length) {
-    throw invalidArgument("TaskSpec: duplicate network");
-  }
-  return resolved;
 }
 
 function withDefaults(spec: ServiceSpec): ServiceSpec {

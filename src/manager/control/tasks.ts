@@ -15,13 +15,11 @@ import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { taskRemoval } from "../events/task-events.js";
 import { evict } from "../eviction.js";
-import { replacesForRoutes } from "../ingress/route-claims.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { redactTask } from "../registry-credentials.js";
 import { isOnNode } from "../task-life.js";
-import { isExclusive } from "../volumes/slot-rules.js";
-import { restartElsewhere } from "../volumes/users.js";
 import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
@@ -43,9 +41,9 @@ function getTask({ store }: ControlContext, { taskId }: GetTaskRequest): GetTask
   return { task: redactTask(task) };
 }
 
-function listTasks({ store }: ControlContext, { filters }: ListTasksRequest): ListTasksResponse {
+function listTasks({ store, features }: ControlContext, { filters }: ListTasksRequest): ListTasksResponse {
   return store.view((read) => {
-    const isUpToDate = upToDateCheck(read);
+    const isUpToDate = upToDateCheck(read, features);
     const tasks = candidates(read, filters).filter(
       (task) =>
         fitsFilters(filters, {
@@ -75,14 +73,14 @@ function candidates(read: StoreReader, filters: ListTasksRequest_Filters | undef
 /**
  * Returns a function that says whether a task matches its service's present specification; for a job, whether the task belongs to the present run.
  */
-function upToDateCheck(read: StoreReader): (task: Task) => boolean {
+function upToDateCheck(read: StoreReader, features: TaskHooks): (task: Task) => boolean {
   const checks = new Map<Service, DirtyCheck>();
   return (task) => {
     const service = read.get("service", task.serviceId);
     if (!service) return false;
     const iteration = iterationOf(service);
     if (iteration !== undefined) return (task.jobIteration?.index ?? 0) === iteration;
-    const check = getOrAdd(checks, service, () => new DirtyCheck(service, replacesForRoutes(read, service)));
+    const check = getOrAdd(checks, service, () => new DirtyCheck(service, features.replacesForRoutes(read, service)));
     return !check.isDirty(task, read.get("node", task.nodeId));
   };
 }
@@ -92,7 +90,7 @@ function upToDateCheck(read: StoreReader): (task: Task) => boolean {
  * in the history, because only its record tells when it has ended.
  */
 async function removeTask(
-  { store, random, cause }: ControlContext,
+  { store, random, features, cause }: ControlContext,
   { taskId }: RemoveTaskRequest,
 ): Promise<RemoveTaskResponse> {
   checkId("task", taskId);
@@ -105,8 +103,9 @@ async function removeTask(
       const task = tx.get("task", taskId);
       if (!task) throw notFound(`task ${taskId} not found`);
       const service = isOnNode(task) ? tx.get("service", task.serviceId) : undefined;
-      const isAwaited = service !== undefined && isExclusive(tx, service, task.slot);
-      if (service?.spec?.mode?.$case === "replicated") restartElsewhere(tx, taskId, REMOVED, random, store.clock.now());
+      const isAwaited = service !== undefined && features.isExclusive(tx, service, task.slot);
+      if (service?.spec?.mode?.$case === "replicated")
+        features.replaceTask(tx, taskId, REMOVED, random, store.clock.now());
       else if (isAwaited) evict(tx, task, REMOVED);
       if (!isAwaited) tx.remove("task", taskId);
     },

@@ -1,4 +1,5 @@
 /** The node registry writes the state of nodes to the store as they connect, fall silent, and stay unreachable. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type NodeDescription,
@@ -12,8 +13,8 @@ import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { Transaction } from "../../store/transaction.js";
 import { newNode } from "../new-node.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { hasEnded, stateOf, statusAt } from "../task-life.js";
-import { isExclusive } from "../volumes/slot-rules.js";
 import type { NodeStatusChange } from "./node-liveness.js";
 import type { SessionOrigin } from "./node-sessions.js";
 import { WriteBatches } from "./write-batches.js";
@@ -34,9 +35,11 @@ const BATCH = { gatherMs: 2, enough: 200, most: 100_000 } as const;
 export class NodeRegistry {
   readonly #store: Store;
   readonly #clock: Clock;
+  readonly #features: TaskHooks;
   readonly #registrations: WriteBatches<Registration>;
 
-  constructor(store: Store, clock: Clock) {
+  constructor(store: Store, clock: Clock, features: TaskHooks) {
+    this.#features = features;
     this.#store = store;
     this.#clock = clock;
     this.#registrations = new WriteBatches(store, BATCH, register);
@@ -73,7 +76,8 @@ export class NodeRegistry {
       // Time does not prove that a task has ended, so an exclusive one holds back its replacement until its node is back or removed.
       const task = tx.get("task", id);
       const service = task && tx.get("service", task.serviceId);
-      if (service ? isExclusive(tx, service, task.slot) : task?.annotations?.labels[EXCLUSIVE_LABEL]) return;
+      if (service ? this.#features.isExclusive(tx, service, task.slot) : task?.annotations?.labels[EXCLUSIVE_LABEL])
+        return;
       this.#orphan(tx, id, "its node has been down for too long");
     });
   }

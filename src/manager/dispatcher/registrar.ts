@@ -13,6 +13,7 @@ import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isTermOver } from "../write-error.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
 import { NodeLiveness, type NodeStatusChange, type SessionHolder } from "./node-liveness.js";
@@ -28,6 +29,7 @@ import { RegistrationLimit } from "./registration-limit.js";
 import { StatusCollector, type StatusReport } from "./status-collector.js";
 
 export interface RegistrarOptions {
+  readonly features: TaskHooks;
   readonly store: Store;
   readonly clock: Clock;
   /** The id of this manager's node. */
@@ -68,7 +70,7 @@ export class Registrar {
   constructor(options: RegistrarOptions) {
     const { store, clock, managerNodeId } = options;
     this.#options = options;
-    this.#registry = new NodeRegistry(store, clock);
+    this.#registry = new NodeRegistry(store, clock, options.features);
     this.#statuses = new StatusCollector(store, clock, managerNodeId);
     this.#liveness = new NodeLiveness(() => ({ ...this.#period.settings, takeoverFactor: TAKEOVER_FACTOR }));
     this.#deadlineTimer = new DeadlineTimer(clock, (nowMs, lateMs) => this.#checkDeadlines(nowMs, lateMs));

@@ -7,8 +7,8 @@ import { NodeOrder } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { type DriverChoice, driverChoiceOf } from "../../model/load-balancing.js";
 import type { StoreReader } from "../../store/tables.js";
 import { trustedRoots } from "../ca/cluster-root.js";
+import { type MemberAddress, managerPeers, samePeers } from "../manager-list.js";
 import type { SharedUpdates } from "./assignment-writer.js";
-import { type MemberAddress, managerPeers, samePeers } from "./manager-list.js";
 
 export class SessionUpdates {
   /** This manager itself, which is the whole list until a manager has written its address. */

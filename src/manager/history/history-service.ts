@@ -1,6 +1,6 @@
 /** Serves tswarm.v1.History. */
+
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   HistoryEventsRequest,
   HistoryEventsResponse,
@@ -12,18 +12,14 @@ import type {
 import { asWritten } from "../../model/service-images.js";
 import { type ResponseStream, serverStream } from "../../rpc/server-call.js";
 import { notFound, unavailable } from "../../rpc/status-error.js";
-import type { StoreReader } from "../../store/tables.js";
-import { type ControlContext, control, controlWrite } from "../control/context.js";
+import { type ControlContext, control, findService } from "../control/context.js";
 import { rollBackToSpec } from "../control/roll-back-to.js";
-import { checkId } from "../control/validation/name.js";
 import { streamEvents } from "./event-stream.js";
 import { revisionsOf } from "./revision-records.js";
 
 export class HistoryHandlers {
   /** The methods that every manager answers from its own store. */
   readonly reads: UntypedServiceImplementation;
-  /** All methods, as the leader answers them. */
-  readonly all: UntypedServiceImplementation;
   readonly #streams = new Set<ResponseStream<HistoryEventsResponse>>();
 
   constructor(context: ControlContext) {
@@ -36,7 +32,6 @@ export class HistoryHandlers {
       events: serverStream(events, context.log),
       listRevisions: control(context, (request: ListRevisionsRequest) => listRevisions(context, request)),
     };
-    this.all = { ...this.reads, rollBack: controlWrite(context, rollBack) };
   }
 
   /** Ends all streams. */
@@ -51,7 +46,7 @@ function listRevisions({ store }: ControlContext, { serviceId }: ListRevisionsRe
   return { revisions: kept.map(({ revision }) => ({ ...revision, spec: revision.spec && asWritten(revision.spec) })) };
 }
 
-async function rollBack(context: ControlContext, request: RollBackRequest): Promise<RollBackResponse> {
+export async function rollBack(context: ControlContext, request: RollBackRequest): Promise<RollBackResponse> {
   const { revision, specVersion } = context.store.view((read) => {
     const service = findService(read, request.serviceId);
     const kept = revisionsOf(read, service);
@@ -64,12 +59,6 @@ async function rollBack(context: ControlContext, request: RollBackRequest): Prom
   });
   await rollBackToSpec(context, request, { number: revision.number, spec: revision.spec!, specVersion });
   return {};
-}
-
-function findService(read: StoreReader, id: string): Service {
-  const service = read.get("service", checkId("service", id));
-  if (!service) throw notFound(`service ${id} not found`);
-  return service;
 }
 
 /** Returns "1, 4 to 9". @param numbers in ascending order */

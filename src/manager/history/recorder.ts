@@ -8,10 +8,6 @@ import { stackOf } from "../../log/stack-trace.js";
 import type { Cause, NewEvent, Recorder } from "../../store/cause.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Transaction } from "../../store/transaction.js";
-import { runEvent, targetEvent } from "../backups/backup-events.js";
-import { RUNS, TARGETS } from "../backups/records.js";
-import { restoreEvents } from "../backups/restore-events.js";
-import { RESTORES } from "../backups/restore-records.js";
 import { clusterCreation, clusterUpdate } from "../events/cluster-events.js";
 import { nodeCreation, nodeRemoval, nodeUpdate } from "../events/node-events.js";
 import { objectEvent } from "../events/object-events.js";
@@ -24,21 +20,17 @@ import {
 } from "../events/service-events.js";
 import { type TaskChange, taskEvents } from "../events/task-events.js";
 import { clipped } from "../events/wording.js";
-import { ingressEvent } from "../ingress/ingress-events.js";
-import { SETTINGS } from "../ingress/settings.js";
+import type { Features } from "../feature.js";
 import { addExtension } from "../resource-records.js";
-import { scheduleEvents } from "../schedules/schedule-events.js";
-import { MOVES, PINS } from "../volumes/records.js";
-import { moveEvents, pinEvent } from "../volumes/volume-events.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
 import { recordRevision, removeRevisions } from "./revision-records.js";
 
 const MAX_MESSAGE_LENGTH = 1000;
 
-export function historyRecorder(log: Log): Recorder {
+export function historyRecorder(log: Log, features: Features): Recorder {
   return (tx, version, cause) => {
     try {
-      record(tx, version, cause);
+      record(tx, version, cause, features);
     } catch (error) {
       // A defect here must not make the cluster unable to change.
       log(`history: a change could not be recorded: ${stackOf(error)}`, "warning");
@@ -46,12 +38,12 @@ export function historyRecorder(log: Log): Recorder {
   };
 }
 
-function record(tx: Transaction, version: number, { author, events: given = [] }: Cause): void {
+function record(tx: Transaction, version: number, { author, events: given = [] }: Cause, features: Features): void {
   const changes = tx.changes();
   const tasks: TaskChange[] = [];
   const own = [...given];
   for (const change of changes) {
-    if (change.kind !== "task") own.push(...eventsOf(change, changes, tx, author));
+    if (change.kind !== "task") own.push(...eventsOf(change, changes, tx, author, features));
     else if (change.action !== "remove") tasks.push(change);
   }
   const lanes = new Map<Lane, HistoryEvent[]>();
@@ -75,6 +67,7 @@ function eventsOf(
   all: readonly StoreEvent[],
   tx: Transaction,
   author: Author | undefined,
+  features: Features,
 ): readonly NewEvent[] {
   switch (change.kind) {
     case "service":
@@ -90,35 +83,8 @@ function eventsOf(
     case "secret":
     case "config":
       return listed(objectEvent(change));
-    case "resource": {
-      const { action, object, previous } = change;
-      const ofSchedules = scheduleEvents(change, tx);
-      if (ofSchedules) return ofSchedules;
-      if (object.kind === MOVES.kind && action !== "remove") {
-        return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
-      }
-      if (object.kind === RESTORES.kind && action !== "remove") {
-        return restoreEvents(previous && RESTORES.of(previous), RESTORES.of(object));
-      }
-      if (object.kind === SETTINGS.kind) {
-        return listed(ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)));
-      }
-      if (object.kind === TARGETS.kind) {
-        return [
-          action === "remove"
-            ? targetEvent(TARGETS.of(object), undefined)
-            : targetEvent(previous && TARGETS.of(previous), TARGETS.of(object)),
-        ];
-      }
-      if (object.kind === RUNS.kind && action !== "remove") {
-        const run = RUNS.of(object);
-        return listed(runEvent(previous && RUNS.of(previous), run, PINS.get(tx, run.volume)?.serviceIds[0] ?? ""));
-      }
-      // The events of an operation tell what it does to pins.
-      if (object.kind !== PINS.kind || all.some(isOperation)) return [];
-      const pin = action === "remove" ? undefined : PINS.of(object);
-      return listed(pinEvent(previous && PINS.of(previous), pin, author !== undefined));
-    }
+    case "resource":
+      return features.all.flatMap((feature) => feature.events?.({ ...change, all, author }, tx) ?? []);
     default:
       return [];
   }
@@ -149,10 +115,6 @@ function completed(event: NewEvent, author: Author | undefined, sequence: number
   for (const key in event.attributes) attributes[key] = clipped(event.attributes[key]!);
   const message = clipped(event.message, MAX_MESSAGE_LENGTH);
   return { sequence, time, type, id, action, attributes, message, author, changes, serviceId, nodeId, warning, count };
-}
-
-function isOperation(change: StoreEvent): boolean {
-  return change.kind === "resource" && [MOVES.kind, RUNS.kind, RESTORES.kind].includes(change.object.kind);
 }
 
 function listed(event: NewEvent | undefined): readonly NewEvent[] {

@@ -32,23 +32,23 @@ export interface LeaderIngressOptions {
 }
 
 export class LeaderIngress {
-  readonly feed: ProxyFeed;
+  readonly proxies: ProxyFeed;
   readonly #options: LeaderIngressOptions;
   readonly #certificates: LeaderCertificates;
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
-    this.feed = new ProxyFeed(options.store);
-    this.#certificates = new LeaderCertificates({ ...options, proxies: this.feed });
+    this.proxies = new ProxyFeed(options.store);
+    this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
   start(): void {
     this.#certificates.start();
-    this.feed.start(this.#certificates);
+    this.proxies.start(this.#certificates);
   }
 
   async stop(): Promise<void> {
-    this.feed.stop();
+    this.proxies.stop();
     await this.#certificates.stop();
   }
 
@@ -80,14 +80,14 @@ export class LeaderIngress {
   /** Returns the answer of GetIngress. */
   status(): IngressStatus {
     const { store } = this.#options;
-    const { routes, unmet } = this.feed.table();
+    const { routes, unmet } = this.proxies.table();
     return {
       settings: store.view(ingressSettings),
-      routes: store.view((read) => routeStatuses(read, routes, (id) => this.feed.requests(id))),
+      routes: store.view((read) => routeStatuses(read, routes, (id) => this.proxies.requests(id))),
       unmet: store.view((read) => unmet.map((one) => ({ ...one, serviceName: nameOf(read, one.serviceId) }))),
       certificates: this.#certificates.statuses(),
       privateRoot: this.#certificates.privateRoot(),
-      ...this.feed.statuses(),
+      ...this.proxies.statuses(),
     };
   }
 }

@@ -1,8 +1,11 @@
 /** Decides which nodes run the proxy. The module is pure. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { ingressSettings, SETTINGS } from "./settings.js";
 
 const PARSED = new WeakMap<IngressSettings, readonly Constraint[]>();
 
@@ -17,3 +20,8 @@ export function isProxyNode(settings: IngressSettings, node: Node | undefined): 
     node,
   );
 }
+
+export const PROXY_NODES: TaskHooks["proxies"] = {
+  kind: SETTINGS.kind,
+  runOn: (read, node) => isProxyNode(ingressSettings(read), node),
+};

@@ -2,8 +2,8 @@
  * Keeps the proxy and published ports from both taking port 80 or 443. Where they do all the same, the published port gets the connections, because
  * the kernel forwards them before any socket sees them. The module is pure.
  */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   type PortConfig,
   PortConfig_Protocol as Protocol,
@@ -11,14 +11,13 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../store/tables.js";
+import type { ServiceWrite } from "../control/hooks.js";
 import { demandOf } from "../scheduler/demand.js";
+import { PROXY_PORTS } from "../scheduler/filters.js";
 import { isNodeLost, isOnNode, isWanted } from "../task-life.js";
 import { ingressSettings } from "./settings.js";
 
-const PORTS: readonly number[] = [80, 443];
 const keyOf = (publishedPort: number) => portKey({ publishedPort, protocol: Protocol.TCP });
-/** The proxy's ports as the scheduler names them. */
-export const PROXY_PORT_KEYS: readonly string[] = PORTS.map(keyOf);
 
 export interface PortClash {
   readonly serviceName: string;
@@ -31,11 +30,11 @@ export interface PortClash {
 export function portClashes(read: StoreReader): readonly PortClash[] {
   // The tasks of a lost node are replaced, and their state there is not known.
   const holdsPorts = (task: Task) => isOnNode(task) && (isWanted(task) || !isNodeLost(read.get("node", task.nodeId)));
-  const publishers = PORTS.flatMap((port) => read.find("service", "publishedPort", keyOf(port)));
+  const publishers = PROXY_PORTS.flatMap((port) => read.find("service", "publishedPort", keyOf(port)));
   return [...new Set(publishers)].flatMap((service) => {
     const serviceName = service.spec?.annotations?.name ?? service.id;
     const tasks = read.find("task", "service", service.id).filter(holdsPorts);
-    return PORTS.flatMap((port): readonly PortClash[] => {
+    return PROXY_PORTS.flatMap((port): readonly PortClash[] => {
       if (isInMesh(port, portsOf(service))) return [{ serviceName, port }];
       const holders = tasks.filter((task) => demandOf(task).hostPorts.includes(keyOf(port)));
       return holders.map(({ nodeId }) => ({ serviceName, port, nodeId }));
@@ -49,11 +48,12 @@ export function clashText({ serviceName, port, nodeId }: PortClash): string {
 
 /**
  * Refuses to newly publish one of the proxy's ports in the routing mesh while the ingress is enabled.
- * @param known the service's present specification, whose ports are not checked again
  * @throws StatusError (FAILED_PRECONDITION)
  */
-export function checkProxyPorts({ endpoint }: ServiceSpec, known: ServiceSpec | undefined, read: StoreReader): void {
-  const taken = PORTS.find((port) => isInMesh(port, endpoint?.ports) && !isInMesh(port, known?.endpoint?.ports));
+export function checkProxyPorts({ spec: { endpoint }, stored }: ServiceWrite, read: StoreReader): void {
+  const taken = PROXY_PORTS.find(
+    (port) => isInMesh(port, endpoint?.ports) && !isInMesh(port, stored?.spec?.endpoint?.ports),
+  );
   if (taken === undefined || !ingressSettings(read).isEnabled) return;
   throw failedPrecondition(
     `port ${taken} is used by the ingress proxy: route the service with the labels tswarm.http.host and tswarm.http.port, publish another port, or run "tsctl ingress disable"`,

@@ -2,50 +2,44 @@
  * Checks the routes of a service against the cluster, in the transaction that writes it. Only what differs from the stored service can be refused.
  * The form of the labels is checked before, with the rest of the specification.
  */
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
+import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   formatCertificateSource,
   HTTP_CERTIFICATE_LABEL,
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
+  HttpLabelError,
   type HttpRouting,
   hasSameHttpLabels,
+  parseHttpRouting,
   serviceRouting,
 } from "../../model/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
-import { serviceNetworks } from "../../model/service-spec.js";
+import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { checkManagers } from "../manager-support.js";
+import type { DryRun, ServiceWrite } from "../control/hooks.js";
+import { serviceName } from "../names.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
-import { type RoutedService, routedServices, routeNames } from "./route-claims.js";
+import { routesUsing } from "./certificates/secret-use.js";
+import { queueClaims, type RoutedService, routedServices, routeNames } from "./route-claims.js";
 import { resolvedSource } from "./route-secrets.js";
 import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable } from "./route-table.js";
 import { ingressSettings } from "./settings.js";
 
-export interface RouteWrite {
-  /** The specification to store, with its networks by id. */
-  readonly spec: ServiceSpec;
-  /** The service as it is stored; undefined for a new one. */
-  readonly stored: Service | undefined;
-  /** The id of the service in the reader, if a new one is there already. */
-  readonly serviceId?: string;
-  /** Whether the services of its own stack may still have its routes, because their deployment is under way. */
-  readonly takesOverRoutes?: boolean | undefined;
-}
-
-/** @param selfId this manager's node @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION) */
-export function checkRoutes(read: StoreReader, write: RouteWrite, nowMs: number, selfId = ""): void {
-  const { spec, stored, serviceId = stored?.id } = write;
+/** @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION) */
+export function checkRoutes(write: ServiceWrite, read: StoreReader): void {
+  const { spec, stored, serviceId, context } = write;
   const routing = serviceRouting(spec);
   if (!routing) return;
   const before = serviceRouting(stored?.spec);
   checkNetworks(read, spec, before && stored?.spec);
   if (hasSameHttpLabels(spec.annotations?.labels, stored?.spec?.annotations?.labels)) return;
-  if (!before) checkManagers(read, selfId, "http-routes", `the label ${HTTP_HOST_LABEL}`);
   const others = routedServices(read).filter(({ service }) => service.id !== serviceId);
+  // The services of its own stack may still have its routes while their deployment is under way.
   const stack = write.takesOverRoutes ? stackOf(spec) : undefined;
   const rivals = others.filter(({ service }) => stack === undefined || stackOf(service.spec) !== stack);
   checkClaims(routing, before, rivals);
@@ -54,11 +48,11 @@ export function checkRoutes(read: StoreReader, write: RouteWrite, nowMs: number,
   checkLimits(routing, before, others);
   const isSameSource =
     before && formatCertificateSource(before.certificate) === formatCertificateSource(routing.certificate);
-  if (newHosts.length > 0 || !isSameSource) checkSecret(read, spec, nowMs);
+  if (newHosts.length > 0 || !isSameSource) checkSecret(read, spec, context.store.clock.now());
 }
 
 /** Checks the secret that a service's certificate comes from, if any. @throws StatusError (INVALID_ARGUMENT) */
-export function checkSecret(read: StoreReader, spec: ServiceSpec | undefined, nowMs: number): void {
+function checkSecret(read: StoreReader, spec: ServiceSpec | undefined, nowMs: number): void {
   const routing = serviceRouting(spec);
   const source = routing && resolvedSource(read, spec, routing.certificate);
   const problem = source?.kind === "secret" && checkOwnCertificate(read, source.name, routing!.hosts, nowMs);
@@ -70,7 +64,7 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
   const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
   if (routed.size === 0) return [];
   const unmet = routeTable(read).unmet.filter(({ serviceId }) => routed.has(serviceId));
-  const lines = unmet.map(({ serviceId, text }) => `service ${nameOf(read.get("service", serviceId)!)}: ${text}`);
+  const lines = unmet.map(({ serviceId, text }) => `service ${serviceName(read.get("service", serviceId)!)}: ${text}`);
   const more = lines.length > MAX_WARNINGS ? [`and ${lines.length - MAX_WARNINGS} more warnings about routes`] : [];
   return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...lines.slice(0, MAX_WARNINGS), ...more];
 }
@@ -104,7 +98,7 @@ function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, riva
     const route = routeNames(other).find(isNew);
     if (route === undefined) continue;
     throw invalidArgument(
-      `route ${route} is already in use by service ${nameOf(service)}: remove it there, or set ${HTTP_WEIGHT_LABEL} on both services to share it`,
+      `route ${route} is already in use by service ${serviceName(service)}: remove it there, or set ${HTTP_WEIGHT_LABEL} on both services to share it`,
     );
   }
 }
@@ -127,7 +121,7 @@ function checkSources(
     const present = rivals.filter(({ routing }) => routing.hosts.includes(host)).map(({ service }) => service);
     if (present.length === 0 || present.some((service) => sourceOf(service.spec) === wanted)) continue;
     throw invalidArgument(
-      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${nameOf(present[0]!)}, not ${wanted}: give both services the same ${HTTP_CERTIFICATE_LABEL}`,
+      `host ${host} has the certificate ${sourceOf(present[0]!.spec)} in service ${serviceName(present[0]!)}, not ${wanted}: give both services the same ${HTTP_CERTIFICATE_LABEL}`,
     );
   }
 }
@@ -155,6 +149,38 @@ function stackOf(spec: ServiceSpec | undefined): string | undefined {
   return spec?.annotations?.labels[STACK_LABEL];
 }
 
-function nameOf({ spec }: Service): string {
-  return spec?.annotations?.name ?? "";
+/** Validates the labels of HTTP routes together, when one of them changes. @throws StatusError (INVALID_ARGUMENT) */
+export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const labels = spec.annotations?.labels ?? {};
+  if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
+  try {
+    if (!parseHttpRouting(labels) || !isJob(spec)) return;
+  } catch (error) {
+    throw error instanceof HttpLabelError ? invalidArgument(error.message) : error;
+  }
+  throw invalidArgument(`label ${HTTP_HOST_LABEL}: a job cannot have HTTP routes: use the mode replicated or global`);
+}
+
+/** Checks the certificates that a deployment renews, and lists what would keep its routes from working. */
+export function reviewRoutes({ read, writes, secrets, isRollback, nowMs, attempt }: DryRun): readonly string[] {
+  for (const { serviceId: id, spec, stored } of writes) queueClaims(read, { id, spec }, stored);
+  // A new version of a stack's secret changes no label.
+  const renewed = isRollback ? [] : secrets.flatMap(({ spec }) => routesUsing(read, spec?.annotations?.name ?? ""));
+  for (const service of read.all("service").filter((one) => renewed.includes(serviceName(one)))) {
+    attempt(service, () => checkSecret(read, service.spec, nowMs));
+  }
+  return routeWarnings(
+    read,
+    writes.map(({ serviceId }) => serviceId),
+  );
+}
+
+/** Refuses to remove the ingress network while routes or proxies need it. @throws StatusError (FAILED_PRECONDITION) */
+export function checkNetworkRemoval(read: StoreReader, network: Network): void {
+  if (!network.spec?.ingress) return;
+  const refusal = `ingress network ${network.spec.annotations?.name} cannot be removed`;
+  const routed = read.all("service").find(({ spec }) => serviceRouting(spec));
+  if (routed) throw failedPrecondition(`${refusal}: service ${serviceName(routed)} has HTTP routes over it`);
+  if (ingressSettings(read).isEnabled)
+    throw failedPrecondition(`${refusal}: the ingress proxy needs it; run "tsctl ingress disable" first`);
 }

@@ -3,6 +3,7 @@
 import type { UntypedHandleCall, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ProxyReport } from "../../api/generated/tswarm/v1/ingress.js";
 import {
   AgentLinkService,
   type AgentMessage,
@@ -25,7 +26,6 @@ import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { ProxyFeed } from "../ingress/proxy-feed.js";
 import { Coalescer } from "./coalescer.js";
 import { DockerNodeList } from "./docker-nodes.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
@@ -34,14 +34,22 @@ import type { PathWatch } from "./path-watch.js";
 import { ManagerRelayMachine } from "./relay-machine.js";
 import { serviceRows } from "./service-rows.js";
 
+/** What feeds the nodes' proxies over their links. */
+export interface ProxyLinks {
+  linked(nodeId: string, stream: ResponseStream<ManagerMessage>): void;
+  /** Called when the link's stream takes more. */
+  drained(nodeId: string): void;
+  reported(nodeId: string, report: ProxyReport): void;
+  unlinked(nodeId: string): void;
+}
+
 export interface LinkServiceOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly identity: CallerIdentity;
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget">;
-  /** Feeds the ingress proxies. */
-  readonly proxies?: Pick<ProxyFeed, "linked" | "drained" | "reported" | "unlinked">;
+  readonly proxies?: ProxyLinks | undefined;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
   readonly log: Log;

@@ -24,10 +24,11 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Proposal } from "../../store/proposer.js";
 import { ReplicatedStore } from "../../store/replicated-store.js";
 import type { ClusterDefaults } from "../bootstrap.js";
-import type { NewCluster } from "../ca/new-cluster.js";
+import type { Features } from "../feature.js";
 import type { ManagerOptions } from "../manager-options.js";
 import { askToJoin } from "../membership/joining.js";
 import { nodeNameOf } from "../names.js";
+import type { NewCluster } from "../new-cluster.js";
 import type { ServiceHost } from "../serving/services.js";
 import { logFolder, openLogKeys, sealedKeys } from "./log-keys.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
@@ -43,6 +44,7 @@ export interface MemberStarterOptions
   /** The monotonic clock, for sessions and timeouts. */
   readonly steadyClock: Clock;
   readonly random: RandomBytes;
+  readonly features: Features;
   readonly identity: CallerIdentity;
   /** The identity that this manager presents to other members, and that says which ones it trusts. */
   readonly tls: TlsIdentity;

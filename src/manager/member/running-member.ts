@@ -19,21 +19,18 @@ import type { Store } from "../../store/store.js";
 import { type SealedKeys, UnlockKeyWatcher } from "../autolock/unlock-key-watcher.js";
 import type { ClusterDefaults } from "../bootstrap.js";
 import { ExternalAuthority } from "../ca/external/external-authority.js";
-import type { NewCluster } from "../ca/new-cluster.js";
 import type { ControlContext } from "../control/context.js";
 import { controlService } from "../control/control-service.js";
 import { type ClusterPort, clusterPorts } from "../control/validation/endpoint-spec.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
 import { LeaderConnector } from "../dispatcher/leader-connector.js";
-import { type CauseOf, causes } from "../events/authors.js";
-import { EventLog } from "../history/event-log.js";
-import { HistoryHandlers } from "../history/history-service.js";
-import { historyRecorder } from "../history/recorder.js";
-import { serviceImageMethods } from "../images/service-image-methods.js";
+import { causes } from "../events/authors.js";
+import type { FeatureContext, Features, MemberPart } from "../feature.js";
 import { LeaderRoute } from "../leadership/leader-route.js";
 import { LeaderTerm } from "../leadership/leader-term.js";
 import { Terms } from "../leadership/terms.js";
 import { withComputedStatuses } from "../membership/computed-statuses.js";
+import type { NewCluster } from "../new-cluster.js";
 import { StandIns } from "../serving/docker-leader/stand-ins.js";
 import { dispatcherServices, ServedMember } from "../serving/served-member.js";
 import { StoreWatch } from "../watch/watch-service.js";
@@ -55,6 +52,7 @@ export interface RunningMemberOptions {
   readonly address: () => string;
   readonly remotePort: number;
   readonly defaults: ClusterDefaults;
+  readonly features: Features;
   /** The initial settings of the cluster, where this manager has decided them already. */
   readonly newCluster?: NewCluster | undefined;
   /** Returns the certificate that this manager presents to authorities outside of the cluster. */
@@ -86,9 +84,7 @@ export class RunningMember {
   readonly #keys: UnlockKeyWatcher;
   readonly #settings: RaftSettingsWatcher;
   readonly #watch: StoreWatch;
-  readonly #causeOf: CauseOf;
-  readonly #history: HistoryHandlers;
-  readonly #eventLog: EventLog;
+  readonly #parts: readonly (MemberPart | undefined)[];
   readonly #external: ExternalAuthority;
   readonly #endLeadership: () => void;
   readonly #endMembers: () => void;
@@ -96,18 +92,18 @@ export class RunningMember {
   #onChange: () => void = () => {};
 
   constructor(options: RunningMemberOptions) {
-    const { store, raft, keys, channelTo, clock, random, identity, nodeId, address, log } = options;
+    const { store, raft, keys, channelTo, clock, random, identity, nodeId, address, features, log } = options;
     this.#options = options;
     this.store = store;
     this.raft = raft;
-    store.record(historyRecorder(log));
-    this.#eventLog = new EventLog(store, raft.status().machine.lastIndex, log);
-    const causeOf = causes(store, nodeId);
-    this.#causeOf = causeOf;
     const external = new ExternalAuthority({ clock: options.clock, own: options.ownCertificate ?? (() => undefined) });
     this.#external = external;
+    const control = this.#controlContext();
+    const context: FeatureContext = { ...options, control, causeOf: control.causeOf };
+    const parts = features.all.map((feature) => feature.member?.(context));
+    this.#parts = parts;
     this.#terms = new Terms(
-      () => new LeaderTerm({ ...options, raft, external, causeOf, clusterPorts: () => this.#clusterPorts() }),
+      () => new LeaderTerm({ ...options, ...context, external }),
       options.clock,
       (error) => log(`this manager is the leader, but its components failed to start: ${stackOf(error)}`, "warning"),
       () => this.#changed(),
@@ -126,9 +122,7 @@ export class RunningMember {
       log,
     });
     const dispatcher = this.#dispatcher;
-    const context = this.#controlContext();
     const leader = () => route.target();
-    this.#history = new HistoryHandlers(context);
     this.served = new ServedMember({
       store,
       raft,
@@ -136,12 +130,14 @@ export class RunningMember {
       route,
       dispatcher,
       dispatcherServices: dispatcherServices(dispatcher, log),
-      control: withComputedStatuses(controlService(context), { store, raft, leader }),
-      serviceImages: serviceImageMethods(context),
-      standIns: new StandIns({ context, identity, nodeId, leader }),
-      history: this.#history,
+      control: withComputedStatuses(controlService(control), { store, raft, leader }),
+      standIns: new StandIns(context, leader),
+      ownHandlers: new Map(
+        features.all.flatMap(({ rpcs = [] }, at) => rpcs.map((rpc) => [rpc, rpc.onEveryManager?.(parts[at]!)])),
+      ),
+      features,
     });
-    this.#watch = new StoreWatch(store, log);
+    this.#watch = new StoreWatch(store, log, features);
     this.watch = this.#watch.service().implementation;
     this.clientWatch = this.#watch.service(true).implementation;
     this.#keys = new UnlockKeyWatcher(store, keys, () => raft.readBarrier(), log);
@@ -183,18 +179,17 @@ export class RunningMember {
     this.#dispatcher.stop();
     this.#settings.stop();
     this.#watch.stop();
-    this.#history.stop();
     await this.#keys.stop();
     await this.raft.stop();
     this.#endLeadership();
     await this.#terms.stop(unavailable("the manager is stopping"));
     this.served.stop();
-    this.#eventLog.stop();
+    for (const part of this.#parts) part?.stop();
     this.#external.stop();
   }
 
   #controlContext(): ControlContext {
-    const { store, raft, clock, random, log } = this.#options;
+    const { store, raft, clock, random, nodeId, features, log } = this.#options;
     const ports = (): readonly ClusterPort[] => this.#clusterPorts();
     const memberOf = (nodeId: string) => raft.members().find((member) => member.nodeId === nodeId);
     return {
@@ -210,11 +205,11 @@ export class RunningMember {
         readBarrier: () => raft.readBarrier(),
         leaderlessMs: () => raft.leaderlessMs,
       },
-      nodeId: this.#options.nodeId,
-      causeOf: this.#causeOf,
+      nodeId,
+      causeOf: causes(store, nodeId),
       authorities: this.#external,
-      images: () => this.term?.images,
-      checkVolumes: (serviceId, spec) => this.term?.volumeChecks.refuse(serviceId, spec),
+      features,
+      leaderPart: (feature) => this.term?.partOf(feature),
       get clusterPorts() {
         return ports();
       },

@@ -17,7 +17,8 @@ import { failedPrecondition, invalidArgument, notFound, permissionDenied } from 
 import type { CallerIdentity } from "../../security/identity.js";
 import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
-import { checkDockerManager } from "../docker-support.js";
+import type { UsedFeatures } from "../feature-use.js";
+import { checkDockerManager } from "../feature-use.js";
 import { nodeNameOf } from "../names.js";
 import { writing } from "../write-error.js";
 import { dockerMembers } from "./docker-members.js";
@@ -26,6 +27,7 @@ import { checkRemovable } from "./removable.js";
 
 export interface MembershipServiceOptions {
   readonly store: Store;
+  readonly features: UsedFeatures;
   readonly raft: Raft<unknown>;
   readonly identity: CallerIdentity;
   readonly log: Log;
@@ -94,7 +96,7 @@ export class MembershipService {
         throw permissionDenied(`node ${nodeId} has the worker role: promote it first`);
       }
       if (!isNewDocker) return;
-      checkDockerManager(tx, node);
+      checkDockerManager(tx, node, this.#options.features);
       clearStatuses(tx);
     });
   }

@@ -3,17 +3,11 @@
  * so that an election leaves no gap, which would reset the timers of alerts.
  */
 
-import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { Exposition } from "../../model/metrics/exposition.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { Store } from "../../store/store.js";
-import { addBackups } from "../backups/backup-series.js";
-import { backupOverview } from "../backups/overview.js";
 import { subnetSources } from "../bootstrap.js";
-import { addIngress } from "../ingress/ingress-series.js";
-import { addJobs } from "../schedules/job-series.js";
-import { scheduleStatuses } from "../schedules/schedule-status.js";
 import { addAddresses } from "./address-series.js";
 import { addNodes, addServices } from "./cluster-series.js";
 import { addProcess, addRaft } from "./own-series.js";
@@ -22,8 +16,7 @@ import { TaskCounts } from "./task-counts.js";
 export interface MeasuredMember {
   readonly store: Store;
   readonly raft: Pick<Raft<unknown>, "leadership" | "onLeadership" | "status">;
-  /** Undefined unless this manager leads. */
-  readonly ingress?: IngressStatus | undefined;
+  addFeatureMetrics?(page: Exposition): void;
 }
 
 /** How far the leader's clock, which dates the changes, may be behind this manager's. */
@@ -42,7 +35,7 @@ export class ManagerMetrics {
   }
 
   #addMember(page: Exposition, member: MeasuredMember): void {
-    const { store, raft, ingress } = member;
+    const { store, raft } = member;
     const counters = this.#counters.get(store) ?? new Counters(member);
     this.#counters.set(store, counters);
     const status = raft.status();
@@ -54,9 +47,7 @@ export class ManagerMetrics {
       addServices(page, read, counters.tasks);
       addNodes(page, read);
       addAddresses(page, read, subnetSources(store));
-      addJobs(page, scheduleStatuses(read, Date.now()));
-      addBackups(page, backupOverview(read, store.clock.now()));
-      if (ingress) addIngress(page, ingress, read, Date.now());
+      member.addFeatureMetrics?.(page);
     });
   }
 }

@@ -5,19 +5,19 @@ import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmki
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
-import { queueClaims } from "../ingress/route-claims.js";
-import { taskSource } from "../pre-start/task-source.js";
 import { withCredentialsOf } from "../registry-credentials.js";
-import { hasRuns } from "../schedules/records.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, inVersionOf, newTask } from "./new-task.js";
+import type { TaskHooks } from "./task-hooks.js";
 
 export class ActionApplier {
   readonly #clock: Clock;
   readonly #random: RandomBytes;
+  readonly #features: TaskHooks;
 
-  constructor(clock: Clock, random: RandomBytes) {
+  constructor(clock: Clock, random: RandomBytes, features: TaskHooks) {
+    this.#features = features;
     this.#clock = clock;
     this.#random = random;
   }
@@ -30,9 +30,9 @@ export class ActionApplier {
     switch (action.kind) {
       case "create": {
         const stored = tx.get("service", serviceId);
-        const service = stored && taskSource(tx, stored, action);
-        // The service may have got a schedule since the step was decided.
-        if (!service || hasRuns(tx, serviceId)) return;
+        const service = stored && this.#features.taskSource(tx, stored, action);
+        // The service may have passed to a feature since the step was decided.
+        if (!service || this.#features.ownsTasks(tx, serviceId)) return;
         tx.create(
           "task",
           newTask(
@@ -63,7 +63,7 @@ export class ActionApplier {
           tx.update("service", { ...tx.get("service", serviceId)!, updateStatus: action.status });
         return;
       case "roll-back":
-        if (isUnchanged(tx, action.of)) rollBack(tx, serviceId, action.status);
+        if (isUnchanged(tx, action.of)) rollBack(tx, serviceId, action.status, this.#features);
     }
   }
 }
@@ -115,10 +115,10 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
   return service !== undefined && service.spec === seen.spec && service.updateStatus === seen.updateStatus;
 }
 
-function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus): void {
+function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  queueClaims(tx, { id: serviceId, spec: service.previousSpec }, service);
+  features.beforeRollback(tx, service);
   tx.update("service", {
     ...service,
     spec: withCredentialsOf(service.previousSpec, service.spec),

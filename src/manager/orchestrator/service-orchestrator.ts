@@ -1,4 +1,5 @@
 /** Runs the reconcilers of the services that have changed, and writes what they decide to the store. */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { TimerQueue } from "../../async/timer-queue.js";
@@ -9,17 +10,18 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
-import { hasRuns } from "../schedules/records.js";
 import type { Step } from "./action.js";
 import { ActionApplier } from "./action-applier.js";
 import { isOrphaned } from "./reaper.js";
 import { ServiceReconciler, type ServiceTimer } from "./service-reconciler.js";
 import { historyLimitOf, serviceStoreView } from "./service-store-view.js";
+import type { TaskHooks } from "./task-hooks.js";
 
 export interface OrchestratorOptions {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: RandomBytes;
+  readonly features: TaskHooks;
 }
 
 /** The maximum number of steps in one call, so that the allocator and the scheduler can start on the first tasks of a large service. */
@@ -38,6 +40,7 @@ export class ServiceOrchestrator implements Reconciler {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #actor: ActionApplier;
+  readonly #features: TaskHooks;
   /** Reconcilers by service id, including those of removed services that still have tasks. */
   readonly #reconcilers = new Map<string, ServiceReconciler>();
   /** Reconcilers with something to do, in the order in which it came up. */
@@ -45,10 +48,11 @@ export class ServiceOrchestrator implements Reconciler {
   readonly #timers = new TimerQueue<string, { readonly serviceId: string; readonly key: ServiceTimer["key"] }>();
   readonly #orphans = new Set<string>();
 
-  constructor({ store, clock, random }: OrchestratorOptions) {
+  constructor({ store, clock, random, features }: OrchestratorOptions) {
     this.#store = store;
     this.#clock = clock;
-    this.#actor = new ActionApplier(clock, random);
+    this.#actor = new ActionApplier(clock, random, features);
+    this.#features = features;
   }
 
   begin(read: StoreReader): void {
@@ -91,8 +95,8 @@ export class ServiceOrchestrator implements Reconciler {
     for (let done = 0; this.#dirty.size > 0 && done < MAX_STEPS_PER_TURN; ) {
       const [reconciler] = this.#dirty;
       this.#dirty.delete(reconciler!);
-      // A service that loses its schedule gets a new reconciler with that change.
-      if (this.#store.view((read) => hasRuns(read, reconciler!.id))) this.#close(reconciler!);
+      // A service that a feature gives back gets a new reconciler with that change.
+      if (this.#store.view((read) => this.#features.ownsTasks(read, reconciler!.id))) this.#close(reconciler!);
       else done += await this.#serve(reconciler!);
     }
     return this.#dirty.size > 0 ? this.#clock.now() : this.#timers.nextMs;
@@ -105,7 +109,7 @@ export class ServiceOrchestrator implements Reconciler {
   async #serve(reconciler: ServiceReconciler): Promise<number> {
     try {
       const { steps, timers } = await this.#inTimeSlices(
-        reconciler.pass(serviceStoreView(this.#store, this.#clock.now())),
+        reconciler.pass(serviceStoreView(this.#store, this.#clock.now(), this.#features)),
       );
       for (const { key, atMs } of timers) {
         this.#timers.set(`${reconciler.id}/${key ?? ""}`, atMs, { serviceId: reconciler.id, key });

@@ -3,11 +3,9 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isDockerManager } from "../docker-support.js";
-import { replacesForRoutes } from "../ingress/route-claims.js";
-import { isHeldBack } from "../pre-start/task-source.js";
 import { specDependencies } from "../task-references.js";
-import { type SlotVolumes, slotVolumes } from "../volumes/slot-rules.js";
 import type { ClusterContext } from "./slot.js";
+import type { SlotVolumes, TaskHooks } from "./task-hooks.js";
 
 /** What the reconciler of a service can read from the store. */
 export interface ServiceStoreView extends ClusterContext {
@@ -27,7 +25,7 @@ export interface ServiceStoreView extends ClusterContext {
 const DEFAULT_HISTORY_LIMIT = 5;
 
 /** Creates a view that reads the current state of the store at each call. */
-export function serviceStoreView(store: Pick<Store, "view">, nowMs: number): ServiceStoreView {
+export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, features: TaskHooks): ServiceStoreView {
   const view = <T>(read: (read: StoreReader) => T) => store.view(read);
   return {
     nowMs,
@@ -39,9 +37,9 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number): Ser
     isObsolete: (task) => view((read) => isObsolete(task, read)),
     hasDockerManager: () => view((read) => read.find("node", "role", String(NodeRole.MANAGER)).some(isDockerManager)),
     tasksOf: (serviceId) => view((read) => read.find("task", "service", serviceId)),
-    volumesOf: (service) => slotVolumes(service, view),
-    isHeldBack: (service) => view((read) => isHeldBack(read, service)),
-    replacesForRoutes: (service) => view((read) => replacesForRoutes(read, service)),
+    volumesOf: (service) => features.slotVolumes(service, view),
+    isHeldBack: (service) => view((read) => features.isHeldBack(read, service)),
+    replacesForRoutes: (service) => view((read) => features.replacesForRoutes(read, service)),
   };
 }
 

@@ -3,7 +3,7 @@ import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { isWanted, stateOf } from "../task-life.js";
-import type { SlotVolumes } from "../volumes/slot-rules.js";
+import type { SlotVolumes } from "./task-hooks.js";
 
 export interface Slot {
   readonly number: number;

@@ -1,24 +1,18 @@
 /** Checks the pre-start steps of a specification. Only steps that differ from those of the stored service can be refused. */
 
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { PRE_START_LABEL, PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
 import { isJob } from "../../model/service-spec.js";
 import { containerOf } from "../../model/workload.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
-import type { StoreReader } from "../../store/tables.js";
+import type { ServiceWrite } from "../control/hooks.js";
 import { checkRuntime } from "../control/validation/runtime-spec.js";
-import { checkManagers } from "../manager-support.js";
 import { stepTask } from "./step-job.js";
 
-/**
- * @param serviceId empty for a new service
- * @param selfId this manager's node
- * @throws StatusError: INVALID_ARGUMENT, or FAILED_PRECONDITION while a manager would skip the steps
- */
-export function checkSteps(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+/** @throws StatusError (INVALID_ARGUMENT) */
+export function checkSteps({ spec, stored }: ServiceWrite): void {
   const text = preStartLabel(spec);
-  if (text === undefined || text === preStartLabel(read.get("service", serviceId)?.spec)) return;
+  if (text === undefined || text === preStartLabel(stored?.spec)) return;
   try {
     const steps = readPreStart(text);
     if (steps.length > 0 && isJob(spec)) throw new PreStartError("jobs cannot have steps: run them in the command");
@@ -31,7 +25,6 @@ export function checkSteps(read: StoreReader, serviceId: string, spec: ServiceSp
       }
       checkStep(() => checkRuntime(stepTask(service, step)), at);
     }
-    if (steps.length > 0) checkManagers(read, selfId, "pre-start", `the label ${PRE_START_LABEL}`);
   } catch (error) {
     throw error instanceof PreStartError ? invalidArgument(`label ${PRE_START_LABEL}: ${error.message}`) : error;
   }

@@ -1,4 +1,5 @@
 /** Runs the pre-start steps of services: it observes their jobs, and writes what step-plan.ts decides. */
+
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
@@ -14,6 +15,7 @@ import type { Reconciler } from "../loop/control-loop.js";
 import { ActionApplier } from "../orchestrator/action-applier.js";
 import { iterationOf, nextJobStatus } from "../orchestrator/new-task.js";
 import { createdMs } from "../orchestrator/slot.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { updateSettings } from "../orchestrator/update-settings.js";
 import { failUpdate } from "../orchestrator/updater.js";
 import { PENDING_RUNS, pendingRun, saveRun } from "./pending-runs.js";
@@ -38,10 +40,10 @@ export class StepRunner implements Reconciler {
   readonly #due = new Set<string>();
   readonly #timers = new TimerQueue<string, string>();
 
-  constructor(store: Store, random: RandomBytes) {
+  constructor(store: Store, random: RandomBytes, features: TaskHooks) {
     this.#store = store;
     this.#random = random;
-    this.#actor = new ActionApplier(store.clock, random);
+    this.#actor = new ActionApplier(store.clock, random, features);
   }
 
   begin(read: StoreReader): void {

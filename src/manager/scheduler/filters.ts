@@ -3,14 +3,18 @@
  * accept it. Volumes of the cluster will be another filter, before the last one.
  */
 
+import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
-import { PROXY_PORT_KEYS } from "../ingress/proxy-ports.js";
+import { portKey } from "../../store/tables.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
+
+export const PROXY_PORTS: readonly number[] = [80, 443];
+const PROXY_PORT_KEYS = PROXY_PORTS.map((publishedPort) => portKey({ publishedPort, protocol: Protocol.TCP }));
 
 export interface Filter {
   readonly name: string;

@@ -1,9 +1,9 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isProxyNode } from "../ingress/proxy-nodes.js";
-import { ingressSettings, SETTINGS } from "../ingress/settings.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isOnNode, isSchedulable, isWanted } from "../task-life.js";
 import { isStaying } from "../task-succession.js";
 import { ClusterState } from "./cluster-state.js";
@@ -17,7 +17,8 @@ const TASK_WORK = 5;
 
 export class Observer {
   readonly state: ClusterState;
-  readonly pending = new PendingTasks();
+  readonly pending: PendingTasks;
+  readonly #proxies: TaskHooks["proxies"];
   readonly #nodeIds = new Set<string>();
   readonly #taskIds = new Set<string>();
   /** The objects that existed at the beginning, and how many of them have been read. */
@@ -27,7 +28,9 @@ export class Observer {
   #tasksSeen = 0;
   #hasNewCapacity = false;
 
-  constructor(seed: number) {
+  constructor(seed: number, features: TaskHooks) {
+    this.pending = new PendingTasks(features);
+    this.#proxies = features.proxies;
     this.state = new ClusterState(seed);
   }
 
@@ -43,7 +46,7 @@ export class Observer {
       const { object: task, previous } = event;
       if (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task)))
         this.#taskIds.add(task.id);
-    } else if (event.kind === "resource" && event.object.kind === SETTINGS.kind) {
+    } else if (event.kind === "resource" && event.object.kind === this.#proxies?.kind) {
       for (const { id } of this.state.entries()) this.#nodeIds.add(id);
     } else {
       this.pending.withVolumes.retry(event.object.id);
@@ -114,7 +117,7 @@ export class Observer {
   #resyncNode(id: string, read: StoreReader): void {
     const node = read.get("node", id);
     if (!node) this.state.removeNode(id);
-    else if (!this.state.setNode(node, isProxyNode(ingressSettings(read), node))) return;
+    else if (!this.state.setNode(node, this.#proxies?.runOn(read, node))) return;
     this.#hasNewCapacity = true;
     this.pending.retryNode(id);
   }

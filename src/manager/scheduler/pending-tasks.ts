@@ -1,13 +1,15 @@
 /** Holds all tasks that wait for a node: those that any node may take, in groups, and those that wait for one certain node. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { startsAfter } from "../task-succession.js";
-import { mayHaveDemand } from "../volumes/task-demand.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
 import { ANY_NODE, VolumeTasks } from "./volume-tasks.js";
 
 export class PendingTasks {
+  readonly #features: TaskHooks;
   /** The tasks whose volumes have yet to be looked at, or keep them waiting. Those that may run anywhere join their groups afterwards. */
   readonly withVolumes = new VolumeTasks();
   readonly #groups = new Map<string, PendingGroup>();
@@ -16,6 +18,10 @@ export class PendingTasks {
   readonly #preassigned = new Map<string, Map<string, Task>>();
   readonly #dueGroups = new Set<PendingGroup>();
   readonly #dueTasks = new Map<string, Task>();
+
+  constructor(features: TaskHooks) {
+    this.#features = features;
+  }
 
   get hasDue(): boolean {
     return this.#dueGroups.size > 0 || this.#dueTasks.size > 0 || this.withVolumes.hasDue;
@@ -41,7 +47,7 @@ export class PendingTasks {
       return;
     }
     if (this.#waiting.has(task.id)) return;
-    if (mayHaveDemand(task)) this.withVolumes.add(task);
+    if (this.#features.binding?.concerns(task)) this.withVolumes.add(task);
     else this.addToGroup(task);
   }
 

@@ -1,11 +1,11 @@
 /** Plans where tasks would be placed, or why they could not be, without changing anything. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isProxyNode } from "../ingress/proxy-nodes.js";
-import { ingressSettings } from "../ingress/settings.js";
 import { newTask } from "../orchestrator/new-task.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { adviceFor } from "./advice.js";
 import { ClusterState, type TaskReservation } from "./cluster-state.js";
 import { ACCEPTED, explain, FILTERS, FilterSet } from "./filters.js";
@@ -13,15 +13,9 @@ import { rulesOf } from "./pending-group.js";
 import { type Decision, GroupPlacement } from "./placement.js";
 import { Ranking } from "./ranking.js";
 import { requirementsOf } from "./requirements.js";
-import { clusterStrategy, type Strategy } from "./strategy.js";
+import { clusterStrategy } from "./strategy.js";
+import type { PlacementView } from "./volume-binding.js";
 import { WorkBudget } from "./work-budget.js";
-
-/** The state that a plan is based on. It is left as it was. */
-export interface PlacementView {
-  readonly state: ClusterState;
-  /** The cluster's default strategy. */
-  readonly strategy: Strategy;
-}
 
 export interface PlacementOptions {
   /** The id of the service, if it exists already; its running tasks are counted. */
@@ -56,9 +50,13 @@ export interface PlacementPlan {
 export const MAX_PLANNED_TASKS = 10_000;
 
 /** Creates a view from the store, which takes some microseconds for each node and task. A running scheduler has a view already. */
-export function placementView(read: StoreReader, nowMs: number): PlacementView {
+export function placementView(
+  read: StoreReader,
+  nowMs: number,
+  { proxies }: Pick<TaskHooks, "proxies">,
+): PlacementView {
   const state = new ClusterState();
-  for (const node of read.all("node")) state.setNode(node, isProxyNode(ingressSettings(read), node));
+  for (const node of read.all("node")) state.setNode(node, proxies?.runOn(read, node));
   for (const task of read.all("task")) {
     state.seePast(task, nowMs);
     state.see(task, nowMs);

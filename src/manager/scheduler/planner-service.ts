@@ -27,23 +27,15 @@ import type { StoreReader } from "../../store/tables.js";
 import type { CauseOf } from "../events/authors.js";
 import { recordEvent } from "../events/record-event.js";
 import { serviceRebalance } from "../events/service-events.js";
-import { replacesForRoutes } from "../ingress/route-claims.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { withKnownCredentials } from "../registry-credentials.js";
 import { hasEnded, isWanted } from "../task-life.js";
-import { isExclusive } from "../volumes/slot-rules.js";
-import { volumeDemand } from "../volumes/task-demand.js";
-import { VolumePlacement } from "../volumes/volume-placement.js";
-import {
-  MAX_PLANNED_TASKS,
-  type PlacementOptions,
-  type PlacementView,
-  placementView,
-  planPlacement,
-} from "./plan-placement.js";
+import { MAX_PLANNED_TASKS, type PlacementOptions, placementView, planPlacement } from "./plan-placement.js";
 import type { Rebalancer } from "./rebalancer.js";
 import type { Scheduler } from "./scheduler.js";
+import type { PlacementView, VolumeBinding } from "./volume-binding.js";
 
 /** The scheduler and the rebalancer of the current term. */
 export interface Planning {
@@ -52,6 +44,7 @@ export interface Planning {
 }
 
 export interface PlannerOptions {
+  readonly features: TaskHooks;
   readonly store: Store;
   readonly clock: Clock;
   /** Returns the scheduler and the rebalancer; undefined until they have started. */
@@ -83,7 +76,7 @@ export class Planner {
    * @throws StatusError
    */
   planUpdate({ serviceId, spec: asked }: PlanUpdateRequest): PlanUpdateResponse {
-    const { store } = this.#options;
+    const { store, features } = this.#options;
     const service = this.#service(serviceId);
     const spec = asked && withKnownImages(withKnownCredentials(asked, service.spec), service.spec);
     if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
@@ -104,14 +97,16 @@ export class Planner {
     const view = this.#view();
     const plan = store.view((read) => {
       const planned = { ...service, spec };
-      const overlaps = order === UpdateOrder.START_FIRST && !isJob(service) && !isExclusive(read, planned, 1);
+      const overlaps = order === UpdateOrder.START_FIRST && !isJob(service) && !features.isExclusive(read, planned, 1);
       const gone = new Set(without);
       const keptSlots = new Set(tasks.filter(({ id }) => !gone.has(id)).map(({ slot }) => slot));
       return planPlacement(view, spec, count, {
         serviceId,
         without,
         startFirst: overlaps ? parallelism : undefined,
-        placeBound: namesVolumes(spec.task) ? boundPlacement(planned, keptSlots, view, read) : undefined,
+        placeBound: namesVolumes(spec.task)
+          ? features.binding && boundPlacement(planned, keptSlots, view, read, features.binding)
+          : undefined,
       });
     });
     const { nodes, unplaced, reason = "" } = plan;
@@ -159,10 +154,10 @@ export class Planner {
 
   /** The scheduler's own view if it is up to date; otherwise a new one, which takes longer. */
   #view(): PlacementView {
-    const { store, clock, planning } = this.#options;
+    const { store, clock, planning, features } = this.#options;
     const scheduler = planning()?.scheduler;
     if (scheduler?.isUpToDate) return { state: scheduler.state, strategy: scheduler.strategy };
-    return store.view((read) => placementView(read, clock.now()));
+    return store.view((read) => placementView(read, clock.now(), features));
   }
 
   /** The tasks that the new specification replaces. A job runs anew, so none of its tasks stays. */
@@ -170,7 +165,7 @@ export class Planner {
     if (isJob(service)) return tasks;
     const changed = { ...service, spec, specVersion: undefined };
     return this.#options.store.view((read) => {
-      const check = new DirtyCheck(changed, replacesForRoutes(read, changed));
+      const check = new DirtyCheck(changed, this.#options.features.replacesForRoutes(read, changed));
       return tasks.filter((task) => check.isDirty(task, read.get("node", task.nodeId)));
     });
   }
@@ -180,18 +175,19 @@ export class Planner {
 function boundPlacement(
   service: Service,
   keptSlots: ReadonlySet<number>,
-  { state, strategy }: PlacementView,
+  view: PlacementView,
   store: StoreReader,
+  binding: VolumeBinding,
 ): PlacementOptions["placeBound"] {
   const read = new Overlay(store);
   read.put("service", service);
-  const placement = new VolumePlacement(state, strategy, read);
+  const place = binding.placer(read, view, false);
   let slot = 0;
   return (sample) => {
     do slot++;
     while (keptSlots.has(slot));
     const task = { ...sample, slot };
-    const outcome = placement.place(task, volumeDemand(read, task, false));
+    const outcome = place(task);
     if (outcome.kind === "anywhere") return undefined;
     if (outcome.kind === "placed") return outcome.decision;
     return {

@@ -1,4 +1,5 @@
 /** Determines how many moves of a service are under way and which of its tasks may move, and writes moves to the store. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   TaskState,
@@ -14,10 +15,9 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { evict } from "../eviction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
-import { taskSource } from "../pre-start/task-source.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { isMove, MOVE_FAILED, MOVED_FROM, movedReason, successorLabels } from "../task-succession.js";
-import { isExclusive } from "../volumes/slot-rules.js";
 import type { Move } from "./rebalance.js";
 import { type Strategy, strategyOf } from "./strategy.js";
 
@@ -124,12 +124,20 @@ function wasMoved({ annotations, meta }: Task, sinceMs: number): boolean {
 /**
  * Creates a task's successor, which takes over in the order of the service's updates. Nothing is written when the task or its service has changed.
  */
-export function writeMove(tx: Transaction, move: Move, service: Service, random: RandomBytes, nowMs: number): void {
+export function writeMove(
+  tx: Transaction,
+  move: Move,
+  service: Service,
+  random: RandomBytes,
+  nowMs: number,
+  features: TaskHooks,
+): void {
   const task = tx.get("task", move.taskId);
   const current = tx.get("service", service.id);
   if (!task || !current || current.spec !== service.spec || current.updateStatus !== service.updateStatus) return;
   if (!isSteady(task) || task.nodeId !== move.from) return;
-  const stopsFirst = current.spec?.update?.order !== UpdateOrder.START_FIRST || isExclusive(tx, current, task.slot);
+  const stopsFirst =
+    current.spec?.update?.order !== UpdateOrder.START_FIRST || features.isExclusive(tx, current, task.slot);
   // Another node may be unable to mount a volume while this one has it.
   if (stopsFirst && namesVolumes(task.spec)) evict(tx, task, movedReason(move.to));
   const desiredState = stopsFirst ? TaskState.READY : TaskState.RUNNING;
@@ -137,6 +145,6 @@ export function writeMove(tx: Transaction, move: Move, service: Service, random:
   const labels = { [MOVED_FROM]: move.from, ...successorLabels(task.id, stopsFirst) };
   tx.create(
     "task",
-    newTask(taskSource(tx, current, task)!, { ...place, labels, logDriver: defaultLogDriver(tx) }, nowMs),
+    newTask(features.taskSource(tx, current, task)!, { ...place, labels, logDriver: defaultLogDriver(tx) }, nowMs),
   );
 }

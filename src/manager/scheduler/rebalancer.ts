@@ -2,7 +2,8 @@
  * Rebalances services that ask for it when nodes are added or return. It moves as many tasks at a time as the service's updates replace at once,
  * with the same pauses. It plans again after each move, and ends when no move would improve the balance by two.
  */
-import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
@@ -11,8 +12,8 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isWanted, stateOf } from "../task-life.js";
-import { volumeDemand } from "../volumes/task-demand.js";
 import { acceptsTasks } from "./node-entry.js";
 import { rulesOf } from "./pending-group.js";
 import { plannedTask } from "./plan-placement.js";
@@ -37,6 +38,7 @@ const SETTLE_MS = 1000;
 const SLICE_UNITS = 5000;
 
 export interface RebalancerOptions {
+  readonly features: TaskHooks;
   readonly store: Store;
   readonly clock: Clock;
   readonly random: RandomBytes;
@@ -55,6 +57,7 @@ export class Rebalancer implements Reconciler {
   readonly name = "rebalancer";
   readonly selectors: readonly Selector[] = [{ kind: "node" }, { kind: "service" }, { kind: "task" }];
   readonly #store: Store;
+  readonly #features: TaskHooks;
   readonly #clock: Clock;
   readonly #random: RandomBytes;
   readonly #scheduler: Scheduler;
@@ -66,7 +69,8 @@ export class Rebalancer implements Reconciler {
   readonly #wakeAtMs = new Map<string, number>();
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor({ store, clock, random, scheduler }: RebalancerOptions) {
+  constructor({ store, clock, random, scheduler, features }: RebalancerOptions) {
+    this.#features = features;
     this.#store = store;
     this.#clock = clock;
     this.#random = random;
@@ -149,7 +153,9 @@ export class Rebalancer implements Reconciler {
     // Every change of the service or of its tasks leads here again.
     if (free <= 0 || isHandingOver) return;
     const { moves, reason } = await this.#planMoves(service, sinceMs, free);
-    await this.#store.batch(moves, (tx, move) => writeMove(tx, move, service, this.#random, this.#clock.now()));
+    await this.#store.batch(moves, (tx, move) =>
+      writeMove(tx, move, service, this.#random, this.#clock.now(), this.#features),
+    );
     if (reason === BUSY) this.#wakeAtMs.set(id, now + SETTLE_MS);
     else if (moves.length === 0 && busy === 0 && !isTemporary(reason)) this.#active.delete(id);
   }
@@ -160,7 +166,9 @@ export class Rebalancer implements Reconciler {
     if (reason !== undefined) return { moves: [], reason };
     if (!this.#scheduler.isUpToDate) return { moves: [], reason: BUSY };
     const tasks = this.#store.view((read) => read.find("task", "service", service.id));
-    const pinned = this.#store.view((read) => pinnedVolume(tasks, read));
+    // All tasks of a service are alike in whether a volume ties them to their nodes.
+    const wantedTask = tasks.find(isWanted);
+    const pinned = wantedTask && this.#store.view((read) => this.#features.binding?.volumeOf(read, wantedTask));
     if (pinned !== undefined) {
       return {
         moves: [],
@@ -200,12 +208,6 @@ export class Rebalancer implements Reconciler {
     }
     if (this.#active.has(id)) this.#due.add(id);
   }
-}
-
-/** Returns the name of a volume that ties the tasks to their nodes. All tasks of a service are alike in that. */
-function pinnedVolume(tasks: readonly Task[], read: StoreReader): string | undefined {
-  const task = tasks.find(isWanted);
-  return task && volumeDemand(read, task, false).volumes[0]?.pin.name;
 }
 
 const BUSY = "the scheduler is still processing recent changes";

@@ -3,6 +3,7 @@
  * Raft log, the next slice is computed. A decision counts from the moment when it is made, and is checked again in the transaction that writes
  * it: a node that has changed meanwhile gets no task, and the task is decided on anew.
  */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreEvent } from "../../store/change.js";
@@ -11,12 +12,9 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
-import { SETTINGS } from "../ingress/settings.js";
 import type { Reconciler } from "../loop/control-loop.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
-import { PINS } from "../volumes/records.js";
-import { allowsNode, claimVolumes, mayHaveDemand, volumeDemand } from "../volumes/task-demand.js";
-import { VolumePlacement } from "../volumes/volume-placement.js";
 import type { ClusterState } from "./cluster-state.js";
 import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
@@ -26,6 +24,7 @@ import type { Ranking, RankingRules } from "./ranking.js";
 import { Rankings } from "./rankings.js";
 import { type Requirements, requirementsOf } from "./requirements.js";
 import { clusterStrategy, type Strategy } from "./strategy.js";
+import type { VolumeBinding } from "./volume-binding.js";
 import { WorkBudget } from "./work-budget.js";
 
 /** The budget of a slice, which takes a millisecond or less, and somewhat more before the code is compiled. */
@@ -42,7 +41,10 @@ const REASON_WORK = 5;
 /** The estimated cost of reading a group's requirements, which is higher because constraints are parsed. */
 const GROUP_WORK = 60;
 
+const SELECTORS: readonly Selector[] = [{ kind: "task" }, { kind: "node" }, { kind: "cluster" }, { kind: "service" }];
+
 export interface SchedulerOptions {
+  readonly features: TaskHooks;
   /** Decides the order of nodes that are otherwise equal. */
   readonly seed?: number;
   /** Whether a task waits until the nodes have been asked about its volumes, which a PinKeeper does. Otherwise a volume without a pin is new. */
@@ -51,14 +53,8 @@ export interface SchedulerOptions {
 
 export class Scheduler implements Reconciler {
   readonly name = "scheduler";
-  readonly selectors: readonly Selector[] = [
-    { kind: "task" },
-    { kind: "node" },
-    { kind: "cluster" },
-    { kind: "service" },
-    { kind: "resource", index: "kind", key: PINS.kind },
-    { kind: "resource", index: "kind", key: SETTINGS.kind },
-  ];
+  readonly selectors: readonly Selector[];
+  readonly #binding: VolumeBinding | undefined;
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #observer: Observer;
@@ -66,11 +62,14 @@ export class Scheduler implements Reconciler {
   readonly #awaitsSurveys: boolean;
   #strategy: Strategy = "spread";
 
-  constructor(store: Store, clock: Clock, { seed = 0, awaitsSurveys = false }: SchedulerOptions = {}) {
+  constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false }: SchedulerOptions) {
+    const kinds = [features.binding, features.proxies].flatMap((one) => one?.kind ?? []);
+    this.selectors = [...SELECTORS, ...kinds.map((key): Selector => ({ kind: "resource", index: "kind", key }))];
+    this.#binding = features.binding;
     this.#awaitsSurveys = awaitsSurveys;
     this.#store = store;
     this.#clock = clock;
-    this.#observer = new Observer(seed);
+    this.#observer = new Observer(seed, features);
     this.#rankings = new Rankings(this.#observer.state);
   }
 
@@ -169,7 +168,8 @@ export class Scheduler implements Reconciler {
     for (const task of pending.dueTasks) {
       if (!budget.spend(GROUP_WORK)) return;
       pending.restTask(task.id);
-      const waits = mayHaveDemand(task) ? this.#store.view((read) => volumeDemand(read, task, false).waits) : undefined;
+      const binding = this.#binding;
+      const waits = binding?.concerns(task) ? this.#store.view((read) => binding.whyWaiting(read, task)) : undefined;
       if (waits !== undefined) {
         if (waits !== "") decisions.push({ taskId: task.id, reason: waits });
         continue;
@@ -183,11 +183,10 @@ export class Scheduler implements Reconciler {
 
   #placeWithVolumes(read: StoreReader, decisions: Decision[], budget: WorkBudget): void {
     const { pending, state } = this.#observer;
-    const placement = new VolumePlacement(state, this.#strategy, read);
+    const place = this.#binding!.placer(read, this, this.#awaitsSurveys);
     for (const task of pending.withVolumes.due) {
       if (!budget.spend(TASK_WORK)) return;
-      const demand = volumeDemand(read, task, this.#awaitsSurveys);
-      const outcome = state.withoutPredecessor(task, () => placement.place(task, demand));
+      const outcome = state.withoutPredecessor(task, () => place(task));
       if (outcome.kind === "waits") {
         pending.withVolumes.rest(task, outcome.keys);
         if (outcome.reason !== "") decisions.push({ taskId: task.id, reason: outcome.reason });
@@ -285,10 +284,9 @@ export class Scheduler implements Reconciler {
    */
   #claim(tx: Transaction, task: Task, nodeId: string): Task["annotations"] | "refused" {
     const { annotations } = task;
-    if (!mayHaveDemand(task)) return annotations;
-    const demand = volumeDemand(tx, task, this.#awaitsSurveys);
-    if (!allowsNode(demand, nodeId)) return "refused";
-    const labels = claimVolumes(tx, task, demand, nodeId);
+    if (!this.#binding?.concerns(task)) return annotations;
+    const labels = this.#binding.claim(tx, task, nodeId, this.#awaitsSurveys);
+    if (!labels) return "refused";
     return annotations && { ...annotations, labels: { ...annotations.labels, ...labels } };
   }
 }

@@ -37,16 +37,6 @@ export function checkScheduleLabels(spec: ServiceSpec, stored: ServiceSpec | und
   }
 }
 
-/**
- * Refuses a new schedule while a manager could lead that would run the job at every update, and never at its times.
- * @param serviceId empty for a new service
- * @throws StatusError (FAILED_PRECONDITION)
- */
-export function checkScheduleSupport(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
-  if (!hasSchedule(spec) || hasSchedule(read.get("service", serviceId)?.spec)) return;
-  checkManagers(read, selfId, "schedules", `the label ${SCHEDULE_LABEL}`);
-}
-
 /** @throws StatusError */
 export function checkScheduleSettings(read: StoreReader, settings: ScheduleSettings, selfId: string): void {
   const problem = settings.cronjobTimeZone && cronProblem(() => checkTimeZone(settings.cronjobTimeZone));

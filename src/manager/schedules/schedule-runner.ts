@@ -1,4 +1,5 @@
 /** Looks at a scheduled job when its time comes, and when its service, its tasks or their nodes change. It never looks at the others. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TimerQueue } from "../../async/timer-queue.js";
@@ -13,6 +14,7 @@ import type { Selector } from "../../store/watch-hub.js";
 import { evictionReason } from "../eviction.js";
 import { ControlLoop, type Reconciler } from "../loop/control-loop.js";
 import { placementFacts } from "../orchestrator/service-orchestrator.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { stateOf } from "../task-life.js";
 import { SCHEDULE_SETTINGS, SCHEDULES } from "./records.js";
 import { type JobTimers, ScheduledJob } from "./scheduled-job.js";
@@ -22,6 +24,7 @@ export interface RunnerOptions {
   /** The clock of this host. The store's never returns from a jump ahead, so it does not tell the time of day. */
   readonly clock: Clock;
   readonly random: RandomBytes;
+  readonly features: TaskHooks;
   /** The id of this manager's node. */
   readonly nodeId: string;
   readonly log: Log;
@@ -87,7 +90,13 @@ class ScheduleRunner implements Reconciler {
     const timers = new Map<string, JobTimers | undefined>();
     try {
       await store.batch(ids, (tx, id) => {
-        const job = ScheduledJob.open(tx, id, { store, random, selfId: nodeId, nowMs: this.#now() });
+        const job = ScheduledJob.open(tx, id, {
+          store,
+          random,
+          features: this.#options.features,
+          selfId: nodeId,
+          nowMs: this.#now(),
+        });
         job?.reconcile();
         timers.set(id, job?.timers);
       });

@@ -1,4 +1,5 @@
 /** One scheduled job within one transaction: it writes what due-time.ts, run-list.ts and run-plan.ts decide. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { JobRun, JobRun_State as RunState, type ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
@@ -18,6 +19,7 @@ import { stop } from "../orchestrator/reconcile-slot.js";
 import { ServiceRules } from "../orchestrator/service-rules.js";
 import { type ServiceStoreView, serviceStoreView } from "../orchestrator/service-store-view.js";
 import { createdMs } from "../orchestrator/slot.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { hasEnded, isOver, isWanted } from "../task-life.js";
 import { isActive, isPassedOver, SCHEDULES, scheduleSettings } from "./records.js";
 import { endedRuns, keptRuns, whyNoRun, withPassedOver } from "./run-list.js";
@@ -29,6 +31,7 @@ import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";
 export interface JobOptions extends TakeoverFacts {
   readonly store: Pick<Store, "clock">;
   readonly random: RandomBytes;
+  readonly features: TaskHooks;
 }
 
 /** When a job has to be looked at again, even if nothing changes. */
@@ -61,8 +64,8 @@ export class ScheduledJob {
     this.#options = options;
     this.#record = record;
     this.#runs = record.runs;
-    this.#actor = new ActionApplier(clock, options.random);
-    const view = serviceStoreView({ view: (query) => query(tx) }, clock.now());
+    this.#actor = new ActionApplier(clock, options.random, options.features);
+    const view = serviceStoreView({ view: (query) => query(tx) }, clock.now(), options.features);
     const constraints = this.#service.spec?.task?.placement?.constraints ?? [];
     this.#view = { ...view, constraints, volumes: view.volumesOf?.(this.#service) };
     this.wanted = wantedSchedule(this.#service.spec, scheduleSettings(tx));

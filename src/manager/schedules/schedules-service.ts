@@ -65,7 +65,7 @@ function listRuns(read: StoreReader, { serviceId }: ListRunsRequest, nowMs: numb
 }
 
 function startRun(
-  { store, clock, random, nodeId }: RunnerOptions,
+  { store, clock, random, nodeId, features }: RunnerOptions,
   { serviceId }: StartRunRequest,
   cause: Cause | undefined,
 ): Promise<JobRun> {
@@ -73,7 +73,7 @@ function startRun(
     const service = serviceOf(tx, serviceId);
     const name = serviceName(service);
     const nowMs = clock.now();
-    const job = ScheduledJob.open(tx, serviceId, { store, random, selfId: nodeId, nowMs });
+    const job = ScheduledJob.open(tx, serviceId, { store, random, features, selfId: nodeId, nowMs });
     const { schedule, size } = job?.wanted ?? {};
     if (!job || !schedule || size?.completions === 0) {
       const problem = scheduleStatus(tx, service, nowMs)?.problem;

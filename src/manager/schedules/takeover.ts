@@ -9,7 +9,6 @@ import { beginningAt, changedAt } from "../../model/schedules/due-time.js";
 import { OFF_SCHEDULE, ON_SCHEDULE } from "../../model/schedules/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
-import type { ControlContext } from "../control/context.js";
 import { dockerManagers } from "../docker-support.js";
 import { outdatedManagers } from "../manager-support.js";
 import { removeTask } from "../orchestrator/action-applier.js";
@@ -24,10 +23,6 @@ export interface TakeoverFacts {
   readonly nowMs: number;
   /** This manager's node. */
   readonly selfId: string;
-}
-
-export function takeoverFacts({ clock, nodeId = "" }: Pick<ControlContext, "clock" | "nodeId">): TakeoverFacts {
-  return { nowMs: clock.now(), selfId: nodeId };
 }
 
 /**

@@ -1,6 +1,5 @@
 /** The local manager service answers an operator's requests to this very manager, on its own host, even while the manager is locked. */
 
-import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import {
   type LeaveManagersRequest,
   LocalManagerService,
@@ -10,6 +9,7 @@ import {
 } from "../../api/generated/tswarm/v1/manager.js";
 import { durationOf } from "../../api/time.js";
 import type { Log } from "../../log/log.js";
+import type { Exposition } from "../../model/metrics/exposition.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -28,7 +28,7 @@ export interface LocalManagerHost {
   readonly autolock: boolean;
   /** The log; undefined while the manager does not run. */
   readonly raft: Raft<unknown> | undefined;
-  readonly member: { readonly store: Store; ingressStatus?(): IngressStatus | undefined } | undefined;
+  readonly member: { readonly store: Store; addFeatureMetrics?(page: Exposition): void } | undefined;
   /** Opens the log. @throws StatusError (PERMISSION_DENIED) for a wrong key */
   unlock(kek: Uint8Array): Promise<void>;
   /** Removes this manager from the cluster's managers; resolves once that is done. @throws StatusError */
@@ -56,7 +56,13 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
       metrics: unary(() => {
         const { raft, member, phase } = host;
         if (phase !== "running" || !raft || !member) return { text: metrics.text(undefined) };
-        return { text: metrics.text({ raft, store: member.store, ingress: member.ingressStatus?.() }) };
+        return {
+          text: metrics.text({
+            raft,
+            store: member.store,
+            addFeatureMetrics: (page) => member.addFeatureMetrics?.(page),
+          }),
+        };
       }, log),
       unlock: unary(async ({ unlockKey }: UnlockManagerRequest) => {
         const kek = readKey(unlockKey);

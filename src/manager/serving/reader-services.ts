@@ -1,8 +1,10 @@
 /** Reader services answer client certificates that may only read: such clients change nothing, and see no join tokens. */
+
 import type { ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { permissionDenied } from "../../rpc/status-error.js";
+import { NODE_READS } from "../access/node-calls.js";
 import { refusing } from "./phase.js";
 
 const READ_ONLY = permissionDenied("this client certificate is read-only");
@@ -28,35 +30,15 @@ export function readerControl(reads: UntypedServiceImplementation): UntypedServi
 }
 
 /**
- * The read-only methods of tswarm's own services: what tasks use, which processes they have, which volumes there are and where, what an update would do,
- * what a node knows of the others, and the state of the ingress and of backups.
- */
-const READS: ReadonlySet<string> = new Set([
-  "usage",
-  "processes",
-  "list",
-  "planUpdate",
-  "listPins",
-  "getMove",
-  "checkService",
-  "view",
-  "getIngress",
-  "listSchedules",
-  "listRuns",
-  "getBackups",
-  "getBackupRun",
-  "listSnapshots",
-]);
-
-/**
  * Restricts a service to its read-only methods.
  * @param here the methods that this manager answers itself; the others go to the leader
  */
 export function readerCalls(
   definition: ServiceDefinition,
   here: UntypedServiceImplementation = {},
+  reads: readonly string[] = [...NODE_READS, "planUpdate"],
 ): UntypedServiceImplementation {
-  const isRead = ([name]: readonly [string, unknown]) => READS.has(name);
+  const isRead = ([name]: readonly [string, unknown]) => reads.includes(name);
   const refused = Object.entries(refusedToReaders(definition)).filter((entry) => !isRead(entry));
   return Object.fromEntries([...refused, ...Object.entries(here).filter(isRead)]);
 }

@@ -1,8 +1,8 @@
 /** A served member is a running member of the log as its servers see it: it decides what is answered here, and what goes to the leader. */
 
 import type { Metadata, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { Log } from "../../log/log.js";
+import type { Exposition } from "../../model/metrics/exposition.js";
 import type { Member, Raft } from "../../raft/node/raft.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 import type { Store } from "../../store/store.js";
@@ -10,9 +10,10 @@ import { VERSION_KEY } from "../control/context.js";
 import type { Dispatcher } from "../dispatcher/dispatcher.js";
 import { nodeSessionService } from "../dispatcher/node-session-service.js";
 import { swarmKitDispatcher } from "../dispatcher/swarmkit-dispatcher.js";
-import type { HistoryHandlers } from "../history/history-service.js";
+import type { Features, Rpc } from "../feature.js";
+import type { LeaderServices } from "../leadership/core-rpcs.js";
 import type { LeaderRoute } from "../leadership/leader-route.js";
-import type { LeaderServices, LeaderTerm } from "../leadership/leader-term.js";
+import type { LeaderTerm } from "../leadership/leader-term.js";
 import { LeaderWait } from "../leadership/leader-wait.js";
 import { noLeaderText } from "../leadership/no-leader.js";
 import type { Terms } from "../leadership/terms.js";
@@ -40,10 +41,10 @@ export interface ServedMemberOptions {
   readonly dispatcherServices: DispatcherServices;
   /** The handlers of the whole Control API. */
   readonly control: UntypedServiceImplementation;
-  /** The handlers of tswarm.v1.ServiceImages. */
-  readonly serviceImages?: UntypedServiceImplementation;
   readonly standIns?: StandIns;
-  readonly history?: HistoryHandlers;
+  /** The handlers that every manager has for the services of features. */
+  readonly ownHandlers?: ReadonlyMap<Rpc, UntypedServiceImplementation | undefined>;
+  readonly features?: Features;
 }
 
 /** A call waits for a leader for this many election timeouts: one to notice the loss, and the others for split votes. */
@@ -61,10 +62,8 @@ export class ServedMember implements LeaderRetryHooks {
   readonly dispatcher: Dispatcher;
   /** The methods that every manager answers from its own store. */
   readonly reads: UntypedServiceImplementation;
-  readonly history: HistoryHandlers | undefined;
+  readonly #options: ServedMemberOptions;
   readonly #dispatcherServices: DispatcherServices;
-  readonly #serviceImages: UntypedServiceImplementation | undefined;
-  readonly #standIns: StandIns | undefined;
   readonly #terms: Terms<LeaderTerm>;
   readonly #route: LeaderRoute;
   readonly #wait: LeaderWait;
@@ -77,9 +76,7 @@ export class ServedMember implements LeaderRetryHooks {
     this.dispatcher = dispatcher;
     this.#dispatcherServices = dispatcherServices;
     this.reads = Object.fromEntries(Object.entries(control).filter(([name]) => /^(?:get|list)[A-Z]/.test(name)));
-    this.#serviceImages = options.serviceImages;
-    this.history = options.history;
-    this.#standIns = options.standIns;
+    this.#options = options;
     this.#terms = terms;
     this.#route = route;
     const { tickMs, electionTicks } = raft.status();
@@ -97,14 +94,14 @@ export class ServedMember implements LeaderRetryHooks {
     return this.#terms.current?.services;
   }
 
-  /** Returns the state of the ingress; undefined while this manager does not lead. */
-  ingressStatus(): IngressStatus | undefined {
-    return this.#terms.current?.ingressStatus();
+  /** Returns the handlers of a service that this manager has itself. */
+  handlersOf(rpc: Rpc): UntypedServiceImplementation {
+    return { ...this.#options.ownHandlers?.get(rpc), ...this.#terms.current?.handlersOf(rpc) };
   }
 
-  /** The handlers of tswarm.v1.ServiceImages; undefined while this manager does not lead. */
-  get serviceImages(): UntypedServiceImplementation | undefined {
-    return this.leading && this.#serviceImages;
+  addFeatureMetrics(page: Exposition): void {
+    for (const one of this.#options.features?.all ?? [])
+      one.metrics?.(page, this.store, this.#terms.current?.partOf(one));
   }
 
   get target(): ProxyTarget | undefined {
@@ -118,7 +115,7 @@ export class ServedMember implements LeaderRetryHooks {
 
   /** Returns the handlers that stand in for methods of the leader; undefined unless that is one of Docker's managers. */
   standIns(definition: ServiceDefinition): UntypedServiceImplementation | undefined {
-    return this.dockerLeader && this.#standIns?.of(definition);
+    return this.dockerLeader && this.#options.standIns?.of(definition);
   }
 
   get noLeaderText(): string {

@@ -5,46 +5,32 @@
 
 import type { Server, ServiceDefinition, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NODE_CALLS } from "../../api/access-services.js";
-import { CAService, NodeCAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
+import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { DispatcherService } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import { HealthService } from "../../api/generated/docker/swarmkit/v1/health.js";
 import { RaftMembershipService } from "../../api/generated/docker/swarmkit/v1/raft.js";
-import { ResourceAllocatorService } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
-import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import { CallBatchesService } from "../../api/generated/tswarm/v1/calls.js";
 import { ClientCertificatesService } from "../../api/generated/tswarm/v1/client.js";
 import { NodeSessionService, SessionRelayService } from "../../api/generated/tswarm/v1/dispatcher.js";
-import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
-import { NodeIdentityService } from "../../api/generated/tswarm/v1/identity.js";
-import { ImageNeedsService } from "../../api/generated/tswarm/v1/images.js";
-import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
-import { NetworkKeysService } from "../../api/generated/tswarm/v1/keys.js";
-import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
-import { PlannerService } from "../../api/generated/tswarm/v1/planner.js";
-import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
-import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
-import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
-import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
-import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { LOG_SERVICES } from "../../api/log-codec.js";
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { CallProxy } from "../../rpc/proxy/call-proxy.js";
 import { type ForwardedCaller, wasForwarded } from "../../rpc/proxy/forwarded-metadata.js";
-import { type RawService, rawDefinition } from "../../rpc/proxy/raw-service.js";
+import type { RawService } from "../../rpc/proxy/raw-service.js";
 import { switchable } from "../../rpc/proxy/switchable.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import { permissionDenied, unavailable } from "../../rpc/status-error.js";
 import type { CallerIdentity } from "../../security/identity.js";
 import { ORGANIZATIONAL_UNIT } from "../../security/pki/distinguished-name.js";
-import { NODE_SERVICES } from "../access/node-calls.js";
 import { caService } from "../ca/ca-service.js";
 import { authorToForward } from "../events/authors.js";
+import type { Features, Rpc } from "../feature.js";
 import { healthService } from "../health.js";
+import { allRpcs } from "../leadership/core-rpcs.js";
 import { LINK_SERVICE } from "../link/link-service.js";
 import { callBatches } from "./call-batches.js";
 import { type LeaderRetryHooks, withLeaderRetry } from "./leader-retry.js";
@@ -60,6 +46,7 @@ export interface ServingManager extends LocalManagerHost {
   started(): Promise<void>;
   readonly member: ServedMember | undefined;
   readonly identity: CallerIdentity;
+  readonly features: Features;
   /** The handlers of the Watch service for the running member's store. */
   readonly watch: UntypedServiceImplementation | undefined;
   readonly clientWatch: UntypedServiceImplementation | undefined;
@@ -105,39 +92,21 @@ export class Services {
   /** Adds the services for people and programs on this host. */
   addToControlSocket(server: ServiceHost): void {
     const manager = this.#manager;
-    const waiting = (service: RawService) => this.#waiting(service, () => this.#start());
+    const serve = (service: RawService): RawService =>
+      add(
+        server,
+        this.#waiting(service, () => this.#start()),
+      );
     this.#addNodeServices(server);
-    const plainControl = this.#service(ControlService, (member) => controlHere(member), this.#own);
-    const control = waiting(withSwarmctlCalls(plainControl, () => manager.member?.store, manager.log));
-    add(server, control);
-    const images = waiting(this.#service(ServiceImagesService, ({ serviceImages }) => serviceImages, this.#own));
-    add(server, images);
-    server.addService(CallBatchesService, callBatches([control, images], manager.log));
-    add(server, waiting(this.#service(HistoryService, historyHere, this.#own)));
-    add(server, waiting(this.#service(InspectorService, (member) => member.leading?.inspector, this.#own)));
-    add(server, waiting(this.#service(PlannerService, (member) => member.leading?.planner, this.#own)));
-    add(server, waiting(this.#service(VolumePinsService, ({ leading }) => leading?.volumePins, this.#own)));
-    add(server, waiting(this.#service(RestoresService, ({ leading }) => leading?.restores, this.#own)));
-    add(server, waiting(this.#service(NetworkKeysService, ({ leading }) => leading?.networkKeys, this.#own)));
-    add(server, waiting(this.#service(BackupsService, ({ leading }) => leading?.backups, this.#own)));
-    add(server, waiting(this.#service(IngressService, ({ leading }) => leading?.ingress, this.#own)));
-    add(server, waiting(this.#service(SchedulesService, ({ leading }) => leading?.schedules, this.#own)));
-    add(
-      server,
-      waiting(this.#service(ClientCertificatesService, ({ leading }) => leading?.clientCertificates, this.#own)),
-    );
-    for (const definition of NODE_SERVICES) {
-      const pick: HandlerPicker = ({ leading }) => leading?.nodeCalls.services.get(definition);
-      add(server, waiting(this.#service(rawDefinition(definition), pick, this.#own)));
+    const control = this.#service(ControlService, controlHere, this.#own);
+    const batched = [serve(withSwarmctlCalls(control, () => manager.member?.store, manager.log))];
+    for (const rpc of this.#rpcs("users")) {
+      const service = serve(this.#service(rpc.definition, (member) => member.handlersOf(rpc), this.#own));
+      if (rpc.isBatched) batched.push(service);
     }
-    add(
-      server,
-      this.#service(LOG_SERVICES.reader, ({ leading }) => leading?.logs, this.#own),
-    );
-    add(
-      server,
-      this.#service(WatchService, () => manager.watch, this.#own),
-    );
+    server.addService(CallBatchesService, callBatches(batched, manager.log));
+    serve(this.#service(ClientCertificatesService, ({ leading }) => leading?.clientCertificates, this.#own));
+    this.#addStreams(server, () => manager.watch);
     server.addService(LocalManagerService, localManagerService(manager, manager.log));
   }
 
@@ -147,125 +116,37 @@ export class Services {
    */
   addForClients(server: ServiceHost, isReader: boolean): void {
     const manager = this.#manager;
-    const waiting = (definition: ServiceDefinition, pick: HandlerPicker) =>
+    const serve = (definition: ServiceDefinition, pick: HandlerPicker): RawService =>
       add(server, this.#waiting(this.#service(definition, pick, this.#own)));
-    waiting(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
-    waiting(ServiceImagesService, ({ serviceImages }) =>
-      isReader ? refusedToReaders(ServiceImagesService) : serviceImages,
-    );
-    waiting(HistoryService, (member) =>
-      isReader ? { ...refusedToReaders(HistoryService), ...member.history?.reads } : historyHere(member),
-    );
-    waiting(InspectorService, ({ leading }) => leading?.inspector);
-    waiting(PlannerService, ({ leading }) =>
-      isReader ? readerCalls(PlannerService, leading?.planner) : leading?.planner,
-    );
-    waiting(VolumePinsService, ({ leading }) =>
-      isReader ? readerCalls(VolumePinsService, leading?.volumePins) : leading?.volumePins,
-    );
-    waiting(BackupsService, ({ leading }) =>
-      isReader ? readerCalls(BackupsService, leading?.backups) : leading?.backups,
-    );
-    waiting(IngressService, ({ leading }) =>
-      isReader ? readerCalls(IngressService, leading?.ingress) : leading?.ingress,
-    );
-    waiting(RestoresService, ({ leading }) => (isReader ? refusedToReaders(RestoresService) : leading?.restores));
-    waiting(SchedulesService, ({ leading }) =>
-      isReader ? readerCalls(SchedulesService, leading?.schedules) : leading?.schedules,
-    );
-    waiting(NetworkKeysService, ({ leading }) =>
-      isReader ? refusedToReaders(NetworkKeysService) : leading?.networkKeys,
-    );
-    add(
-      server,
-      this.#service(LOG_SERVICES.reader, ({ leading }) => leading?.logs, this.#own),
-    );
-    add(
-      server,
-      this.#service(WatchService, () => manager.clientWatch, this.#own),
-    );
-    for (const definition of NODE_SERVICES) {
-      waiting(rawDefinition(definition), ({ leading }) => {
-        const here = leading?.nodeCalls.services.get(definition);
-        return isReader ? readerCalls(definition, here) : here;
-      });
+    serve(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
+    for (const rpc of this.#rpcs("users")) {
+      const { definition, reads = [] } = rpc;
+      serve(definition, (member) =>
+        isReader ? readerCalls(definition, member.handlersOf(rpc), reads) : member.handlersOf(rpc),
+      );
     }
-    waiting(CAService, ({ store }) => (isReader ? refusedToReaders(CAService) : caService(store, manager.log)));
-    waiting(ClientCertificatesService, () => refusing(ClientCertificatesService, MADE_ON_MANAGERS));
+    this.#addStreams(server, () => manager.clientWatch);
+    serve(CAService, ({ store }) => (isReader ? refusedToReaders(CAService) : caService(store, manager.log)));
+    serve(ClientCertificatesService, () => refusing(ClientCertificatesService, MADE_ON_MANAGERS));
   }
 
   /** Adds the services for nodes and other managers. The server has checked each caller's rights before a call gets here. */
   addToRemotePort(server: ServiceHost): void {
     this.#addNodeServices(server);
     add(server, this.#waiting(this.#service(RaftMembershipService, ({ leading }) => leading?.membership, this.#nodes)));
-    const atLeader = (definition: ServiceDefinition, pick: HandlerPicker) =>
-      this.#waiting(this.#service(definition, (member) => member.leading && pick(member), this.#managers));
-    add(
-      server,
-      atLeader(ControlService, ({ control }) => control),
-    );
-    add(
-      server,
-      atLeader(ServiceImagesService, ({ serviceImages }) => serviceImages),
-    );
-    add(server, atLeader(HistoryService, historyHere));
-    add(
-      server,
-      atLeader(InspectorService, ({ leading }) => leading?.inspector),
-    );
-    add(
-      server,
-      atLeader(PlannerService, ({ leading }) => leading?.planner),
-    );
-    add(
-      server,
-      atLeader(VolumePinsService, ({ leading }) => leading?.volumePins),
-    );
-    add(
-      server,
-      atLeader(BackupsService, ({ leading }) => leading?.backups),
-    );
-    add(
-      server,
-      atLeader(IngressService, ({ leading }) => leading?.ingress),
-    );
-    add(
-      server,
-      atLeader(RestoresService, ({ leading }) => leading?.restores),
-    );
-    add(
-      server,
-      atLeader(SchedulesService, ({ leading }) => leading?.schedules),
-    );
-    add(
-      server,
-      atLeader(NetworkKeysService, ({ leading }) => leading?.networkKeys),
-    );
-    add(
-      server,
-      atLeader(ClientCertificatesService, ({ leading }) => leading?.clientCertificates),
-    );
-    for (const definition of NODE_SERVICES) {
-      add(
-        server,
-        atLeader(rawDefinition(definition), ({ leading }) => leading?.nodeCalls.services.get(definition)),
-      );
-    }
+    const atLeader = (definition: ServiceDefinition, pick: HandlerPicker): RawService =>
+      add(server, this.#waiting(this.#service(definition, (member) => member.leading && pick(member), this.#managers)));
+    atLeader(ControlService, ({ control }) => control);
+    atLeader(ClientCertificatesService, ({ leading }) => leading?.clientCertificates);
+    for (const rpc of this.#rpcs("users")) atLeader(rpc.definition, (member) => member.handlersOf(rpc));
     // These calls come only from other managers that forward them to the leader; they are not forwarded again.
-    const leaderOnly = (definition: ServiceDefinition, pick: HandlerPicker) =>
-      this.#service(
-        definition,
-        (member) => (member.leading && pick(member)) ?? refusing(definition, unavailable(member.noLeaderText)),
-        this.#own,
-      );
-    add(
-      server,
-      leaderOnly(LOG_SERVICES.reader, ({ leading }) => leading?.logs),
-    );
-    add(
-      server,
-      leaderOnly(SessionRelayService, ({ leading }) => leading?.relay),
-    );
+    const leaderOnly = (definition: ServiceDefinition, name: "logs" | "relay"): void => {
+      const pick: HandlerPicker = (member) =>
+        member.leading?.[name] ?? refusing(definition, unavailable(member.noLeaderText));
+      add(server, this.#service(definition, pick, this.#own));
+    };
+    leaderOnly(LOG_SERVICES.reader, "logs");
+    leaderOnly(SessionRelayService, "relay");
   }
 
   /** Ends the streams that go through this manager, so that their clients find the new leader. */
@@ -275,49 +156,31 @@ export class Services {
     this.#managers.reset();
   }
 
+  #rpcs(callers: Rpc["callers"]): readonly Rpc[] {
+    return allRpcs(this.#manager.features).filter((rpc) => rpc.callers === callers);
+  }
+
+  /** Adds the logs and the watch. */
+  #addStreams(server: ServiceHost, watch: HandlerPicker): void {
+    const logs: HandlerPicker = ({ leading }) => leading?.logs;
+    add(server, this.#service(LOG_SERVICES.reader, logs, this.#own));
+    add(server, this.#service(WatchService, watch, this.#own));
+  }
+
   #addNodeServices(server: ServiceHost): void {
     const manager = this.#manager;
+    for (const rpc of this.#rpcs("nodes")) {
+      add(server, this.#waiting(this.#service(rpc.definition, (member) => member.handlersOf(rpc), this.#nodes)));
+    }
+    const serve = (definition: ServiceDefinition, pick: HandlerPicker): RawService =>
+      add(server, this.#service(definition, pick, this.#nodes));
     // This is answered from this manager's own store, because a client that asks for the root may have found no other manager.
-    add(
-      server,
-      this.#service(CAService, ({ store }) => caService(store, manager.log), this.#nodes),
-    );
-    add(server, this.#waiting(this.#service(NodeCAService, ({ leading }) => leading?.nodeCa, this.#nodes)));
-    const attachments = this.#service(
-      ResourceAllocatorService,
-      ({ leading }) => leading?.resourceAllocator,
-      this.#nodes,
-    );
-    add(server, this.#waiting(attachments));
-    const containerNetworks = this.#service(
-      ContainerNetworksService,
-      ({ leading }) => leading?.containerNetworks,
-      this.#nodes,
-    );
-    add(server, this.#waiting(containerNetworks));
-    add(server, this.#waiting(this.#service(VolumeNeedsService, ({ leading }) => leading?.volumeNeeds, this.#nodes)));
-    add(server, this.#waiting(this.#service(ImageNeedsService, ({ leading }) => leading?.imageNeeds, this.#nodes)));
-    add(server, this.#waiting(this.#service(NodeIdentityService, ({ leading }) => leading?.nodeIdentity, this.#nodes)));
-    add(
-      server,
-      this.#service(DispatcherService, ({ dispatcherServices }) => dispatcherServices?.dispatcher, this.#nodes),
-    );
-    add(
-      server,
-      this.#service(NodeSessionService, ({ dispatcherServices }) => dispatcherServices?.nodeSession, this.#nodes),
-    );
-    add(
-      server,
-      this.#service(LINK_SERVICE, ({ leading }) => leading?.links, this.#nodes),
-    );
-    add(
-      server,
-      this.#service(NODE_CALLS, ({ leading }) => leading?.nodeCalls.answers(), this.#nodes),
-    );
-    add(
-      server,
-      this.#service(LOG_SERVICES.broker, ({ leading }) => leading?.logBroker, this.#nodes),
-    );
+    serve(CAService, ({ store }) => caService(store, manager.log));
+    serve(DispatcherService, ({ dispatcherServices }) => dispatcherServices?.dispatcher);
+    serve(NodeSessionService, ({ dispatcherServices }) => dispatcherServices?.nodeSession);
+    serve(LINK_SERVICE, ({ leading }) => leading?.links);
+    serve(NODE_CALLS, ({ leading }) => leading?.nodeCalls.answers());
+    serve(LOG_SERVICES.broker, ({ leading }) => leading?.logBroker);
     const health = () => ({
       isServing: manager.phase === "running",
       isReachable: manager.phase === "running" || manager.phase === "starting",
@@ -364,12 +227,9 @@ function controlHere({ leading, control, reads }: ServedMember): UntypedServiceI
   return leading ? control : reads;
 }
 
-function historyHere({ leading, history }: ServedMember): UntypedServiceImplementation | undefined {
-  return leading ? history?.all : history?.reads;
-}
-
-function add(server: ServiceHost, { definition, implementation }: RawService): void {
-  server.addService(definition, implementation);
+function add(server: ServiceHost, service: RawService): RawService {
+  server.addService(service.definition, service.implementation);
+  return service;
 }
 
 /**

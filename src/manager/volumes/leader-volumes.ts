@@ -1,29 +1,45 @@
 /** Assembles what the leader does for volumes, for one term. */
+
 import type { NodeCaller } from "../access/own-call.js";
 import { ControlLoop } from "../loop/control-loop.js";
+import { adoptCluster } from "./adoption.js";
 import { PinKeeper } from "./pin-keeper.js";
-import { ServiceChecks } from "./service-checks.js";
 import { Surveyor } from "./survey.js";
 import { VolumeMover } from "./volume-mover.js";
-import { VolumePins, type VolumePinsOptions } from "./volume-pins-service.js";
+import type { VolumePinsOptions } from "./volume-pins-service.js";
+import { VolumePins } from "./volume-pins-service.js";
 
-export interface LeaderVolumesOptions extends Omit<VolumePinsOptions, "surveyor" | "checks" | "mover"> {
+export interface LeaderVolumesOptions extends Omit<VolumePinsOptions, "surveyor" | "mover"> {
   readonly caller: NodeCaller;
 }
 
 export class LeaderVolumes {
   readonly pins: VolumePins;
-  readonly checks: ServiceChecks;
-  /** The loop that keeps the pins. Its owner starts and stops it with the others. */
+  readonly surveyor: Surveyor;
+  /** The loop that keeps the pins. */
   readonly loop: ControlLoop;
   readonly mover: VolumeMover;
+  readonly adopt: () => Promise<void>;
 
   constructor(options: LeaderVolumesOptions) {
-    const { store, caller, nodeId, log } = options;
-    const surveyor = new Surveyor(store, caller);
-    this.checks = new ServiceChecks(store, surveyor, nodeId);
+    const { store, caller, log } = options;
+    this.surveyor = new Surveyor(store, caller);
     this.mover = new VolumeMover(options);
-    this.loop = new ControlLoop(store, store.clock, [new PinKeeper(store, surveyor)], log);
-    this.pins = new VolumePins({ ...options, surveyor, checks: this.checks, mover: this.mover });
+    this.loop = new ControlLoop(store, store.clock, [new PinKeeper(store, this.surveyor)], log);
+    this.pins = new VolumePins({ ...options, surveyor: this.surveyor, mover: this.mover });
+    this.adopt = () => adoptCluster(store);
+  }
+
+  start(): void {
+    this.loop.start();
+    this.mover.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.loop.stop(), this.mover.stop()]);
+  }
+
+  idle(): Promise<void> {
+    return this.loop.idle();
   }
 }

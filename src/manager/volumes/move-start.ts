@@ -4,15 +4,14 @@ import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
-import { isDockerNode } from "../../model/labels/node-labels.js";
+import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { knowsPins } from "../manager-support.js";
 import { hostnameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
-import { placementView, plannedTask } from "../scheduler/plan-placement.js";
+import { plannedTask } from "../scheduler/plan-placement.js";
 import { isWanted } from "../task-life.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
@@ -21,7 +20,7 @@ import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
 import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
 import { checkUnlocked } from "./volume-lock.js";
-import { VolumePlacement } from "./volume-placement.js";
+import { trialPlacement } from "./volume-placement.js";
 
 /** Each move keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_MOVES = 16;
@@ -151,7 +150,8 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
       `volume ${name} is on node ${nodeName}, which runs Docker: run "tsctl migrate host" there first`,
     );
   }
-  if (!knowsPins(node)) throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm: upgrade it first`);
+  if (!hasFeature(node.description, "volume-pins"))
+    throw failedPrecondition(`node ${hostnameOf(node)} runs an older tswarm: upgrade it first`);
   const problem = stayingUser(read, nodeId, names);
   if (problem !== undefined) throw failedPrecondition(problem);
   return node;
@@ -167,8 +167,7 @@ export function stayingUser(read: StoreReader, nodeId: string, names: readonly s
 
 function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read: StoreReader): Node {
   const { name, toNodeId, nowMs } = request;
-  const { state, strategy } = placementView(read, nowMs);
-  const placement = new VolumePlacement(state, strategy, read);
+  const { state, placement } = trialPlacement(read, nowMs);
   const tasks = plannedTasks(group.slots, read);
   const refusal = (entry: NodeEntry): string | undefined => {
     const problem = targetProblem(entry.node!, group, request.survey);
@@ -198,7 +197,8 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
 function targetProblem(node: Node, { names }: VolumeGroup, survey: Survey): string | undefined {
   if (node.status?.state !== NodeState.READY) return "is not ready";
   if (!acceptsTasks(node)) return "is drained or paused";
-  if (!knowsPins(node)) return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
+  if (!hasFeature(node.description, "volume-pins"))
+    return isDockerNode(node.description) ? "runs Docker" : "runs an older tswarm";
   const taken = names.find((name) => survey(name).found.has(node.id));
   if (taken === undefined) return undefined;
   return `has another copy of ${taken}: check it, then run "tsctl volume rm --force --node ${hostnameOf(node)} ${taken}"`;

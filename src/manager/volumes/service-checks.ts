@@ -1,14 +1,19 @@
 /** Checks a service's specification against the volumes that the nodes have. Only what differs from the stored service can be refused. */
 
+import type { UntypedHandleCall } from "@grpc/grpc-js";
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { CheckServiceRequest } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { labelsOfService } from "../../model/labels/label-faults.js";
-import { AT_MOST_ONE_LABEL, atMostOneSetting, namesVolumes, VOLUME_LABELS } from "../../model/volume-use.js";
-import { failedPrecondition, notFound } from "../../rpc/status-error.js";
-import type { Store } from "../../store/store.js";
-import { backupWarnings, checkBackupLabels } from "../backups/label-checks.js";
-import { checkLabels } from "../control/validation/service-labels.js";
-import { checkManagers } from "../manager-support.js";
+import { namesVolumes } from "../../model/volume-use.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import { backupWarnings } from "../backups/label-checks.js";
+import { checkWrite } from "../control/admission.js";
+import type { ControlContext } from "../control/context.js";
+import { control, findService } from "../control/context.js";
+import type { ServiceWrite, WriteContext } from "../control/hooks.js";
+import { checkLabels, labelRegistry } from "../control/validation/service-labels.js";
+import { checkUnderDocker } from "../feature-use.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { serviceWarnings } from "./service-warnings.js";
 import type { Surveyor } from "./survey.js";
@@ -17,57 +22,51 @@ import { slotsOf } from "./users.js";
 /** The id of a service that does not exist yet. It has a space in it, which no object's id has. */
 const PLANNED_ID = "planned service";
 
-export class ServiceChecks {
-  readonly #store: Store;
-  readonly #surveyor: Pick<Surveyor, "survey">;
-  readonly #selfId: string;
-
-  /** @param selfId the id of this manager's node */
-  constructor(store: Store, surveyor: Pick<Surveyor, "survey">, selfId: string) {
-    this.#store = store;
-    this.#surveyor = surveyor;
-    this.#selfId = selfId;
+/** Refuses a definition of a volume that would not take effect. For most services no node has to be asked. @throws StatusError */
+export async function checkDefinitions(
+  { context: { store }, serviceId, spec, stored }: ServiceWrite,
+  surveyor: Pick<Surveyor, "survey">,
+): Promise<undefined> {
+  if (!namesVolumes(spec.task)) return;
+  const changed = store.view((read) => changedDefinitions(proposed(stored, spec), stored, read));
+  if (changed.length === 0) return;
+  const survey = await surveyor.survey([...new Set(changed.map(({ use }) => use.name))]);
+  for (const one of changed) {
+    const problem = store.view((read) => definitionProblem(one, serviceId, survey(one.use.name), read));
+    if (problem !== undefined) throw failedPrecondition(problem);
   }
+}
 
-  /**
-   * Refuses what would not take effect.
-   * @param serviceId empty for a new service
-   * @returns undefined when no node has to be asked, as for most services
-   * @throws StatusError
-   */
-  refuse(serviceId: string, spec: ServiceSpec): Promise<void> | undefined {
-    const store = this.#store;
-    const stored = store.view((read) => read.get("service", serviceId));
-    store.view((read) => checkBackupLabels(read, serviceId, spec, this.#selfId));
-    if (atMostOneSetting(spec) === true && atMostOneSetting(stored?.spec) !== true) {
-      store.view((read) => checkManagers(read, this.#selfId, "volume-pins", `the label ${AT_MOST_ONE_LABEL}=true`));
-    }
-    if (!namesVolumes(spec.task)) return undefined;
-    const changed = store.view((read) => changedDefinitions(proposed(stored, spec), stored, read));
-    if (changed.length === 0) return undefined;
-    return this.#surveyor.survey([...new Set(changed.map(({ use }) => use.name))]).then((survey) => {
-      for (const one of changed) {
-        const problem = store.view((read) => definitionProblem(one, serviceId, survey(one.use.name), read));
-        if (problem !== undefined) throw failedPrecondition(problem);
-      }
-    });
-  }
+/** Refuses what a write would be refused for, as far as that can be told yet, and lists what the user should know beforehand. @throws StatusError */
+export async function checkService(
+  context: WriteContext,
+  { serviceId, spec }: CheckServiceRequest,
+  surveyor: Pick<Surveyor, "survey">,
+): Promise<readonly string[]> {
+  const { store } = context;
+  if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
+  const stored = serviceId === "" ? undefined : store.view((read) => findService(read, serviceId));
+  const write: ServiceWrite = { context, path: "dry-run", serviceId, spec, stored };
+  checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), labelRegistry(context.features));
+  store.view((read) => checkWrite(write, read, false));
+  await checkDefinitions(write, surveyor);
+  const service = proposed(stored, spec);
+  const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
+  const survey = await surveyor.survey([...new Set(names)], !stored);
+  return store.view((read) => [
+    ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
+    ...backupWarnings(read, service, survey),
+  ]);
+}
 
-  /** Refuses the same, and lists what the user should know beforehand. @throws StatusError */
-  async warnings(serviceId: string, spec: ServiceSpec): Promise<readonly string[]> {
-    const store = this.#store;
-    const stored = store.view((read) => read.get("service", serviceId));
-    if (serviceId !== "" && !stored) throw notFound(`service ${serviceId} not found`);
-    checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), VOLUME_LABELS);
-    await this.refuse(serviceId, spec);
-    const service = proposed(stored, spec);
-    const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
-    const survey = await this.#surveyor.survey([...new Set(names)], !stored);
-    return store.view((read) => [
-      ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
-      ...backupWarnings(read, service, survey),
-    ]);
-  }
+/** Creates the handler that stands in for that while one of Docker's managers leads. */
+export function checkUnderDockerLeader(context: ControlContext): UntypedHandleCall {
+  return control(context, ({ serviceId, spec }: CheckServiceRequest) => {
+    if (!spec) throw invalidArgument("invalid argument: service spec is missing");
+    const { features, store } = context;
+    store.view((read) => checkUnderDocker(read, { spec, before: read.get("service", serviceId)?.spec, features }));
+    return { warnings: [] };
+  });
 }
 
 function proposed(stored: Service | undefined, spec: ServiceSpec): Service {

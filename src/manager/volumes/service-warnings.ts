@@ -21,7 +21,6 @@ import { Overlay } from "../../store/overlay.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
-import { placementView } from "../scheduler/plan-placement.js";
 import { isOnNode } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
 import { plannedTasks } from "./move-start.js";
@@ -31,7 +30,7 @@ import { isExclusive, startsFirst, writtenPins } from "./slot-rules.js";
 import type { Survey, VolumeSurvey } from "./survey.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
-import { VolumePlacement } from "./volume-placement.js";
+import { trialPlacement } from "./volume-placement.js";
 
 /** A service with a volume per slot can have the same warning for each; the first few say enough. */
 const MAX_WARNINGS = 10;
@@ -181,8 +180,7 @@ function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, t
   const demands = tasks.map((task) => ({ task, demand: volumeDemand(trial, task, false) }));
   const bound = demands.filter(({ demand }) => demand.waits !== undefined || demand.only || demand.released);
   if (bound.length === 0) return [];
-  const { state, strategy } = placementView(trial, nowMs);
-  const placement = new VolumePlacement(state, strategy, trial);
+  const { placement } = trialPlacement(trial, nowMs);
   return bound.flatMap(({ task, demand }) => {
     const outcome = placement.place(task, demand);
     return outcome.kind === "waits" && outcome.reason !== "" ? [`a new task would wait: ${outcome.reason}`] : [];

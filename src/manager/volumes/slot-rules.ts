@@ -1,9 +1,11 @@
 /** Decides which slots must never have two live tasks, and what else a service's volumes mean for its slots. The functions are pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { atMostOneSetting, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { SlotVolumes } from "../orchestrator/task-hooks.js";
 import { KEPT_START_FIRST, PINS } from "./records.js";
 
 /** Returns the volumes of a slot that tie it to a node. */
@@ -39,15 +41,6 @@ export function startsFirst({ spec }: Pick<Service, "spec">): boolean {
 export function keepsStartFirst(read: StoreReader, service: Service): boolean {
   if (!startsFirst(service) || atMostOneSetting(service.spec) !== undefined) return false;
   return KEPT_START_FIRST.get(read, service.id) !== undefined;
-}
-
-/** What a service's volumes and its label tswarm.at-most-one mean for the orchestrator. */
-export interface SlotVolumes {
-  isExclusive(slot: number): boolean;
-  /** Whether the slots have identities, so that scaling down removes the highest numbers and scaling up brings the same ones back. */
-  readonly isOrdered: boolean;
-  /** The node that holds the volume of a service with one replica. */
-  readonly holder: string | undefined;
 }
 
 /**

@@ -32,6 +32,7 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import type { WriteContext } from "../control/hooks.js";
 import type { CauseOf } from "../events/authors.js";
 import { checkManagers, outdatedManagers } from "../manager-support.js";
 import { nodeNameOf, serviceName } from "../names.js";
@@ -42,7 +43,7 @@ import { writeMove } from "./move-writes.js";
 import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
 import { planPin } from "./pin-plan.js";
 import { MOVES, PINS } from "./records.js";
-import type { ServiceChecks } from "./service-checks.js";
+import { checkService } from "./service-checks.js";
 import { keepsStartFirst, writtenPins } from "./slot-rules.js";
 import type { Surveyor } from "./survey.js";
 import { allSlots, isTiedTo } from "./users.js";
@@ -58,7 +59,7 @@ export interface VolumePinsOptions {
   /** The id of this manager's node. */
   readonly nodeId: string;
   readonly surveyor: Pick<Surveyor, "survey">;
-  readonly checks: ServiceChecks;
+  readonly control: WriteContext;
   readonly mover: Pick<VolumeMover, "sentBytes">;
   readonly causeOf?: CauseOf | undefined;
   readonly log: Log;
@@ -76,10 +77,9 @@ export class VolumePins {
     const by = (call: CallContext) => this.#options.causeOf?.(call);
     const handlers = {
       listPins: this.#unary(() => this.listPins()),
-      checkService: this.#unary(async ({ serviceId, spec }: CheckServiceRequest) => {
-        if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
-        return { warnings: await this.#options.checks.warnings(serviceId, spec) };
-      }),
+      checkService: this.#unary(async (request: CheckServiceRequest) => ({
+        warnings: await checkService(this.#options.control, request, this.#options.surveyor),
+      })),
       pin: this.#unary(async ({ name, nodeId }: PinRequest, call) => ({
         warnings: await this.pin(name, nodeId, by(call)),
       })),

@@ -4,30 +4,25 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { TARGETS } from "../backups/records.js";
+import { PROXY_NODES } from "../ingress/proxy-nodes.js";
 import type { ClusterState } from "../scheduler/cluster-state.js";
 import { ACCEPTED, FILTERS, FilterSet } from "../scheduler/filters.js";
 import type { NodeEntry } from "../scheduler/node-entry.js";
 import { rulesOf } from "../scheduler/pending-group.js";
 import { groupKey } from "../scheduler/pending-tasks.js";
-import type { Decision } from "../scheduler/placement.js";
+import { placementView } from "../scheduler/plan-placement.js";
 import type { RankingRules } from "../scheduler/ranking.js";
 import { MOVED_FROM } from "../scheduler/rebalance-steps.js";
 import { failureRank } from "../scheduler/recent-failures.js";
 import { type Requirements, requirementsOf } from "../scheduler/requirements.js";
 import type { Strategy } from "../scheduler/strategy.js";
+import type { PlacementView, VolumeDecision } from "../scheduler/volume-binding.js";
 import { ANY_NODE } from "../scheduler/volume-tasks.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { releasedReason, remoteReason, strandedReason } from "./reasons.js";
 import { PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import { allowsNode, type VolumeDemand } from "./task-demand.js";
-
-export type VolumeDecision =
-  | { readonly kind: "placed"; readonly decision: Decision }
-  /** The task is placed like one without volumes. */
-  | { readonly kind: "anywhere" }
-  /** The task waits for a change of the objects with these ids. An empty reason is not worth writing. */
-  | { readonly kind: "waits"; readonly reason: string; readonly keys: readonly string[] };
 
 const ANYWHERE: VolumeDecision = { kind: "anywhere" };
 
@@ -44,7 +39,7 @@ export class VolumePlacement {
   readonly #read: StoreReader;
   readonly #groups = new Map<string, GroupFacts>();
 
-  constructor(state: ClusterState, strategy: Strategy, read: StoreReader) {
+  constructor(read: StoreReader, { state, strategy }: PlacementView) {
     this.#state = state;
     this.#strategy = strategy;
     this.#read = read;
@@ -150,4 +145,10 @@ export class VolumePlacement {
 function isNewer({ meta: a }: Task, { meta: b }: Task): boolean {
   const seconds = (a?.createdAt?.seconds ?? 0) - (b?.createdAt?.seconds ?? 0);
   return (seconds || (a?.createdAt?.nanos ?? 0) - (b?.createdAt?.nanos ?? 0)) > 0;
+}
+
+/** Prepares to try out placements on the cluster as it is stored. */
+export function trialPlacement(read: StoreReader, nowMs: number): { state: ClusterState; placement: VolumePlacement } {
+  const view = placementView(read, nowMs, { proxies: PROXY_NODES });
+  return { state: view.state, placement: new VolumePlacement(read, view) };
 }

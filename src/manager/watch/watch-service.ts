@@ -6,14 +6,17 @@ import type { Log } from "../../log/log.js";
 import { type ResponseStream, serverStream } from "../../rpc/server-call.js";
 import { permissionDenied, unavailable } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
+import type { WatchFeatures } from "./watch-stream.js";
 import { WatchStream } from "./watch-stream.js";
 
 export class StoreWatch {
   readonly #store: Store;
   readonly #log: Log;
+  readonly #features: WatchFeatures;
   readonly #streams = new Set<ResponseStream<WatchMessage>>();
 
-  constructor(store: Store, log: Log) {
+  constructor(store: Store, log: Log, features: WatchFeatures) {
+    this.#features = features;
     this.#store = store;
     this.#log = log;
   }
@@ -40,7 +43,7 @@ export class StoreWatch {
     if (isForClients && request.entries.some(({ kind }) => kind === "cluster")) {
       throw permissionDenied("the cluster object can be watched only on a manager");
     }
-    const watch = new WatchStream(this.#store, stream, request, isForClients);
+    const watch = new WatchStream(this.#store, stream, request, isForClients, this.#features);
     this.#streams.add(stream);
     stream.onClose(() => this.#streams.delete(stream));
     watch.start();

@@ -17,16 +17,25 @@ import { HistoryError } from "../../store/errors.js";
 import type { Store } from "../../store/store.js";
 import type { StoredObject } from "../../store/tables.js";
 import { withoutData } from "../control/secrets.js";
-import { HISTORY_KINDS } from "../history/lanes.js";
-import { CERTIFICATE_KINDS } from "../ingress/certificates/records.js";
-import { withoutSealingKey } from "../ingress/certificates/sealed-keys.js";
 import { redactService, redactTask } from "../registry-credentials.js";
 import { ACTION_BITS, compileWatchEntry, type WatchMatcher } from "./filters.js";
 
 /** Every event is tested against the entries one by one, so their number is limited, far above the few that clients use. */
 const MAX_ENTRIES = 1000;
 
+/** What a feature keeps from watchers. */
+export interface WatchRules {
+  /** The beginning of the kinds of the records that only managers read. */
+  readonly hiddenKinds?: string;
+  shownCluster?(cluster: Cluster): Cluster;
+}
+
+export interface WatchFeatures {
+  readonly all: readonly WatchRules[];
+}
+
 export class WatchStream {
+  readonly #rules: readonly WatchRules[];
   readonly #store: Store;
   readonly #stream: ResponseStream<WatchMessage>;
   readonly #matchers: readonly WatchMatcher[];
@@ -40,7 +49,14 @@ export class WatchStream {
    * Validates a watch request, and the version from which it resumes.
    * @throws StatusError INVALID_ARGUMENT, OUT_OF_RANGE (compacted), FAILED_PRECONDITION (a future version)
    */
-  constructor(store: Store, stream: ResponseStream<WatchMessage>, request: WatchRequest, hidesSecrets = false) {
+  constructor(
+    store: Store,
+    stream: ResponseStream<WatchMessage>,
+    request: WatchRequest,
+    hidesSecrets: boolean,
+    features: WatchFeatures,
+  ) {
+    this.#rules = features.all;
     const { entries, resumeFrom, includeOldObject } = request;
     if (entries.length === 0) throw invalidArgument("the watch has no entries");
     if (entries.length > MAX_ENTRIES) throw invalidArgument(`the watch has more than ${MAX_ENTRIES} entries`);
@@ -83,7 +99,9 @@ export class WatchStream {
   }
 
   #send(events: readonly StoreEvent[], version: number): void {
-    const wanted = events.filter((event) => !isInternal(event) && this.#matchers.some(({ wants }) => wants(event)));
+    const wanted = events.filter(
+      (event) => !isInternal(event, this.#rules) && this.#matchers.some(({ wants }) => wants(event)),
+    );
     this.#version = version;
     if (wanted.length === 0) return;
     this.#stream.send({ events: wanted.map((event) => this.#message(event)), version: { index: version } });
@@ -100,7 +118,11 @@ export class WatchStream {
   }
 
   #wrapped(kind: StoreEvent["kind"], object: StoredObject): WatchedObject {
-    if (kind === "cluster") return wrapped(kind, withoutSealingKey(object as Cluster));
+    if (kind === "cluster")
+      return wrapped(
+        kind,
+        this.#rules.reduce((shown, rules) => rules.shownCluster?.(shown) ?? shown, object as Cluster),
+      );
     const isHidden = this.#hidesSecrets && kind === "secret";
     return wrapped(kind, isHidden ? withoutData(object as Secret) : object);
   }
@@ -115,9 +137,9 @@ export class WatchStream {
  * The history's records come with almost every change, and hold specifications as they are stored. Those of certificates hold keys. Clients read both
  * through services of their own.
  */
-function isInternal(event: StoreEvent): boolean {
+function isInternal(event: StoreEvent, rules: readonly WatchRules[]): boolean {
   return (
-    event.kind === "resource" && [HISTORY_KINDS, CERTIFICATE_KINDS].some((kinds) => event.object.kind.startsWith(kinds))
+    event.kind === "resource" && rules.some(({ hiddenKinds: kinds }) => kinds && event.object.kind.startsWith(kinds))
   );
 }
 

@@ -1,7 +1,9 @@
 /** Says what becomes of a service that depends on Docker's socket, or has labels of tswarm that Docker has ignored. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { serviceName } from "../../client/objects.js";
-import { serviceLimits } from "../../model/docker-limits.js";
+import { dockerLimitsOf } from "../../manager/feature-use.js";
+import { FEATURES } from "../../manager/features.js";
 import { chosenSocket, isSocketMount } from "../../model/docker-socket.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { isCronjobScheduler } from "../../model/schedules/cronjob-labels.js";
@@ -20,7 +22,7 @@ export function afterwardsFindings(service: Service): readonly Finding[] {
   const container = containerOf(spec?.task);
   const getsSocket = container?.mounts.some(isSocketMount) && chosenSocket(container.labels) !== "engine";
   // Holds announce the pins.
-  const features = serviceLimits(spec).filter(({ volume }) => volume === undefined);
+  const features = dockerLimitsOf({ spec }, FEATURES).filter(({ volume }) => volume === undefined);
   return [
     ...(getsSocket ? [SOCKET] : []),
     ...(isCronjobScheduler(spec) ? [CRONJOB] : []),

@@ -22,6 +22,7 @@ import { checkServiceSpec } from "../../manager/control/validation/service-spec.
 import { checkNamedTemplates, checkServiceTemplates } from "../../manager/control/validation/templates.js";
 import { problemsOf } from "../../manager/control/validation/without-effect.js";
 import { isDockerManager } from "../../manager/docker-support.js";
+import { FEATURES } from "../../manager/features.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { networkLimits } from "../../model/docker-limits.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
@@ -97,7 +98,7 @@ function ofService(service: Service, read: StoreReader, dataPathPort: number): r
   // A check ends at its first failure, which must not hide a mount that no node can make.
   const mounts = workload.kind === "container" ? workload.spec.mounts : [];
   const invalid = failures(
-    () => checkServiceSpec(spec, []),
+    () => checkServiceSpec(spec, [], undefined, FEATURES),
     () => checkNodeLocalUse(spec, read),
     ...mounts.map((mount) => () => checkContainerMounts([mount])),
   );

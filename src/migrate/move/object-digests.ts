@@ -1,8 +1,9 @@
 /** Finds what has changed in a cluster since its state was imported, which a return to the saved state would lose. Pure. */
+
 import { createHash } from "node:crypto";
 import type { Annotations } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { nodeName } from "../../client/objects.js";
-import { cronjobLimits } from "../../model/docker-limits.js";
+import { CRONJOB_LABELS, SCHEDULED_JOBS } from "../../manager/schedules/feature.js";
 import type { Survey } from "../survey.js";
 
 type Digests = Readonly<Record<string, string>>;
@@ -26,7 +27,9 @@ export function objectDigests(survey: Survey): Digests {
     // Docker's state has none of these.
     ...(backups?.targets ?? []).map(({ name }) => [`backup target ${name}`, true] as const),
     ...(ingress?.settings?.isEnabled ? [["the ingress", true] as const] : []),
-    ...services.flatMap(cronjobLimits).map(({ what }) => [what, true] as const),
+    ...(services.some((one) => SCHEDULED_JOBS.use?.byService?.(one) === CRONJOB_LABELS)
+      ? [[CRONJOB_LABELS.what, true] as const]
+      : []),
   ];
   return Object.fromEntries(entries.map(([name, part]) => [name, digest(part)]));
 }

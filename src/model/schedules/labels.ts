@@ -34,7 +34,7 @@ export const ON_SCHEDULE = "runs on its schedule";
 export const OFF_SCHEDULE = "has no schedule, and does not run until its next update";
 
 /** Whether a service has a schedule that the cluster has taken on, by its own labels or by swarm-cronjob's. */
-export function runsOnSchedule({ updateStatus }: Service): boolean {
+export function runsOnSchedule({ updateStatus }: Pick<Service, "updateStatus">): boolean {
   return updateStatus?.message === ON_SCHEDULE;
 }
 

@@ -2,6 +2,7 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import test from "ava";
 import { AUTHORIZATION_RULES } from "../../../src/api/generated/authorization-rules.js";
 import { AllowedRoles } from "../../../src/api/generated/tswarm/v1/authorization.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { RemoteServer } from "../../../src/manager/serving/remote-server.js";
 import { Services, type ServingManager } from "../../../src/manager/serving/services.js";
 import { RaftServices } from "../../../src/raft/transport/raft-services.js";
@@ -68,6 +69,7 @@ function offered(
     watch: undefined,
     clientWatch: undefined,
     identity: callers,
+    features: FEATURES,
     log,
     started: async () => undefined,
     unlock: () => Promise.resolve(),

@@ -1,4 +1,5 @@
 /** Tests what the leader refuses or warns of: labels of backups, targets, and uses of their secrets. */
+
 import test from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -8,10 +9,12 @@ import {
 } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { runEvent } from "../../../src/manager/backups/backup-events.js";
 import { volumePolicies } from "../../../src/manager/backups/policies.js";
+import { verifyWrite } from "../../../src/manager/control/admission.js";
 import { refuseWhileUsed } from "../../../src/manager/control/payloads.js";
-import { checkReferences } from "../../../src/manager/control/services.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { serviceWrite } from "../service-write.js";
 import { specOf, type Wish } from "../volumes/volume-world.js";
 import { BackupWorld, HOUR_MS, KEY, labelled, MINUTE_MS, mount } from "./backup-world.js";
 
@@ -19,7 +22,7 @@ const NIGHTLY = labelled({ schedule: "0 3 * * *" });
 const NFS = { source: "far", volumeOptions: { driverConfig: { options: { type: "nfs" } } } };
 
 const check = (world: BackupWorld, wish: Wish, name = "new") =>
-  world.volumes.volumes.checks.warnings(world.volumes.idOf(name), specOf(name, wish));
+  world.volumes.check(world.volumes.idOf(name), specOf(name, wish));
 
 test("labels that would not take effect are refused", async (t) => {
   const world = await BackupWorld.of(t, null);
@@ -123,8 +126,10 @@ test("no service gets a target's secret, a target gets no service's, and neither
     task: { resourceReferences: [{ resourceId: `${name}-id`, resourceType: 1 }] },
   });
   const message = /^secret key belongs to backup target nas, and only managers may have it/;
-  t.throws(() => store.view((read) => checkReferences("", specOf("thief", wish("key")), read)), { message });
-  t.throws(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read)), {
+  t.throws(() => store.view((read) => verifyWrite(serviceWrite(store, specOf("thief", wish("key"))), read)), {
+    message,
+  });
+  t.throws(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read, FEATURES)), {
     message: /in use by backup target nas$/,
   });
   await world.deploy("app", wish("mounted"));
@@ -132,7 +137,7 @@ test("no service gets a target's secret, a target gets no service's, and neither
     message: /has been given to service app/,
   });
   await world.backups.removeTarget({ name: "nas", force: false });
-  t.notThrows(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read)));
+  t.notThrows(() => store.view((read) => refuseWhileUsed("secret", "key-id", "key", read, FEATURES)));
 });
 
 test("a node of an earlier release makes no backup, and backups and such a manager exclude each other", async (t) => {
@@ -146,7 +151,7 @@ test("a node of an earlier release makes no backup, and backups and such a manag
   const fresh = { labels: NIGHTLY, volumes: ["fresh"] };
   t.regex((await check(world, fresh)).join(), /^volume fresh may get a node that cannot back it up.*: node b runs/);
   t.deepEqual(await check(world, { ...fresh, task: { placement: { constraints: ["node.id!=b"] } } }), []);
-  t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!)), {
+  t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "b")!, FEATURES)), {
     message: /the backups to target nas/,
   });
   await world.volumes.changeNode("b", (node) => ({ ...node, role: NodeRole.MANAGER }));

@@ -1,4 +1,5 @@
 /** A test fixture: a leader's certificate authority on a real port, with an in-memory log and a manual clock. */
+
 import type { ChannelCredentials, Client } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { CAService, NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
@@ -13,9 +14,10 @@ import type { InitClusterRequest } from "../../../src/api/generated/tswarm/v1/no
 import { bootstrapCluster } from "../../../src/manager/bootstrap.js";
 import { caService } from "../../../src/manager/ca/ca-service.js";
 import { LeaderAuthority, type LeaderAuthorityOptions } from "../../../src/manager/ca/leader-authority.js";
-import { firstManagerCertificate, newCluster } from "../../../src/manager/ca/new-cluster.js";
 import { isRemoved } from "../../../src/manager/ca/removed-nodes.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
+import { firstManagerCertificate, newCluster } from "../../../src/manager/new-cluster.js";
 import { RemoteServer } from "../../../src/manager/serving/remote-server.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../../src/rpc/client-call.js";
 import { CertificateIdentity } from "../../../src/security/identity.js";
@@ -54,7 +56,13 @@ export class AuthorityBed {
     const { clock, store, random } = this;
     const log = (line: string) => this.logged.push(line);
     const defaults = { heartbeatPeriodMs: 5000, dataPathPort: 4789 };
-    this.#begin = newCluster({ request: options.request ?? {}, defaults, random, nowMs: clock.now() });
+    this.#begin = newCluster({
+      features: FEATURES,
+      request: options.request ?? {},
+      defaults,
+      random,
+      nowMs: clock.now(),
+    });
     this.manager = new TlsIdentity(firstManagerCertificate(this.#begin, MANAGER_ID, clock.now()));
     this.callers = new CertificateIdentity(() => this.#begin.cluster.id, {
       isRemoved: (id) => store.view((read) => isRemoved(read, id)),

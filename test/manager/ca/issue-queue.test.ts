@@ -1,4 +1,5 @@
 /** Tests issuing many certificates at once: few log entries, an answer for each request, and a limit on waiting ones. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -13,7 +14,8 @@ import {
   IssueQueue,
   type IssueRequest,
 } from "../../../src/manager/ca/issue-queue.js";
-import { newCluster } from "../../../src/manager/ca/new-cluster.js";
+import { FEATURES } from "../../../src/manager/features.js";
+import { newCluster } from "../../../src/manager/new-cluster.js";
 import { newNode } from "../../../src/manager/new-node.js";
 import { permissionDenied, StatusError, unavailable } from "../../../src/rpc/status-error.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
@@ -31,7 +33,7 @@ const defaults = { heartbeatPeriodMs: 5000, dataPathPort: 4789 };
 async function begun(): Promise<Replica & { readonly signer: CertificateSigner }> {
   const replica = newReplica();
   const random = seededBytes(3);
-  const begin = newCluster({ defaults, random, nowMs: replica.clock.now() });
+  const begin = newCluster({ features: FEATURES, defaults, random, nowMs: replica.clock.now() });
   const done = bootstrapCluster(replica.store, random, idOf(0), () => begin);
   await replica.log.settle();
   await done;

@@ -1,10 +1,12 @@
 /** Tests the initial state of a cluster, and invalid settings for it. */
+
 import test from "ava";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { InitClusterRequest } from "../../../src/api/generated/tswarm/v1/node.js";
 import { durationMs } from "../../../src/api/time.js";
 import { unlockKeyOf } from "../../../src/manager/autolock/cluster-key.js";
-import { firstManagerCertificate, newCluster } from "../../../src/manager/ca/new-cluster.js";
+import { FEATURES } from "../../../src/manager/features.js";
+import { firstManagerCertificate, newCluster } from "../../../src/manager/new-cluster.js";
 import { checkChain } from "../../../src/security/pki/chain.js";
 import { parseJoinToken, rootDigest } from "../../../src/security/pki/join-token.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
@@ -19,6 +21,7 @@ type PartialRequest = Parameters<typeof InitClusterRequest.fromPartial>[0];
 
 const begin = (request: PartialRequest = {}) =>
   newCluster({
+    features: FEATURES,
     request: InitClusterRequest.fromPartial(request),
     defaults: { heartbeatPeriodMs: 5000, dataPathPort: 4789, electionTicks: 20, heartbeatTicks: 2 },
     random: seededBytes(1),

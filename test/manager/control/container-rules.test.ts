@@ -1,10 +1,12 @@
 /** Tests validation of container specs: those that Docker engines can run are accepted, those that they always refuse are rejected. */
+
 import test from "ava";
 import {
   Mount_Type as MountType,
   Privileges_SeccompOpts_SeccompMode as SeccompMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { type PartialServiceSpec, processService } from "../test-cluster.js";
 
 const { BIND, VOLUME, TMPFS, NPIPE } = MountType;
@@ -95,13 +97,14 @@ const REFUSED: readonly (readonly [spec: PartialServiceSpec, text: string])[] = 
 
 for (const [spec, text] of REFUSED) {
   test(`refused: ${text}`, (t) => {
-    const error = t.throws(() => checkServiceSpec(processService("web", 1, spec), []));
+    const error = t.throws(() => checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES));
     t.true(error.message.startsWith(`ContainerSpec: ${text}`), error.message);
   });
 }
 
 test("refused: files that no container can have", (t) => {
-  const check = (file: object) => () => checkServiceSpec(processService("web", 1, secret(file)), []);
+  const check = (file: object) => () =>
+    checkServiceSpec(processService("web", 1, secret(file)), [], undefined, FEATURES);
   t.throws(check({ name: "../x" }), { message: /^secret s: the target "\.\.\/x" is not a clean path/ });
   t.throws(check({ name: "x", uid: "www" }), { message: 'secret s: "www" is not a numeric user or group ID' });
 });
@@ -158,5 +161,6 @@ const ACCEPTED: Readonly<Record<string, PartialServiceSpec>> = {
 };
 
 for (const [what, spec] of Object.entries(ACCEPTED)) {
-  test(`accepted: ${what}`, (t) => t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [])));
+  test(`accepted: ${what}`, (t) =>
+    t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES)));
 }

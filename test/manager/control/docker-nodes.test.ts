@@ -1,4 +1,5 @@
 /** Tests the Control API in a cluster that has nodes of Docker's, or objects that Docker has stored. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService, ListSecretsRequest } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
@@ -9,10 +10,12 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { specForDockerLeader } from "../../../src/manager/control/docker-leader.js";
+import { writtenSpec } from "../../../src/manager/control/services.js";
 import { redactService } from "../../../src/manager/registry-credentials.js";
+import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
 import { withSocketMark } from "../../../src/model/docker-socket.js";
 import { withRecords } from "../../../src/model/service-images.js";
+import { writeContext } from "../service-write.js";
 import { processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
@@ -87,7 +90,7 @@ test("what Docker has stored can be scaled and found, and goes back to its leade
       tx.create("secret", Secret.fromPartial({ id: `id-${name}`, spec: { annotations: { name } } }));
     }
   });
-  const forwarded = store.view((read) => specForDockerLeader(read, "s", redactService(stored).spec!));
+  const forwarded = await admittedSpec(writeContext(store), "s", writtenSpec(redactService(stored)));
   t.deepEqual(forwarded, stored.spec);
   await cluster.updateService("s", (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 1 } } }));
   const changed = cluster.updateService("s", () => containers(1, { dir: "other" }));

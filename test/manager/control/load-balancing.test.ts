@@ -1,11 +1,13 @@
 /** Tests when the managers refuse a driver for the cluster, or an algorithm for a service. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ALGORITHM_LABEL, DRIVER_LABEL } from "../../../src/model/load-balancing.js";
 import { IPVS_AGENT, NFTABLES_AGENT, OLDER_AGENT } from "../../load-balancer-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";
@@ -77,7 +79,7 @@ test("a driver is refused when it is unknown, lacks a service's algorithm, or a 
   }
   await cluster.updateService(id, () => balanced("web", "round-robin"));
   const older = node("m2", { ...OLDER_AGENT, "tswarm.features": "volume-pins,pre-start,task-sockets" });
-  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older)), {
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
     message: /would ignore the cluster's choice of a load balancer/,
   });
   await add(cluster, Node.fromPartial({ ...older, role: NodeRole.MANAGER, spec: { desiredRole: NodeRole.MANAGER } }));

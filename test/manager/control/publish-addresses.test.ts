@@ -9,13 +9,14 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CheckChangesRequest } from "../../../src/api/generated/tswarm/v1/planner.js";
-import { specForDockerLeader } from "../../../src/manager/control/docker-leader.js";
 import { checkChanges } from "../../../src/manager/control/dry-run.js";
-import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { DirtyCheck } from "../../../src/manager/orchestrator/dirty.js";
+import { admittedSpec } from "../../../src/manager/serving/docker-leader/checked-writes.js";
 import { PUBLISH_LABEL } from "../../../src/model/publish-label.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
+import { writeContext } from "../service-write.js";
 import { type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 import { refusedAs } from "./refused-as.js";
 
@@ -47,10 +48,9 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
   const { store } = cluster.manager;
   for (const [spec, text] of refused) {
     await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
-    const underDocker = () => [checkServiceSpec(spec, []), store.view((read) => specForDockerLeader(read, "", spec))];
-    t.throws(underDocker, { message: text });
+    await t.throwsAsync(admittedSpec(writeContext(store), "", spec), { message: text });
     const deployment = CheckChangesRequest.fromPartial({ services: [{ id: "new", spec }] });
-    const { refusals } = store.view((read) => checkChanges(deployment, read, { clusterPorts: [] }));
+    const { refusals } = store.view((read) => checkChanges(deployment, read, writeContext(store)));
     t.regex(refusals.map(({ reason }) => reason).join(), text);
   }
   const { id } = await cluster.createService(database(ONLY));
@@ -75,7 +75,9 @@ test("a manager of an earlier release and a restricted port exclude each other",
     description: { hostname: "old", engine: { labels: OLDER_AGENT } },
     spec: {},
   });
-  t.throws(() => store.view((read) => checkPromotion(read, old)), { message: /ignore the label tswarm.publish-on/ });
+  t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), {
+    message: /ignore the label tswarm.publish-on/,
+  });
   await cluster.updateService(id, () => database({}));
   await store.update((tx) => tx.create("node", { ...old, spec: { ...old.spec!, desiredRole: NodeRole.MANAGER } }));
   await refusedAs(

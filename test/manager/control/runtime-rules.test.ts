@@ -1,7 +1,9 @@
 /** Tests validation of process and container specs. */
+
 import test from "ava";
 import { ProcessSpec } from "../../../src/api/generated/tswarm/v1/process.js";
 import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { type PartialServiceSpec, processService } from "../test-cluster.js";
 
 type PartialProcess = Parameters<typeof ProcessSpec.fromPartial>[0];
@@ -182,7 +184,7 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
 
 for (const [what, spec, text] of REFUSED) {
   test(`refused: ${what}`, (t) => {
-    t.throws(() => checkServiceSpec(processService("web", 1, spec), []), { message: text });
+    t.throws(() => checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES), { message: text });
   });
 }
 
@@ -209,5 +211,6 @@ const ACCEPTED: readonly (readonly [what: string, spec: PartialServiceSpec])[] =
 ];
 
 for (const [what, spec] of ACCEPTED) {
-  test(`accepted: ${what}`, (t) => t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [])));
+  test(`accepted: ${what}`, (t) =>
+    t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES)));
 }

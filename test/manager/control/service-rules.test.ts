@@ -13,6 +13,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { serviceStatus } from "../../../src/manager/control/service-status.js";
 import { checkServiceSpec } from "../../../src/manager/control/validation/service-spec.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { nodeId, type PartialServiceSpec, processService, TestCluster } from "../test-cluster.js";
 
 const job = (totalCompletions: number, maxConcurrent = 0): PartialServiceSpec => ({
@@ -113,7 +114,9 @@ const REFUSED: readonly (readonly [what: string, spec: PartialServiceSpec, text:
 
 for (const [what, spec, text] of REFUSED) {
   test(`refused in one line: ${what}`, (t) => {
-    const error = t.throws<Error & { code: status }>(() => checkServiceSpec(processService("web", 1, spec), []));
+    const error = t.throws<Error & { code: status }>(() =>
+      checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES),
+    );
     t.is(error?.code, status.INVALID_ARGUMENT);
     t.is(error?.message, text);
   });
@@ -138,12 +141,13 @@ const ACCEPTED: readonly (readonly [what: string, spec: PartialServiceSpec])[] =
 ];
 
 for (const [what, spec] of ACCEPTED) {
-  test(`accepted: ${what}`, (t) => t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [])));
+  test(`accepted: ${what}`, (t) =>
+    t.notThrows(() => checkServiceSpec(processService("web", 1, spec), [], undefined, FEATURES)));
 }
 
 test("a label's bad value that an earlier version stored does not keep the service from being scaled", (t) => {
   const spec = (replicas: number) => processService("web", replicas, label("tswarm.drain-timeout", "long"));
-  t.notThrows(() => checkServiceSpec(spec(2), [], spec(1)));
+  t.notThrows(() => checkServiceSpec(spec(2), [], spec(1), FEATURES));
 });
 
 const rollBack = async (cluster: TestCluster, id: string): Promise<Service> => {

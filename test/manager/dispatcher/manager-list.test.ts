@@ -1,7 +1,7 @@
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { RaftMemberStatus_Reachability as Reachability } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { managerPeers, samePeers } from "../../../src/manager/dispatcher/manager-list.js";
+import { managerPeers, samePeers } from "../../../src/manager/manager-list.js";
 
 const manager = (id: string, addr: string, leader = false, reachability = Reachability.REACHABLE) =>
   Node.fromPartial({ id, managerStatus: { raftId: "1", addr, leader, reachability } });

@@ -8,6 +8,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { LinkLostError } from "../../../src/manager/dispatcher/leader-link.js";
 import { Registrar } from "../../../src/manager/dispatcher/registrar.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import type { StatusError } from "../../../src/rpc/status-error.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
@@ -23,7 +24,13 @@ async function bed(t: { teardown(action: () => void): void }, nodes: Readonly<Re
     for (const [id, state] of Object.entries(nodes)) tx.create("node", Node.fromPartial({ id, status: { state } }));
   });
   const logged: string[] = [];
-  const registrar = new Registrar({ store, clock, managerNodeId: "m1", log: (line) => logged.push(line) });
+  const registrar = new Registrar({
+    features: FEATURES,
+    store,
+    clock,
+    managerNodeId: "m1",
+    log: (line) => logged.push(line),
+  });
   registrar.start();
   t.teardown(() => registrar.stop());
   const over: string[] = [];

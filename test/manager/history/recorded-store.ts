@@ -1,9 +1,11 @@
 /** A store in memory that keeps a history, as a leader's does. */
+
 import type { ExecutionContext } from "ava";
 import { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { type ContainerSpec, ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { Author, HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { keptEvents } from "../../../src/manager/history/kept-events.js";
 import { lastSequenceAt } from "../../../src/manager/history/lanes.js";
 import { historyRecorder } from "../../../src/manager/history/recorder.js";
@@ -54,7 +56,7 @@ export class RecordedStore {
       tx.create("service", Service.fromPartial({ id: "s1", spec: webSpec(), specVersion: { index: 0 } }));
       tx.create("task", webTask(TASK_ID));
     });
-    world.store.record(historyRecorder((line) => t.fail(line)));
+    world.store.record(historyRecorder((line) => t.fail(line), FEATURES));
     return world;
   }
 

@@ -1,6 +1,7 @@
 import test from "ava";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { rolledBack, updated } from "../../../src/manager/control/service-revision.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { Compactor } from "../../../src/manager/history/compactor.js";
 import { historyRecorder } from "../../../src/manager/history/recorder.js";
 import { REVISIONS, revisionsOf } from "../../../src/manager/history/revision-records.js";
@@ -28,7 +29,7 @@ test("specifications that another leader has written become revisions without an
   stopRecording(world);
   await update(world, image(2));
   t.deepEqual(listed(world), ["1 web:1", "2 web:2 image"]);
-  world.store.record(historyRecorder((line) => t.fail(line)));
+  world.store.record(historyRecorder((line) => t.fail(line), FEATURES));
   await update(world, image(3));
   stopRecording(world);
   for (const tag of [4, 5, 6]) await update(world, image(tag));

@@ -9,6 +9,7 @@ import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labe
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";
+import { serviceWrite } from "../service-write.js";
 
 type Values = Readonly<Record<string, string>>;
 
@@ -168,7 +169,7 @@ test("the longest routes within the cluster's limits fit one message, and more a
   const hosts = [...sources.keys()].map((host) => ({ host, certificateId: "f".repeat(64) }));
   t.true(ProxyConfig.encode({ ...ProxyConfig.create(), routes, hosts }).finish().length < 3.5 * 2 ** 20);
   const change = (stored: Service, { spec }: Service) =>
-    bed.store.view((read) => checkRoutes(read, { spec: spec!, stored }, 0));
+    bed.store.view((read) => checkRoutes(serviceWrite(bed.store, spec!, stored), read));
   t.throws(() => change(long(20, 1, 1), long(20, 2, 1)), { message: /would have 2002 hosts, but the limit is 2000/ });
   t.throws(() => change(services[0]!, long(0, 100, 3)), { message: /would have 5101 routes, but the limit is 5000/ });
   t.notThrows(() => change(services[0]!, long(0, 100, 1)), "a cluster above the limit can shrink");

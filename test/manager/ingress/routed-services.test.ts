@@ -1,4 +1,5 @@
 /** Tests routed services against a real manager: what it refuses, and which tasks it makes and replaces. */
+
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import {
@@ -15,9 +16,10 @@ import {
   NodeStatus_State as NodeState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { routeTable } from "../../../src/manager/ingress/route-table.js";
 import { serviceRows } from "../../../src/manager/link/service-rows.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { stepJobSpec } from "../../../src/manager/pre-start/step-job.js";
 import { taskTarget } from "../../../src/model/http-targets.js";
@@ -96,7 +98,7 @@ for (const kind of ["a client's", "the cluster's own"] as const) {
       });
     } else {
       const state = { state: UpdateState.ROLLBACK_STARTED, startedAt: undefined, completedAt: undefined, message: "" };
-      const applier = new ActionApplier(cluster.clock, seededBytes(2));
+      const applier = new ActionApplier(cluster.clock, seededBytes(2), FEATURES);
       await cluster.manager.store.update((tx) =>
         applier.perform(tx, id, [{ kind: "roll-back", of: tx.get("service", id)!, status: state }]),
       );
@@ -136,7 +138,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
     description: { hostname: "m2", engine: { labels: OLDER_AGENT } },
     spec: {},
   });
-  t.throws(() => store.view((read) => checkPromotion(read, older)), {
+  t.throws(() => store.view((read) => checkPromotion(read, older, FEATURES)), {
     message: /ignore the label tswarm.http.host of service web/,
   });
   await store.update((tx) => tx.create("node", { ...older, spec: { ...older.spec!, desiredRole: NodeRole.MANAGER } }));

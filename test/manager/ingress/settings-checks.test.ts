@@ -9,13 +9,16 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { checkProxyPorts } from "../../../src/manager/ingress/proxy-ports.js";
 import { proxyStatuses } from "../../../src/manager/ingress/proxy-status.js";
 import { checkAgainstCluster, checkedSettings } from "../../../src/manager/ingress/settings-checks.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
+import type { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { change } from "../history/recorded-store.js";
+import { serviceWrite } from "../service-write.js";
 import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
 const many = (count: number, text: string) => Array.from({ length: count }, () => text);
@@ -132,12 +135,14 @@ for (const [what, setups, settings, message] of CHANGES) {
 
 test("the proxy's ports cannot be newly published in the mesh while the ingress is enabled", async (t) => {
   const [off, running] = [await storeWith(), await storeWith(on)];
-  t.throws(() => running.view((read) => checkProxyPorts(MESH, HOST, read)), {
-    message: /^port 443 is used by the ingress/,
-  });
-  t.notThrows(() => running.view((read) => checkProxyPorts(MESH, MESH, read)));
-  t.notThrows(() => running.view((read) => checkProxyPorts(HOST, undefined, read)));
-  t.notThrows(() => off.view((read) => checkProxyPorts(MESH, undefined, read)));
+  const check = (store: Store, spec: ServiceSpec, before?: ServiceSpec) => () =>
+    store.view((read) =>
+      checkProxyPorts(serviceWrite(store, spec, before && { ...Service.create(), spec: before }), read),
+    );
+  t.throws(check(running, MESH, HOST), { message: /^port 443 is used by the ingress/ });
+  t.notThrows(check(running, MESH, MESH));
+  t.notThrows(check(running, HOST));
+  t.notThrows(check(off, MESH));
 });
 
 test("a clash that came about all the same is the problem of the nodes that it concerns", async (t) => {
@@ -154,7 +159,7 @@ test("neither an older node nor one of Docker's is promoted while the ingress is
   for (const version of ["0.1.0", "28.5.2"]) {
     const promote = async (...setups: readonly Setup[]) =>
       (await storeWith(withEngine(version, NodeRole.WORKER), ...setups)).view((read) =>
-        checkPromotion(read, read.get("node", "n3")!),
+        checkPromotion(read, read.get("node", "n3")!, FEATURES),
       );
     await t.notThrowsAsync(promote());
     await t.throwsAsync(promote(on), { message: /^node h3 runs .*the ingress/ });

@@ -1,10 +1,12 @@
 /** Tests the path watch together with the registrar and the store, on a manual clock. */
+
 import test, { type ExecutionContext } from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BrokenPath } from "../../../src/api/generated/tswarm/v1/link.js";
 import { OverdueHeartbeats } from "../../../src/manager/dispatcher/overdue-heartbeats.js";
 import { Registrar } from "../../../src/manager/dispatcher/registrar.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { PathWatch } from "../../../src/manager/link/path-watch.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
@@ -26,7 +28,7 @@ async function term(t: ExecutionContext, message = "") {
       tx.create("node", Node.fromPartial({ id, role, status, description: { hostname: id } }));
     }
   });
-  const registrar = new Registrar({ store, clock, managerNodeId: "h1", log: () => {} });
+  const registrar = new Registrar({ features: FEATURES, store, clock, managerNodeId: "h1", log: () => {} });
   const answering = new Set(IDS);
   const ping = (nodeId: string) => answering.has(nodeId) && watch.heard(nodeId);
   const watch: PathWatch = new PathWatch({ store, clock, registrar, ping, log: () => {} });

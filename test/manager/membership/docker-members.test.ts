@@ -1,6 +1,6 @@
 import test from "ava";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { managerPeers } from "../../../src/manager/dispatcher/manager-list.js";
+import { managerPeers } from "../../../src/manager/manager-list.js";
 import { dockerLeader, type MemberSource } from "../../../src/manager/membership/docker-members.js";
 import { LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
 import type { PeerStatus } from "../../../src/raft/transport/transport.js";

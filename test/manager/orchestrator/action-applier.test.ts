@@ -4,6 +4,7 @@ import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import type { Action } from "../../../src/manager/orchestrator/action.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
@@ -14,7 +15,7 @@ import { replicated, taskSpec } from "./service-model.js";
 async function world(tasks: readonly Parameters<typeof Task.fromPartial>[0][] = []) {
   const clock = new ManualClock();
   const store = new Store(new MemoryProposer(), clock);
-  const actor = new ActionApplier(clock, seededBytes(1));
+  const actor = new ActionApplier(clock, seededBytes(1), FEATURES);
   await store.update((tx) => {
     tx.create("service", replicated(1));
     for (const task of tasks) tx.create("task", Task.fromPartial({ serviceId: "web", annotations: {}, ...task }));

@@ -1,7 +1,8 @@
 import test from "ava";
 import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import type { PlacementView } from "../../../src/manager/scheduler/plan-placement.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { MAX_PLANNED_TASKS, placementView, planPlacement } from "../../../src/manager/scheduler/plan-placement.js";
+import type { PlacementView } from "../../../src/manager/scheduler/volume-binding.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock } from "../manual-clock.js";
@@ -94,7 +95,7 @@ test("a plan from the store itself; one that would take long is refused", async 
     tx.create("node", named("b"));
     tx.create("task", runs("x", "a"));
   });
-  const looked = store.view((read) => placementView(read, NOW));
+  const looked = store.view((read) => placementView(read, NOW, FEATURES));
   t.deepEqual(
     planPlacement(looked, spec(), 1, { serviceId: "web" }).nodes.map(({ nodeId }) => nodeId),
     ["b"],

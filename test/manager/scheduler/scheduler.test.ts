@@ -2,6 +2,7 @@ import test, { type ExecutionContext } from "ava";
 import { Cluster, Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
 import { type Acceptance, MemoryProposer, type Proposal } from "../../../src/store/proposer.js";
@@ -48,7 +49,9 @@ function start(t: ExecutionContext, proposer = new MemoryProposer()) {
   const clock = new ManualClock();
   const store = new Store(proposer, clock);
   const logged: string[] = [];
-  const loop = new ControlLoop(store, clock, [new Scheduler(store, clock)], (line) => logged.push(line));
+  const loop = new ControlLoop(store, clock, [new Scheduler(store, clock, { features: FEATURES })], (line) =>
+    logged.push(line),
+  );
   loop.start();
   t.teardown(() => loop.stop());
   const change = async (body: (tx: Transaction) => void) => {
@@ -263,7 +266,9 @@ test("a new leader knows of failures from the tasks that are left", async (t) =>
     }
     for (let i = 0; i < 4; i++) tx.create("task", pending(`t${i}`));
   });
-  const loop = new ControlLoop(store, clock, [new Scheduler(store, clock)], (line) => t.log(line));
+  const loop = new ControlLoop(store, clock, [new Scheduler(store, clock, { features: FEATURES })], (line) =>
+    t.log(line),
+  );
   loop.start();
   t.teardown(() => loop.stop());
   await loop.idle();
@@ -321,7 +326,7 @@ test("generic resources are written into the task, and free again when it ends",
 test("no slice decides on more than its budget allows, and tasks of several services take turns", (t) => {
   const clock = new ManualClock();
   const store = new Store(new MemoryProposer(), clock);
-  const scheduler = new Scheduler(store, clock);
+  const scheduler = new Scheduler(store, clock, { features: FEATURES });
   return store
     .batch([...Array(4000).keys()], (tx, i) =>
       tx.create("task", pending(`t${i}`, { serviceId: i < 3000 ? "big" : "small" })),

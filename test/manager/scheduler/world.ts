@@ -1,9 +1,11 @@
 /** A leader's loop over a store in memory, with agents that do at once what they are told. */
+
 import type { ExecutionContext } from "ava";
 import type { Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-orchestrator.js";
 import { ConstraintEnforcer } from "../../../src/manager/scheduler/constraint-enforcer.js";
@@ -36,15 +38,15 @@ export class World {
     this.clock = clock;
     this.store = store;
     const random = seededBytes(before ? 2 : 1);
-    const scheduler = new Scheduler(store, clock);
-    this.rebalancer = new Rebalancer({ store, clock, random, scheduler });
+    const scheduler = new Scheduler(store, clock, { features: FEATURES });
+    this.rebalancer = new Rebalancer({ features: FEATURES, store, clock, random, scheduler });
     const log = (line: string) => this.logged.push(line);
     this.loop = new ControlLoop(
       store,
       clock,
       [
         new ConstraintEnforcer(store),
-        new ServiceOrchestrator({ store, clock, random }),
+        new ServiceOrchestrator({ features: FEATURES, store, clock, random }),
         new Allocator({ store, clock, subnetSources: [], log }),
         scheduler,
         this.rebalancer,

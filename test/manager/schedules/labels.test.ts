@@ -4,7 +4,8 @@ import { Node, Service } from "../../../src/api/generated/docker/swarmkit/v1/obj
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { SchedulesService } from "../../../src/api/generated/tswarm/v1/schedules.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { checkScheduleLabels } from "../../../src/manager/schedules/schedule-checks.js";
 import { wantedSchedule } from "../../../src/manager/schedules/wanted-schedule.js";
 import { admit } from "../admitted-nodes.js";
@@ -45,7 +46,7 @@ test("schedules and managers that do not know them exclude each other", async (t
   const { cluster, id } = await Job.create(t, jobSpec(EVERY_10S));
   const promote = (engineVersion: string) => () =>
     cluster.manager.store.view((read) =>
-      checkPromotion(read, Node.fromPartial({ description: { hostname: "old", engine: { engineVersion } } })),
+      checkPromotion(read, Node.fromPartial({ description: { hostname: "old", engine: { engineVersion } } }), FEATURES),
     );
   t.throws(promote("0.1.0"), { message: /would ignore the schedule of service report/ });
   t.throws(promote("28.5.2"), { message: /runs Docker, .* uses the label tswarm.schedule/ });

@@ -2,11 +2,13 @@
  * Leaders follow each other, each with a store of its own and a clock that is wrong in its own way. A leader is often deposed in the second of a time,
  * with transactions in flight that the next one may or may not find committed. The times that must run are computed here without the cron module.
  */
+
 import test from "ava";
 import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, utcText } from "../../../src/api/time.js";
 import { getOrAdd } from "../../../src/async/get-or-add.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-orchestrator.js";
 import { SCHEDULES } from "../../../src/manager/schedules/records.js";
@@ -98,6 +100,7 @@ class World {
       clock: this.clock,
       random: this.random.bytes,
       nodeId: "",
+      features: FEATURES,
       log: (line: string) => void this.defects.push(line),
     };
     const { clock } = this.store;

@@ -63,7 +63,7 @@ test("a pin follows a task that Docker's leader has moved, and a constraint on i
 test("a new volume does not wait for Docker's node, but its user is told, and can pin it there", async (t) => {
   const world = await mixed(t);
   await world.beginTerm();
-  const warnings = await world.volumes.checks.warnings("", specOf("db"));
+  const warnings = await world.check("", specOf("db"));
   t.regex(warnings.join(), /Docker on d cannot be asked for volume data: .*"tsctl volume pin data --node NODE"/);
   await world.deploy("cache", { volumes: ["fresh"] });
   t.is(world.running("cache").length, 1);

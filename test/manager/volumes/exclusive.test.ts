@@ -1,7 +1,9 @@
 /** Tests that a pinned or at-most-one slot never has two live tasks. */
+
 import test from "ava";
 import { UpdateConfig_UpdateOrder as Order, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeRegistry } from "../../../src/manager/dispatcher/node-registry.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { EXCLUSIVE_LABEL } from "../../../src/model/labels/task-label.js";
 import { VolumeWorld, type Wish } from "./volume-world.js";
 
@@ -45,7 +47,7 @@ test("an at-most-one task on a node that is down is replaced only when the node 
   await world.deploy("db", AT_MOST_ONE);
   const { id, nodeId } = world.running("db")[0]!;
   await world.setNode(nodeId, "down");
-  await new NodeRegistry(world.store, world.clock).orphanTasks(nodeId);
+  await new NodeRegistry(world.store, world.clock, FEATURES).orphanTasks(nodeId);
   await world.pass(48 * HOUR_MS);
   t.deepEqual(world.nodesOf("db"), [nodeId]);
   t.is(
@@ -110,7 +112,7 @@ test("an at-most-one service that is created again waits for its former task, ev
   await world.setNode(nodeId, "down");
   await world.remove("db");
   await world.deploy("db", AT_MOST_ONE);
-  await new NodeRegistry(world.store, world.clock).orphanTasks(nodeId);
+  await new NodeRegistry(world.store, world.clock, FEATURES).orphanTasks(nodeId);
   await world.settle();
   t.like(world.running("db"), [{ id }, undefined]);
   t.true(world.reason("db")!.startsWith(`waits for task ${id} of the removed service of this name`));

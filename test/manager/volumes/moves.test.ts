@@ -1,4 +1,5 @@
 /** Tests the leader's side of moves: their order of steps, what moves along, refusals, failures and changes of leader. */
+
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Cluster } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -8,7 +9,8 @@ import {
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
-import { checkPromotion } from "../../../src/manager/manager-support.js";
+import { checkPromotion } from "../../../src/manager/feature-use.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { on, VolumeWorld, type Wish } from "./volume-world.js";
 
@@ -209,7 +211,7 @@ test("during a move, nothing else may change the pin, and no older node may beco
   await t.throwsAsync(move(world, "c"), { message: /^volume data is moving to node b/ });
   await t.throwsAsync(world.volumes.pins.release("data"), { message: /^volume data is moving/ });
   await outdated(world, "c");
-  t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!)), {
+  t.throws(() => world.store.view((read) => checkPromotion(read, read.get("node", "c")!, FEATURES)), {
     message: "node c runs an older tswarm, which would ignore the move of volume data: upgrade it first",
   });
 });

@@ -1,14 +1,15 @@
 /** Tests what the leader refuses of a specification's volumes, what it warns of beforehand, and where it plans tasks. */
+
 import test from "ava";
 import { NodeRole, UpdateConfig_UpdateOrder as Order } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { Planner } from "../../../src/manager/scheduler/planner-service.js";
 import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
 
 const device = (path: string, labels = {}): Wish => ({
   volumes: [{ source: "data", volumeOptions: { labels, driverConfig: { options: { type: "ext4", device: path } } } }],
 });
-const check = (world: VolumeWorld, name: string, wish: Wish) =>
-  world.volumes.checks.warnings(world.idOf(name), specOf(name, wish));
+const check = (world: VolumeWorld, name: string, wish: Wish) => world.check(world.idOf(name), specOf(name, wish));
 
 type Prepare = (world: VolumeWorld) => Promise<unknown>;
 const NOTHING: Prepare = async () => undefined;
@@ -189,7 +190,13 @@ test("a plan puts each slot on its volume's node, and names those that would be 
   for (const [slot, node] of ["c", "c", "b"].entries()) world.put(node, `data${slot + 1}`);
   const wish = { replicas: 3, volumes: ["data{{.Task.Slot}}"] };
   await world.deploy("db", wish);
-  const planner = new Planner({ store: world.store, clock: world.clock, planning: () => undefined, log: t.log });
+  const planner = new Planner({
+    features: FEATURES,
+    store: world.store,
+    clock: world.clock,
+    planning: () => undefined,
+    log: t.log,
+  });
   const plan = (more: Wish) =>
     planner.planUpdate({ serviceId: world.idOf("db"), spec: specOf("db", { ...wish, image: "two", ...more }) });
   t.deepEqual(plan({}).nodes, [

@@ -1,4 +1,5 @@
 /** A leader's loops over a store in memory, with nodes that have volumes and do at once what they are told. A volume's data is a list of rows. */
+
 import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { Node, Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -25,6 +26,7 @@ import {
 } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
 import { Allocator } from "../../../src/manager/allocator/allocator.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { nextJobStatus } from "../../../src/manager/orchestrator/new-task.js";
 import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-orchestrator.js";
@@ -35,7 +37,8 @@ import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task
 import { adoptCluster } from "../../../src/manager/volumes/adoption.js";
 import { LeaderVolumes } from "../../../src/manager/volumes/leader-volumes.js";
 import { PINS } from "../../../src/manager/volumes/records.js";
-import { FEATURES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
+import { checkService } from "../../../src/manager/volumes/service-checks.js";
+import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { volumeUses } from "../../../src/model/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
@@ -43,6 +46,7 @@ import type { CallerIdentity } from "../../../src/security/identity.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
 import { ManualClock, seededBytes } from "../manual-clock.js";
+import { writeContext } from "../service-write.js";
 
 type SpecFields = NonNullable<Parameters<typeof ServiceSpec.fromPartial>[0]>;
 type MountFields = NonNullable<Parameters<typeof Mount.fromPartial>[0]>;
@@ -120,7 +124,7 @@ export class VolumeWorld {
     const description = {
       hostname: id,
       resources: { nanoCpus: 4e9, memoryBytes: 2 ** 30 },
-      engine: { labels: { [FEATURES_LABEL]: FEATURES.join() } },
+      engine: { labels: { [FEATURES_LABEL]: CAPABILITIES.join() } },
     };
     this.disks.set(id, new Map());
     const node = Node.fromPartial({ id, description, spec: {}, status: { state: NodeState.READY } });
@@ -135,12 +139,20 @@ export class VolumeWorld {
     const log = (line: string) => void this.logged.push(line);
     await adoptCluster(store);
     const caller = { ask: (method, request) => this.#answer(method.path, request) } as NodeCaller;
-    this.volumes = new LeaderVolumes({ store, random, identity: {} as CallerIdentity, nodeId: "a", caller, log });
-    const scheduler = new Scheduler(store, clock, { awaitsSurveys: true });
-    this.rebalancer = new Rebalancer({ store, clock, random, scheduler });
+    this.volumes = new LeaderVolumes({
+      store,
+      random,
+      identity: {} as CallerIdentity,
+      nodeId: "a",
+      caller,
+      control: writeContext(store, "a"),
+      log,
+    });
+    const scheduler = new Scheduler(store, clock, { features: FEATURES, awaitsSurveys: true });
+    this.rebalancer = new Rebalancer({ features: FEATURES, store, clock, random, scheduler });
     const reconcilers = [
       new ConstraintEnforcer(store),
-      new ServiceOrchestrator({ store, clock, random }),
+      new ServiceOrchestrator({ features: FEATURES, store, clock, random }),
       new Allocator({ store, clock, subnetSources: [], log }),
       scheduler,
       this.rebalancer,
@@ -155,6 +167,11 @@ export class VolumeWorld {
     if (this.#loops.length > 0)
       await Promise.all([...this.#loops.map((loop) => loop.stop()), this.volumes.mover.stop()]);
     this.#loops = [];
+  }
+
+  /** Returns the warnings about a specification. @throws StatusError for one that would be refused */
+  check(serviceId: string, spec: ServiceSpec): Promise<readonly string[]> {
+    return checkService(writeContext(this.store, "a"), { serviceId, spec }, this.volumes.surveyor);
   }
 
   /** Creates or updates a service. */

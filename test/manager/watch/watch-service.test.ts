@@ -20,6 +20,7 @@ import {
   WatchRequest,
   WatchService,
 } from "../../../src/api/generated/docker/swarmkit/v1/watch.js";
+import { FEATURES } from "../../../src/manager/features.js";
 import { StoreWatch } from "../../../src/manager/watch/watch-service.js";
 import { SERVER_OPTIONS } from "../../../src/rpc/transport-options.js";
 import { WIRE_KINDS } from "../../../src/store/encoding/object-kinds.js";
@@ -80,7 +81,7 @@ const text = ({ version, events }: WatchMessage) =>
 async function newBed(t: ExecutionContext, store = new Store(new MemoryProposer(), new ManualClock())): Promise<Bed> {
   const dir = mkdtempSync(join(tmpdir(), "tsw-watch-"));
   const server = new Server(SERVER_OPTIONS);
-  const watches = new StoreWatch(store, (line) => t.log(line));
+  const watches = new StoreWatch(store, (line) => t.log(line), FEATURES);
   const { definition, implementation } = watches.service();
   server.addService(definition, implementation);
   const target = `unix:${join(dir, "watch.sock")}`;

@@ -1,11 +1,10 @@
 /** Checks labels against the registry. What is not refused here gets a warning from the clients. */
 
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { HTTP_HOST_LABEL, HttpLabelError, hasSameHttpLabels, parseHttpRouting } from "../../../model/http-routes.js";
 import type { Label } from "../../../model/labels/label.js";
 import { labelFaults, type PlacedLabel } from "../../../model/labels/label-faults.js";
-import { isJob } from "../../../model/service-spec.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
+import { CORE_LABELS } from "./core-labels.js";
 
 /**
  * @param stored the labels that the object has, which an earlier version may have accepted
@@ -21,14 +20,18 @@ export function checkLabels(
   if (refused) throw invalidArgument(refused.text);
 }
 
-/** Validates the labels of HTTP routes together, when one of them changes. @throws StatusError (INVALID_ARGUMENT) */
-export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  const labels = spec.annotations?.labels ?? {};
-  if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
-  try {
-    if (!parseHttpRouting(labels) || !isJob(spec)) return;
-  } catch (error) {
-    throw error instanceof HttpLabelError ? invalidArgument(error.message) : error;
-  }
-  throw invalidArgument(`label ${HTTP_HOST_LABEL}: a job cannot have HTTP routes: use the mode replicated or global`);
+/** The rules of a feature that need nothing but a specification. */
+export interface SpecRules {
+  readonly labels?: readonly Label[];
+  /** Checks labels that depend on each other, when one of them changes. @throws StatusError (INVALID_ARGUMENT) */
+  checkSpec?(spec: ServiceSpec, stored: ServiceSpec | undefined): void;
+}
+
+export interface SpecFeatures {
+  readonly all: readonly SpecRules[];
+}
+
+/** Returns the registry: every label that an object can have in our namespaces. After a change, run `npm run docs`. */
+export function labelRegistry({ all }: SpecFeatures): readonly Label[] {
+  return [...CORE_LABELS, ...all.flatMap(({ labels = [] }) => labels)];
 }

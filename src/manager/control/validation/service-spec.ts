@@ -4,19 +4,17 @@ import { isDeepStrictEqual } from "node:util";
 import type { ServiceSpec, TaskSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { GenericResource, Resources } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { ConstraintError, parseConstraints } from "../../../model/constraint.js";
-import type { Label } from "../../../model/labels/label.js";
 import { labelsOfService } from "../../../model/labels/label-faults.js";
 import { asWritten } from "../../../model/service-images.js";
 import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
-import { LABELS } from "../../labels.js";
 import { withoutPull } from "../../orchestrator/dirty.js";
-import { checkScheduleLabels } from "../../schedules/schedule-checks.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";
 import { checkRuntime } from "./runtime-spec.js";
-import { checkHttpLabels, checkLabels } from "./service-labels.js";
+import type { SpecFeatures } from "./service-labels.js";
+import { checkLabels, labelRegistry } from "./service-labels.js";
 import { checkServiceTemplates } from "./templates.js";
 
 /** The smallest CPU and memory amounts are SwarmKit's: a thousandth of a CPU, and 4 MiB. */
@@ -33,13 +31,12 @@ const MAX_REPLICAS = 1_000_000;
 export function checkServiceSpec(
   spec: ServiceSpec,
   clusterPorts: readonly ClusterPort[],
-  stored?: ServiceSpec,
-  labels: readonly Label[] = LABELS,
+  stored: ServiceSpec | undefined,
+  features: SpecFeatures,
 ): void {
   checkName(spec.annotations);
-  checkLabels(labelsOfService(spec), labelsOfService(stored), labels);
-  checkHttpLabels(spec, stored);
-  checkScheduleLabels(spec, stored);
+  checkLabels(labelsOfService(spec), labelsOfService(stored), labelRegistry(features));
+  for (const feature of features.all) feature.checkSpec?.(spec, stored);
   checkMode(spec);
   if (!spec.task) throw invalidArgument("TaskSpec: missing task specification");
   // What Docker or an earlier release has stored may break a rule, and must not keep the service from being scaled or placed.

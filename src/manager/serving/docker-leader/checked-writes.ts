@@ -2,6 +2,7 @@
  * Sends the writes of the Control API to one of Docker's managers, after the checks that our own leader would have made. Docker stores whatever it
  * does not know, and would then ignore it.
  */
+
 import { type ServiceError, status } from "@grpc/grpc-js";
 import {
   ControlService,
@@ -9,27 +10,22 @@ import {
   type UpdateServiceRequest,
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ClusterSpec, NetworkSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { asWritten } from "../../../model/service-images.js";
+import type { ClusterSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { callUnary, type UnaryMethod } from "../../../rpc/client-call.js";
 import type { ProxyTarget } from "../../../rpc/proxy/call-proxy.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
-import { checkClusterSpec } from "../../control/cluster-spec.js";
+import { checkWrite, prepareWrite, resolveWrite, verifyWrite } from "../../control/admission.js";
+import { checkClusterUpdate } from "../../control/clusters.js";
 import { type ControlContext, control, type Methods } from "../../control/context.js";
-import { specForDockerLeader } from "../../control/docker-leader.js";
-import { checkReferences } from "../../control/services.js";
-import { checkDriverChoice } from "../../control/validation/load-balancing.js";
-import { checkNetworkConflicts, checkNetworkSpec } from "../../control/validation/network-spec.js";
+import type { ServiceWrite, WriteContext } from "../../control/hooks.js";
+import { checkNewNetwork } from "../../control/networks.js";
+import { writtenSpec } from "../../control/services.js";
 import { checkConfigSpec, checkSecretSpec } from "../../control/validation/payload.js";
-import { checkServiceSpec } from "../../control/validation/service-spec.js";
-import { checkNetworkUnderDocker, checkServiceUnderDocker } from "../../docker-support.js";
 import { redactService } from "../../registry-credentials.js";
-import type { ServiceChecks } from "../../volumes/service-checks.js";
 
-export interface WriteContext {
+export interface ForwardingContext {
   readonly control: ControlContext;
-  readonly volumeChecks: Pick<ServiceChecks, "refuse">;
   /** Returns the leader while that is another manager. */
   readonly leader: () => ProxyTarget | undefined;
   /** Returns the line that says that the leader is Docker's, and what to do. @param what the subject of the sentence */
@@ -42,8 +38,8 @@ const WRITE_TIMEOUT_MS = 60_000;
 const NO_MEMBER = "can't find manager in raft memberlist";
 
 /** Creates the handlers of the methods that need more than forwarding. */
-export function checkedWrites(context: WriteContext): Methods {
-  const { store, raft, nodeId } = context.control;
+export function checkedWrites(context: ForwardingContext): Methods {
+  const { store, raft } = context.control;
   const write = <Request, Response>(
     method: UnaryMethod<Request, Response>,
     prepare: (request: Request) => Request | Promise<Request>,
@@ -65,34 +61,23 @@ export function checkedWrites(context: WriteContext): Methods {
   return {
     createService: write(
       ControlService.createService,
-      async ({ spec }) => ({ spec: await serviceSpec(context, "", present("service", spec)) }),
+      async (request) => ({ spec: await admittedSpec(context.control, "", writtenSpec(request)) }),
       redacted,
     ),
-    updateService: write(ControlService.updateService, (request) => serviceUpdate(context, request), redacted),
-    createNetwork: write(
-      ControlService.createNetwork,
-      checking("network", (spec: NetworkSpec, read) => {
-        checkNetworkUnderDocker(read, spec);
-        checkNetworkSpec(spec);
-        checkNetworkConflicts(spec, read.all("network"));
-      }),
-    ),
+    updateService: write(ControlService.updateService, (request) => serviceUpdate(context.control, request), redacted),
+    createNetwork: write(ControlService.createNetwork, checking("network", checkNewNetwork)),
     createSecret: write(ControlService.createSecret, checking("secret", checkSecretSpec)),
     createConfig: write(ControlService.createConfig, checking("config", checkConfigSpec)),
     updateCluster: write(
       ControlService.updateCluster,
-      checking("cluster", (spec: ClusterSpec, read) => {
-        const before = read.all("cluster")[0]?.spec;
-        checkClusterSpec(spec, before);
-        checkDriverChoice(read, spec, before, nodeId);
-      }),
+      checking("cluster", (spec: ClusterSpec, read) => checkClusterUpdate(context.control, spec, read)),
     ),
     updateNode: write(ControlService.updateNode, (request) => request),
   };
 }
 
 async function send<Request, Response>(
-  { leader, explain }: WriteContext,
+  { leader, explain }: ForwardingContext,
   method: UnaryMethod<Request, Response>,
   request: Request,
 ): Promise<Response> {
@@ -111,25 +96,30 @@ async function send<Request, Response>(
 
 async function serviceUpdate(context: WriteContext, request: UpdateServiceRequest): Promise<UpdateServiceRequest> {
   const { serviceId, rollback } = request;
-  if (rollback === Rollback.NONE) {
-    return { ...request, spec: await serviceSpec(context, serviceId, present("service", request.spec)) };
-  }
-  return context.control.store.view((read) => {
+  if (rollback === Rollback.NONE)
+    return { ...request, spec: await admittedSpec(context, serviceId, writtenSpec(request)) };
+  return context.store.view((read) => {
     const stored = read.get("service", serviceId);
-    if (stored?.previousSpec) checkServiceUnderDocker(read, serviceId, stored.previousSpec);
+    if (stored?.previousSpec)
+      checkWrite({ context, path: "docker-rollback", serviceId, spec: stored.previousSpec, stored }, read);
     // Docker checks the specification of a rollback too, although it does not use it.
     return { ...request, spec: stored?.spec ?? request.spec };
   });
 }
 
-/** @param serviceId empty for a new service */
-async function serviceSpec(context: WriteContext, serviceId: string, sent: ServiceSpec): Promise<ServiceSpec> {
-  const { store, clusterPorts } = context.control;
-  const written = asWritten(sent);
-  checkServiceSpec(written, clusterPorts, store.view((read) => read.get("service", serviceId))?.spec);
-  const spec = store.view((read) => checkReferences(serviceId, specForDockerLeader(read, serviceId, sent), read));
-  await context.volumeChecks.refuse(serviceId, written);
-  return spec;
+/**
+ * Returns the specification to forward. It has what clients do not see and cannot send back: credentials, digests and the mark of the socket.
+ * @param serviceId empty for a new service
+ * @throws StatusError
+ */
+export async function admittedSpec(context: WriteContext, serviceId: string, spec: ServiceSpec): Promise<ServiceSpec> {
+  const stored = context.store.view((read) => read.get("service", serviceId));
+  const prepared: ServiceWrite = await prepareWrite({ context, path: "docker-leader", serviceId, spec, stored });
+  return context.store.view((read) => {
+    const write = resolveWrite(prepared, read);
+    verifyWrite(write, read);
+    return write.spec;
+  });
 }
 
 function present<Spec>(what: string, spec: Spec | undefined): Spec {

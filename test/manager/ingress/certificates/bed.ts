@@ -1,4 +1,5 @@
 /** Runs the leader's certificates on a store in memory. A web server on a loopback address answers the challenges in the proxies' place. */
+
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
@@ -12,6 +13,7 @@ import {
   IngressSettings,
   type ProxyChallenge,
 } from "../../../../src/api/generated/tswarm/v1/ingress.js";
+import { FEATURES } from "../../../../src/manager/features.js";
 import { keptEvents } from "../../../../src/manager/history/kept-events.js";
 import { historyRecorder } from "../../../../src/manager/history/recorder.js";
 import { type LookUp, LookUpError } from "../../../../src/manager/ingress/acme/look-up.js";
@@ -115,7 +117,7 @@ export class Bed {
   /** The ingress is on, and nobody leads yet. */
   static async create(t: ExecutionContext, options: BedOptions = {}): Promise<Bed> {
     const bed = new Bed(t, options);
-    bed.store.record(historyRecorder((line) => t.fail(line)));
+    bed.store.record(historyRecorder((line) => t.fail(line), FEATURES));
     await bed.store.update((tx) => {
       tx.create("cluster", Cluster.fromPartial({ id: "cluster" }));
       tx.create("node", Node.fromPartial({ id: "leader", description: { engine: { engineVersion: "0.9.1" } } }));

@@ -1,22 +1,17 @@
 /** Refuses a restriction of published ports that would not hold. Only changes are checked. */
 import { isDeepStrictEqual } from "node:util";
-import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import { predefinedNetwork } from "../../../model/node-local-networks.js";
-import { PUBLISH_LABEL, restrictionOf, restrictsPorts } from "../../../model/publish-label.js";
-import { serviceNetworks } from "../../../model/service-spec.js";
-import { isSameEndpoint } from "../../../model/task-meaning.js";
-import { invalidArgument } from "../../../rpc/status-error.js";
-import { nameKey, type StoreReader } from "../../../store/tables.js";
-import { checkManagers } from "../../manager-support.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { PUBLISH_LABEL, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { serviceNetworks } from "../../model/service-spec.js";
+import { isSameEndpoint } from "../../model/task-meaning.js";
+import { invalidArgument } from "../../rpc/status-error.js";
+import { nameKey, type StoreReader } from "../../store/tables.js";
+import type { ServiceWrite } from "../control/hooks.js";
 
-/**
- * Validates the label against the service's ports and networks, and against the cluster's managers.
- * @param serviceId empty for a new service
- * @param selfId this manager's node
- * @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION)
- */
-export function checkPublishAddresses(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
-  const stored = read.get("service", serviceId)?.spec;
+/** Validates the label against the service's ports and networks. @throws StatusError (INVALID_ARGUMENT) */
+export function checkPublishAddresses({ spec, stored: service }: ServiceWrite, read: StoreReader): void {
+  const stored = service?.spec;
   const label = spec.annotations?.labels[PUBLISH_LABEL];
   if (label === undefined) return;
   const isKnown =
@@ -30,7 +25,6 @@ export function checkPublishAddresses(read: StoreReader, serviceId: string, spec
       `label ${PUBLISH_LABEL}: ports on network ${local[0]} cannot be limited to an address: leave out the network`,
     );
   }
-  if (!isKnown) checkManagers(read, selfId, "publish-address", "publishing a port on one address");
 }
 
 /** Returns the networks of a service on which the engine, or the program itself, opens the ports. */

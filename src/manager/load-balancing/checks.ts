@@ -1,10 +1,7 @@
 /** Refuses a driver for the cluster, or an algorithm for a service, that would not take effect. Only changes are checked. */
-import type { ClusterSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
-import {
-  type NodeDescription,
-  NodeStatus_State as NodeState,
-} from "../../../api/generated/docker/swarmkit/v1/types.js";
-import { hasFeature, isDockerNode, LOAD_BALANCER_LABEL } from "../../../model/labels/node-labels.js";
+import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type NodeDescription, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasFeature, isDockerNode, LOAD_BALANCER_LABEL } from "../../model/labels/node-labels.js";
 import {
   type Algorithm,
   algorithmOf,
@@ -13,11 +10,12 @@ import {
   hasAlgorithm,
   namesByText,
   needsIpvs,
-} from "../../../model/load-balancing.js";
-import { failedPrecondition } from "../../../rpc/status-error.js";
-import type { StoreReader } from "../../../store/tables.js";
-import { checkManagers } from "../../manager-support.js";
-import { hostnameOf, serviceName } from "../../names.js";
+} from "../../model/load-balancing.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { ServiceWrite } from "../control/hooks.js";
+import { checkManagers } from "../manager-support.js";
+import { hostnameOf, serviceName } from "../names.js";
 
 /**
  * Validates the cluster's choice of a driver. Whether a node's kernel has the driver shows only when the node tries it.
@@ -45,13 +43,11 @@ export function checkDriverChoice(
 
 /**
  * Validates a service's algorithm against the nodes that are not down. All of them count, because the caller's node balances, not the task's.
- * @param serviceId empty for a new service
  * @throws StatusError (FAILED_PRECONDITION)
  */
-export function checkAlgorithm(read: StoreReader, serviceId: string, spec: ServiceSpec, selfId = ""): void {
+export function checkAlgorithm({ spec, stored }: ServiceWrite, read: StoreReader): void {
   const algorithm = algorithmOf(spec);
-  if (algorithm === "round-robin" || algorithm === algorithmOf(read.get("service", serviceId)?.spec)) return;
-  checkManagers(read, selfId, "load-balancing", `the algorithm ${algorithm}`);
+  if (algorithm === "round-robin" || algorithm === algorithmOf(stored?.spec)) return;
   const lacking = read.all("node").flatMap((node) => {
     const reason = node.status?.state === NodeState.DOWN ? undefined : whyLacking(node.description, algorithm);
     return reason === undefined ? [] : [[hostnameOf(node), reason] as const];

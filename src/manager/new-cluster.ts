@@ -1,23 +1,22 @@
 /** Builds the initial cluster object before there is a Raft log, so that the first manager can issue its own certificate at once. */
-import { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  NodeSpec_Availability as Availability,
-  type ClusterSpec,
-} from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
-import { durationOf } from "../../api/time.js";
-import { DEFAULT_ADDRESS_POOL, parseRange } from "../../model/address.js";
-import { invalidArgument } from "../../rpc/status-error.js";
-import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
-import { makeCsr } from "../../security/pki/csr.js";
-import { issueCertificate } from "../../security/pki/issue.js";
-import { makeRootCa } from "../../security/pki/root-ca.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import { withNewUnlockKey } from "../autolock/cluster-key.js";
-import { checkClusterSpec } from "../control/cluster-spec.js";
-import { DEFAULT_NODE_CERTIFICATE_EXPIRY_MS, freshRoot, nodeCertificateExpiryMs } from "./cluster-root.js";
-import { readGivenRoot } from "./rotation/desired-root.js";
+
+import { Cluster } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability, type ClusterSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
+import { durationOf } from "../api/time.js";
+import { DEFAULT_ADDRESS_POOL, parseRange } from "../model/address.js";
+import { invalidArgument } from "../rpc/status-error.js";
+import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
+import { makeCsr } from "../security/pki/csr.js";
+import { issueCertificate } from "../security/pki/issue.js";
+import { makeRootCa } from "../security/pki/root-ca.js";
+import { newObjectId, type RandomBytes } from "../store/object-id.js";
+import { withNewUnlockKey } from "./autolock/cluster-key.js";
+import { DEFAULT_NODE_CERTIFICATE_EXPIRY_MS, freshRoot, nodeCertificateExpiryMs } from "./ca/cluster-root.js";
+import { readGivenRoot } from "./ca/rotation/desired-root.js";
+import { checkClusterSpec } from "./control/cluster-spec.js";
+import type { SpecFeatures } from "./control/validation/service-labels.js";
 
 export interface ClusterDefaults {
   readonly heartbeatPeriodMs: number;
@@ -34,6 +33,7 @@ export interface NewCluster {
 }
 
 export interface NewClusterOptions {
+  readonly features: SpecFeatures;
   /** The settings that the user has asked for; the others have their defaults. */
   readonly request?: Partial<InitClusterRequest>;
   readonly defaults: ClusterDefaults;
@@ -52,9 +52,9 @@ const BACKDATE_MS = 3_600_000;
  * Creates the cluster object, with its root CA and join tokens.
  * @throws StatusError (INVALID_ARGUMENT) for a request that no cluster can begin with
  */
-export function newCluster({ request = {}, defaults, random, nowMs }: NewClusterOptions): NewCluster {
+export function newCluster({ request = {}, defaults, random, nowMs, features }: NewClusterOptions): NewCluster {
   const spec = specOf(request.spec, defaults);
-  checkClusterSpec(spec, spec);
+  checkClusterSpec(spec, spec, features);
   const given = readGivenRoot(spec.caConfig!, nowMs);
   if (given && given.keyPem === undefined) {
     throw invalidArgument(

@@ -1,9 +1,9 @@
 /** The manager list tells nodes which managers exist. The module is pure. */
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import {
   RaftMemberStatus_Reachability as Reachability,
   type WeightedPeer,
-} from "../../api/generated/docker/swarmkit/v1/types.js";
+} from "../api/generated/docker/swarmkit/v1/types.js";
 
 export interface MemberAddress {
   readonly nodeId: string;

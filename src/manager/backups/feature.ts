@@ -1,0 +1,108 @@
+/** Backups of volumes and of the cluster's state, and restores of volumes. */
+
+import { isDeepStrictEqual } from "node:util";
+import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
+import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
+import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
+import { BACKUP_LABELS, usesBackupLabels } from "../../model/backups/labels.js";
+import { harmful } from "../../model/docker-limits.js";
+import { unary } from "../../rpc/server-call.js";
+import type { Store } from "../../store/store.js";
+import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
+import type { Feature, LeaderPart } from "../feature.js";
+import { PINS } from "../volumes/records.js";
+import { runEvent, targetEvent } from "./backup-events.js";
+import { addBackups } from "./backup-series.js";
+import { checkBackupLabels, labelsOf } from "./label-checks.js";
+import { LeaderBackups } from "./leader-backups.js";
+import { backupOverview } from "./overview.js";
+import { RUNS, TARGETS } from "./records.js";
+import { restoreEvents } from "./restore-events.js";
+import { RESTORES } from "./restore-records.js";
+import { LeaderRestores } from "./restore-service.js";
+import { checkNoTargetSecret, checkSecretRemoval } from "./target-secrets.js";
+
+const LABELLED = harmful("node", "a label of backups", "Docker makes no backups");
+const HAS_TARGET = "Docker's managers make no backups, and would give its recovery key to any service";
+const IS_SCHEDULED =
+  "its backups are scheduled, and Docker's nodes make none: move it to another host, or remove the schedule";
+
+interface Leader extends LeaderPart {
+  readonly backups: LeaderBackups;
+  readonly restores: LeaderRestores;
+}
+
+export const BACKUPS: Feature<Leader> = {
+  labels: BACKUP_LABELS,
+  use: {
+    capability: "backups",
+    byService: ({ spec }) => usesBackupLabels(spec) && LABELLED,
+    isSame: (spec, before) => isDeepStrictEqual(labelsOf(spec), labelsOf(before)),
+    byCluster: (read) =>
+      TARGETS.all(read).map(({ name }) => ({
+        what: `the backups to target ${name}`,
+        underDocker: `backup target ${name} exists: a Docker leader makes no backups`,
+      })),
+    *onReturn({ worker, backups, pinOf }) {
+      for (const { name } of worker ? [] : (backups?.targets ?? [])) {
+        yield {
+          subject: `backup target ${name}`,
+          text: `${HAS_TARGET}: run "tsctl backup-target rm ${name}" first`,
+          isRefusal: true,
+        };
+      }
+      const scheduled = backups?.statuses.filter(({ schedule }) => schedule !== "").map(({ volume }) => volume);
+      for (const volume of new Set(worker ? scheduled : [])) {
+        if (pinOf(volume)?.nodeId === worker?.id)
+          yield { subject: `volume ${volume}`, text: IS_SCHEDULED, isRefusal: true };
+      }
+    },
+  },
+  admission: [
+    { paths: CHOSEN, check: checkBackupLabels },
+    { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoTargetSecret(read, spec) },
+  ],
+  secretUsers: checkSecretRemoval,
+  leader(context) {
+    const [backups, restores] = [new LeaderBackups(context), new LeaderRestores(context)];
+    const start = (): void => {
+      backups.start();
+      restores.start();
+    };
+    return { backups, restores, start, stop: async () => void (await Promise.all([backups.stop(), restores.stop()])) };
+  },
+  rpcs: [
+    {
+      definition: BackupsService,
+      callers: "users",
+      reads: ["getBackups", "getBackupRun", "listSnapshots"],
+      purpose: "managing backups",
+      onLeader: ({ backups }) => backups.service(),
+      underDocker: ({ store, log }) => ({ getBackups: unary(() => overviewOf(store), log) }),
+    },
+    {
+      definition: RestoresService,
+      callers: "users",
+      purpose: "restoring a volume",
+      onLeader: ({ restores }) => restores.service(),
+    },
+  ],
+  events({ action, object, previous }, tx) {
+    if (object.kind === TARGETS.kind) {
+      const target = TARGETS.of(object);
+      return action === "remove"
+        ? targetEvent(target, undefined)
+        : targetEvent(previous && TARGETS.of(previous), target);
+    }
+    if (action === "remove") return undefined;
+    if (object.kind === RESTORES.kind) return restoreEvents(previous && RESTORES.of(previous), RESTORES.of(object));
+    if (object.kind !== RUNS.kind) return undefined;
+    const run = RUNS.of(object);
+    return runEvent(previous && RUNS.of(previous), run, PINS.get(tx, run.volume)?.serviceIds[0] ?? "");
+  },
+  metrics: (page, store) => addBackups(page, overviewOf(store)),
+};
+
+function overviewOf(store: Store): BackupOverview {
+  return store.view((read) => backupOverview(read, store.clock.now()));
+}

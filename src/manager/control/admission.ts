@@ -1,0 +1,116 @@
+/** The admission is the one ordered list of steps that every write of a service passes. The core's steps come first, then those of each feature. */
+
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
+import { withStoredForm } from "../../model/task-meaning.js";
+import type { StoreReader } from "../../store/tables.js";
+import { dockerManagers } from "../docker-support.js";
+import { checkUnderDocker, checkUnderOlder } from "../feature-use.js";
+import { nextJobStatus } from "../orchestrator/new-task.js";
+import { redactService, withStoredCredentials } from "../registry-credentials.js";
+import { atVersion, findService } from "./context.js";
+import type { AdmissionStep, ControlFeature, ServiceWrite } from "./hooks.js";
+import { WITH_ROLLBACK, WRITTEN } from "./hooks.js";
+import { checkRemoteLogin, SSH_PORT_TAKEN_LABEL } from "./validation/endpoint-spec.js";
+import { checkReferences } from "./validation/service-references.js";
+import { checkServiceSpec } from "./validation/service-spec.js";
+
+const changeOf = ({ spec, stored, context }: ServiceWrite) => ({
+  spec,
+  before: stored?.spec,
+  features: context.features,
+});
+
+/** The form of the specification is checked apart, because advice about a service is also given before it is complete. */
+const FORM: AdmissionStep = {
+  paths: WRITTEN,
+  check: ({ spec, stored, context }) => checkServiceSpec(spec, context.clusterPorts, stored?.spec, context.features),
+};
+
+const CORE_STEPS: readonly AdmissionStep[] = [
+  FORM,
+  { paths: [...WITH_ROLLBACK, "docker-rollback"], check: (write, read) => checkUnderDocker(read, changeOf(write)) },
+  {
+    paths: WITH_ROLLBACK,
+    check: (write, read) =>
+      checkUnderOlder(read, changeOf(write), write.context.nodeId ?? "", write.path === "rollback"),
+  },
+  {
+    paths: WITH_ROLLBACK,
+    check({ path, spec, stored }, read) {
+      // Earlier releases took any value of the label for a yes, and what they stored can be rolled back to.
+      if (path !== "rollback" || spec.annotations?.labels[SSH_PORT_TAKEN_LABEL] === undefined)
+        checkRemoteLogin(spec, stored?.spec, read);
+    },
+  },
+  { paths: WRITTEN, prepare: async ({ spec, stored }) => ({ spec: withStoredCredentials(spec, stored) }) },
+];
+
+function* stepsFor({ context, path }: ServiceWrite): Iterable<readonly [AdmissionStep, ControlFeature]> {
+  for (const feature of [{ admission: CORE_STEPS }, ...context.features.all]) {
+    for (const step of feature.admission ?? []) if (step.paths.includes(path)) yield [step, feature];
+  }
+}
+
+/** @param isComplete false for a specification whose secrets and configs may not exist yet @throws StatusError */
+export function checkWrite(write: ServiceWrite, read: StoreReader, isComplete = true): void {
+  for (const [step] of stepsFor(write)) if (isComplete || step !== FORM) step.check?.(write, read);
+}
+
+/** Runs the stages before the transaction. @throws StatusError */
+export async function prepareWrite(asked: ServiceWrite): Promise<ServiceWrite> {
+  const { store, leaderPart } = asked.context;
+  store.view((read) => checkWrite(asked, read));
+  let write = asked;
+  for (const [step, feature] of stepsFor(asked)) {
+    if (step.prepare) write = { ...write, ...(await step.prepare(write, leaderPart?.(feature))) };
+  }
+  return write;
+}
+
+/** Gives the specification the ids of what it uses. While Docker's managers may lead, it keeps the stored form of what has not changed. @throws StatusError */
+export function resolveWrite(write: ServiceWrite, read: StoreReader): ServiceWrite {
+  const { path, serviceId, stored } = write;
+  const spec = checkReferences(serviceId, write.spec, read);
+  const keepsForm = path === "docker-leader" || (path === "update" && dockerManagers(read).length > 0);
+  return { ...write, spec: keepsForm ? withStoredForm(spec, stored?.spec) : spec };
+}
+
+/** @throws StatusError */
+export function verifyWrite(write: ServiceWrite, read: StoreReader): void {
+  for (const [step] of stepsFor(write)) step.verify?.(write, read);
+}
+
+/**
+ * Admits a write and stores it.
+ * @param revise returns the service with the admitted specification
+ * @throws StatusError
+ */
+export async function writeService(
+  asked: ServiceWrite,
+  revise: (write: ServiceWrite, nowMs: number) => Service,
+): Promise<ServiceWriteResponse> {
+  const { context, serviceId } = asked;
+  const { store, features, cause } = context;
+  const prepared = await prepareWrite(asked);
+  await store.update((tx) => {
+    const stored = asked.stored && findService(tx, serviceId);
+    const write = resolveWrite({ ...prepared, stored }, tx);
+    verifyWrite(write, tx);
+    const nowMs = store.clock.now();
+    let service: Service = { ...revise(write, nowMs), jobStatus: nextJobStatus(write, stored, nowMs) };
+    if (stored) {
+      // A look-up may take seconds. What the cluster itself has written meanwhile, such as the status of an update, is no conflict.
+      const isCurrent = write.report?.isLookedUp && stored.spec === asked.stored?.spec;
+      service = atVersion(
+        service,
+        isCurrent ? stored.meta?.version : features.baseVersion(tx, stored, write.serviceVersion),
+      );
+    }
+    for (const [step] of stepsFor(write)) service = step.apply?.(service, write, tx) ?? service;
+    if (stored) tx.update("service", service);
+    else tx.create("service", service);
+  }, cause);
+  const service = store.view((read) => read.get("service", serviceId));
+  return { service: service && redactService(service), report: prepared.report };
+}

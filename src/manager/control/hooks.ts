@@ -1,0 +1,109 @@
+/** What a feature adds to the Control API. The checks throw a StatusError. */
+
+import type { Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ClusterSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { ImageReport, ServiceWrite as WriteRequest } from "../../api/generated/tswarm/v1/service_images.js";
+import type { Cause } from "../../store/cause.js";
+import type { Clock } from "../../store/clock.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import type { FeatureUse } from "../feature-use.js";
+import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import type { RecordWriter } from "../resource-records.js";
+import type { ClusterPort } from "./validation/endpoint-spec.js";
+import type { SpecRules } from "./validation/service-labels.js";
+
+/** How a specification comes to be stored. The last two are checked here, and written by one of Docker's managers. */
+export type WritePath =
+  | "create"
+  | "update"
+  | "dry-run"
+  | "rollback-to"
+  | "rollback"
+  | "docker-leader"
+  | "docker-rollback";
+
+/** The paths on which a client has written the specification. */
+export const WRITTEN: readonly WritePath[] = ["create", "update", "dry-run", "docker-leader"];
+/** Those, and the return to a revision that a client has chosen. */
+export const CHOSEN: readonly WritePath[] = [...WRITTEN, "rollback-to"];
+/** Those, and a plain rollback. A service must always be able to roll back, so a new check does not belong here. */
+export const WITH_ROLLBACK: readonly WritePath[] = [...CHOSEN, "rollback"];
+
+export interface WriteContext {
+  readonly store: Store;
+  /** The clock of this host. */
+  readonly clock: Clock;
+  /** The id of this manager's node. */
+  readonly nodeId?: string;
+  /** Ports that no service may publish. */
+  readonly clusterPorts: readonly ClusterPort[];
+  readonly features: ControlHooks;
+  /** Returns a feature's part of the term; undefined while this manager does not lead. */
+  readonly leaderPart?: (feature: ControlFeature) => unknown;
+  /** Who makes the present call; only the handlers of `controlWrite` have it. */
+  readonly cause?: Cause | undefined;
+}
+
+export interface ServiceWrite
+  extends Partial<Pick<WriteRequest, "resolve" | "restoredSpecVersion" | "takesOverRoutes">> {
+  readonly context: WriteContext;
+  readonly path: WritePath;
+  /** Empty for a new service that another manager will give its id. */
+  readonly serviceId: string;
+  readonly spec: ServiceSpec;
+  /** Undefined for a new service. */
+  readonly stored: Service | undefined;
+  /** The version of the service that the client has seen. */
+  readonly serviceVersion?: Version | undefined;
+  /** The version that the specification had as a revision, on the path "rollback-to". */
+  readonly revisionVersion?: Version | undefined;
+  /** What was found out about the images. */
+  readonly report?: ImageReport | undefined;
+}
+
+/** A step has one or more of four stages, which run in this order. Each may throw a StatusError. */
+export interface AdmissionStep<Leader = unknown> {
+  readonly paths: readonly WritePath[];
+  /** Checks the specification as it was asked for. Only what differs from the stored service may be refused. */
+  check?(write: ServiceWrite, read: StoreReader): void;
+  /** May ask nodes, and returns what it changes. A dry run leaves this out. @param leader the feature's part of the term, while this manager leads */
+  prepare?(write: ServiceWrite, leader: Leader | undefined): Promise<Partial<ServiceWrite> | undefined>;
+  /** Checks the specification, now with the ids of its networks and secrets, in the transaction that stores it. */
+  verify?(write: ServiceWrite, read: StoreReader): void;
+  /** Writes the feature's records in that transaction. @returns the service to store */
+  apply?(service: Service, write: ServiceWrite, tx: Transaction): Service;
+}
+
+/** A dry run of a deployment, after all its services have been tried. */
+export interface DryRun {
+  /** The cluster as it would be. */
+  readonly read: RecordWriter;
+  readonly writes: readonly ServiceWrite[];
+  readonly secrets: readonly Secret[];
+  readonly isRollback: boolean | undefined;
+  readonly nowMs: number;
+  /** Runs a check, and reports its error as the refusal of the service. */
+  attempt(service: Service, check: () => void): void;
+}
+
+export interface ControlFeature<Leader = unknown> extends SpecRules {
+  readonly use?: FeatureUse;
+  readonly admission?: readonly AdmissionStep<Leader>[];
+  /** Returns the warnings about a deployment as a whole. */
+  reviewDryRun?(run: DryRun): readonly string[];
+  /** Removes the feature's records of a service. */
+  removeService?(tx: Transaction, service: Service): void;
+  checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;
+  checkNetworkRemoval?(read: StoreReader, network: Network): void;
+  /** Checks a secret in the transaction that has created it. */
+  checkNewSecret?(read: StoreReader, name: string, nowMs: number): void;
+  /** Lists the services that use a secret through the feature, so that it cannot be removed. It may refuse that for another reason too. */
+  secretUsers?(read: StoreReader, name: string): readonly string[];
+}
+
+export interface ControlHooks extends TaskHooks {
+  readonly all: readonly ControlFeature[];
+}

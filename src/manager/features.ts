@@ -1,0 +1,25 @@
+/** The one list of the manager's features. Only the code that assembles a manager imports it. */
+import { BACKUPS } from "./backups/feature.js";
+import { combineFeatures, type Features } from "./feature.js";
+import { HISTORY } from "./history/feature.js";
+import { IMAGES } from "./images/feature.js";
+import { INGRESS } from "./ingress/feature.js";
+import { LOAD_BALANCING } from "./load-balancing/feature.js";
+import { PRE_START } from "./pre-start/feature.js";
+import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
+import { SCHEDULED_JOBS } from "./schedules/feature.js";
+import { SOCKETS } from "./sockets/feature.js";
+import { VOLUMES } from "./volumes/feature.js";
+
+export const FEATURES: Features = combineFeatures([
+  LOAD_BALANCING,
+  PUBLISH_ADDRESSES,
+  INGRESS,
+  VOLUMES,
+  BACKUPS,
+  PRE_START,
+  SCHEDULED_JOBS,
+  IMAGES,
+  SOCKETS,
+  HISTORY,
+]);

@@ -1,0 +1,40 @@
+/** The history of events, and the revisions of services. */
+
+import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
+import { controlWrite } from "../control/context.js";
+import type { Feature, MemberPart } from "../feature.js";
+import { ControlLoop } from "../loop/control-loop.js";
+import { Compactor } from "./compactor.js";
+import { EventLog } from "./event-log.js";
+import { HistoryHandlers, rollBack } from "./history-service.js";
+import { HISTORY_KINDS } from "./lanes.js";
+import { historyRecorder } from "./recorder.js";
+
+interface Member extends MemberPart {
+  readonly handlers: HistoryHandlers;
+}
+
+export const HISTORY: Feature<ControlLoop, Member> = {
+  hiddenKinds: HISTORY_KINDS,
+  member({ store, raft, features, control, log }) {
+    store.record(historyRecorder(log, features));
+    const eventLog = new EventLog(store, raft.status().machine.lastIndex, log);
+    const handlers = new HistoryHandlers(control);
+    const stop = (): void => {
+      handlers.stop();
+      eventLog.stop();
+    };
+    return { handlers, stop };
+  },
+  leader: ({ store, log }) => new ControlLoop(store, store.clock, [new Compactor(store)], log),
+  rpcs: [
+    {
+      definition: HistoryService,
+      callers: "users",
+      reads: ["events", "listRevisions"],
+      purpose: "rolling back to a revision",
+      onEveryManager: ({ handlers }) => handlers.reads,
+      onLeader: (_, { control }) => ({ rollBack: controlWrite(control, rollBack) }),
+    },
+  ],
+};

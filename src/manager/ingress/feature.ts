@@ -1,0 +1,76 @@
+/** HTTP routes to services, served by a proxy on the nodes, and their certificates. */
+
+import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
+import { HTTP_ROUTES } from "../../model/docker-limits.js";
+import { HTTP_LABELS, serviceRouting } from "../../model/http-routes.js";
+import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
+import type { Feature } from "../feature.js";
+import { hostnameOf } from "../names.js";
+import { CERTIFICATE_KINDS } from "./certificates/records.js";
+import { withoutSealingKey } from "./certificates/sealed-keys.js";
+import { checkNewSecret, routesUsing } from "./certificates/secret-use.js";
+import { ingressEvent } from "./ingress-events.js";
+import { addIngress } from "./ingress-series.js";
+import { LeaderIngress } from "./leader-ingress.js";
+import { PROXY_NODES } from "./proxy-nodes.js";
+import { checkProxyPorts } from "./proxy-ports.js";
+import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from "./route-checks.js";
+import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
+import { ingressSettings, SETTINGS } from "./settings.js";
+
+const ENABLED = `its ingress is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
+const IS_PROXY = `it is a proxy of the ingress, and Docker's nodes serve no routes: exclude it with "tsctl ingress enable --constraint"`;
+
+export const INGRESS: Feature<LeaderIngress> = {
+  labels: HTTP_LABELS,
+  checkSpec: checkHttpLabels,
+  use: {
+    capability: "http-routes",
+    byService: ({ spec }) => serviceRouting(spec) && HTTP_ROUTES,
+    *byCluster(read) {
+      if (!ingressSettings(read).isEnabled) return;
+      yield { what: "the ingress", underDocker: "the ingress is enabled: a Docker leader renews no certificates" };
+    },
+    *onReturn({ worker, ingress }) {
+      if (!worker && ingress?.settings?.isEnabled) yield { subject: "cluster", text: ENABLED, isRefusal: true };
+      if (!ingress?.proxies.some(({ nodeId }) => nodeId === worker?.id)) return;
+      yield { subject: `host ${hostnameOf(worker)}`, text: IS_PROXY, isRefusal: true };
+    },
+  },
+  admission: [
+    { paths: CHOSEN, verify: checkRoutes },
+    {
+      paths: WITH_ROLLBACK,
+      verify: checkProxyPorts,
+      apply(service, { stored }, tx) {
+        queueClaims(tx, service, stored);
+        return service;
+      },
+    },
+  ],
+  reviewDryRun: reviewRoutes,
+  removeService: (tx, { id }) => forgetClaims(tx, id),
+  checkNetworkRemoval,
+  checkNewSecret,
+  secretUsers: routesUsing,
+  hiddenKinds: CERTIFICATE_KINDS,
+  shownCluster: withoutSealingKey,
+  tasks: {
+    replacesForRoutes,
+    beforeRollback: (tx, service) => queueClaims(tx, { id: service.id, spec: service.previousSpec }, service),
+    proxies: PROXY_NODES,
+  },
+  leader: (context) => new LeaderIngress(context),
+  rpcs: [
+    {
+      definition: IngressService,
+      callers: "users",
+      reads: ["getIngress"],
+      purpose: "managing the ingress",
+      onLeader: (leader) => leader.service(),
+    },
+  ],
+  events: ({ object, previous }) =>
+    object.kind === SETTINGS.kind ? ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)) : undefined,
+  metrics: (page, store, leader) => leader && store.view((read) => addIngress(page, leader.status(), read, Date.now())),
+};

@@ -1,0 +1,53 @@
+/** What the core asks of features when it creates, places and replaces tasks. At most one feature answers each question. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Version } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RandomBytes } from "../../store/object-id.js";
+import type { Store } from "../../store/store.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
+import type { RecordWriter } from "../resource-records.js";
+import type { VolumeBinding } from "../scheduler/volume-binding.js";
+
+/** What a service's volumes and its label tswarm.at-most-one mean for the orchestrator. */
+export interface SlotVolumes {
+  isExclusive(slot: number): boolean;
+  /** Whether the slots have identities, so that scaling down removes the highest numbers and scaling up brings the same ones back. */
+  readonly isOrdered: boolean;
+  /** The node that holds the volume of a service with one replica. */
+  readonly holder: string | undefined;
+}
+
+export interface TaskHooks {
+  /** Whether a feature runs the tasks of a service, so that the orchestrator leaves them alone. */
+  ownsTasks(read: StoreReader, serviceId: string): boolean;
+  /** Returns the version that a client's write is based on: the one that it has seen, or a later one that differs in nothing that clients set. */
+  baseVersion(read: StoreReader, service: Service, seen: Version | undefined): Version | undefined;
+  /** Whether no task may be created from the service's present specification yet. */
+  isHeldBack(read: StoreReader, service: Service): boolean;
+  /** Returns the service to create a slot's next task from; undefined when none of its versions may run. */
+  taskSource(read: StoreReader, service: Service, place: Pick<Task, "slot" | "nodeId">): Service | undefined;
+  /** Whether tasks that lack the service's HTTP port are out of date. */
+  replacesForRoutes(read: StoreReader, service: Service): boolean;
+  /** Runs in the transaction of an automatic rollback, which nothing may refuse. */
+  beforeRollback(tx: RecordWriter, service: Service): void;
+  /** Whether a task of the slot may start only when all others are known to have ended. */
+  isExclusive(read: StoreReader, service: Service, slot: number): boolean;
+  slotVolumes(service: Service, view: Store["view"]): SlotVolumes | undefined;
+  /** Gives the slot of a task that a client removes another one, whatever the restart policy says. */
+  replaceTask(tx: Transaction, taskId: string, reason: string, random: RandomBytes, nowMs: number): void;
+  readonly binding?: VolumeBinding;
+  /** The nodes whose ports 80 and 443 are taken, and the kind of the records that decide it. */
+  readonly proxies?: { readonly kind: string; runOn(read: StoreReader, node: Node): boolean };
+}
+
+export const NO_TASK_HOOKS: TaskHooks = {
+  ownsTasks: () => false,
+  baseVersion: (_read, _service, seen) => seen,
+  isHeldBack: () => false,
+  taskSource: (_read, service) => service,
+  replacesForRoutes: () => false,
+  beforeRollback: () => undefined,
+  isExclusive: () => false,
+  slotVolumes: () => undefined,
+  replaceTask: () => undefined,
+};

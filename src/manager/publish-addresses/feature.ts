@@ -1,0 +1,35 @@
+/** Ports that are published on some addresses only. */
+
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { RESTRICTED_PORTS } from "../../model/docker-limits.js";
+import { PUBLISH_LABEL, PUBLISH_LABELS, restrictionOf, restrictsPorts } from "../../model/publish-label.js";
+import { isSameEndpoint } from "../../model/task-meaning.js";
+import { WITH_ROLLBACK } from "../control/hooks.js";
+import type { Feature } from "../feature.js";
+import { serviceName } from "../names.js";
+import { checkPublishAddresses } from "./checks.js";
+
+export const PUBLISH_ADDRESSES: Feature = {
+  labels: PUBLISH_LABELS,
+  use: {
+    capability: "publish-address",
+    byService: ({ spec }) => restrictsPorts(spec) && RESTRICTED_PORTS,
+    isSame: (spec, before) =>
+      spec.annotations?.labels[PUBLISH_LABEL] === before?.annotations?.labels[PUBLISH_LABEL] &&
+      isSameEndpoint(spec.endpoint, before?.endpoint),
+    guardsRollback: true,
+    onReturn: ({ worker, servicesElsewhere }) =>
+      (worker ? servicesElsewhere.filter(restrictsMeshPort) : []).map((service) => ({
+        subject: `service ${serviceName(service)}`,
+        text: "Docker's nodes do not open the ports that it publishes on one address",
+        isRefusal: false,
+      })),
+  },
+  admission: [{ paths: WITH_ROLLBACK, check: checkPublishAddresses }],
+};
+
+function restrictsMeshPort({ spec }: Service): boolean {
+  const { addressesOf } = restrictionOf(spec);
+  return (spec?.endpoint?.ports ?? []).some((port) => port.publishMode === PublishMode.INGRESS && addressesOf(port));
+}

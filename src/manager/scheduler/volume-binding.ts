@@ -1,0 +1,42 @@
+/** What the scheduler asks about tasks that volumes may tie to a node. Volumes count as unknown, with `awaitsSurveys`, until the nodes were asked. */
+
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { RecordWriter } from "../resource-records.js";
+import type { ClusterState } from "./cluster-state.js";
+import type { Decision } from "./placement.js";
+import type { Strategy } from "./strategy.js";
+
+/** The state that a plan is based on. It is left as it was. */
+export interface PlacementView {
+  readonly state: ClusterState;
+  /** The cluster's default strategy. */
+  readonly strategy: Strategy;
+}
+
+export type VolumeDecision =
+  | { readonly kind: "placed"; readonly decision: Decision }
+  /** The task is placed like one without volumes. */
+  | { readonly kind: "anywhere" }
+  /** The task waits for a change of the objects with these ids. An empty reason is not worth writing. */
+  | { readonly kind: "waits"; readonly reason: string; readonly keys: readonly string[] };
+
+export interface VolumeBinding {
+  /** The kind of the records whose changes may end a wait. */
+  readonly kind: string;
+  /** Whether the other questions concern a task. It is asked of every task, so it must be cheap. */
+  concerns(task: Task): boolean;
+  /** Returns why a task cannot start anywhere, which may be empty; undefined when it can. */
+  whyWaiting(read: StoreReader, task: Task): string | undefined;
+  /** Returns the name of a volume that ties a task to its node. */
+  volumeOf(read: StoreReader, task: Task): string | undefined;
+  /** Returns what places tasks for as long as the store and the view do not change otherwise. */
+  placer(read: StoreReader, view: PlacementView, awaitsSurveys: boolean): (task: Task) => VolumeDecision;
+  /** Ties a task's new volumes to its node. @returns the labels that the task gets; undefined when the node is no longer allowed */
+  claim(
+    tx: RecordWriter,
+    task: Task,
+    nodeId: string,
+    awaitsSurveys: boolean,
+  ): Readonly<Record<string, string>> | undefined;
+}

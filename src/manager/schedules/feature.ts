@@ -1,0 +1,61 @@
+/** Jobs that run on a schedule. */
+
+import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
+import { harmful } from "../../model/docker-limits.js";
+import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL } from "../../model/schedules/labels.js";
+import { SCHEDULE_LABELS } from "../../model/schedules/schedule.js";
+import type { Feature } from "../feature.js";
+import { addJobs } from "./job-series.js";
+import { hasRuns } from "./records.js";
+import { checkScheduleLabels } from "./schedule-checks.js";
+import { scheduleEvents } from "./schedule-events.js";
+import { scheduleLoop } from "./schedule-runner.js";
+import { scheduleStatuses } from "./schedule-status.js";
+import { schedulesService } from "./schedules-service.js";
+import { holdForSchedule, versionAcrossRuns } from "./takeover.js";
+
+const OWN_LABEL = harmful(
+  "manager",
+  `the label ${SCHEDULE_LABEL}`,
+  "Docker's managers run the job at each update instead",
+);
+export const CRONJOB_LABELS = harmful(
+  "manager",
+  "the switch for swarm-cronjob's labels",
+  "Docker's managers start no runs",
+);
+
+export const SCHEDULED_JOBS: Feature = {
+  labels: SCHEDULE_LABELS,
+  checkSpec: checkScheduleLabels,
+  use: {
+    capability: "schedules",
+    byService: ({ spec, updateStatus }) =>
+      hasSchedule(spec) ? OWN_LABEL : runsOnSchedule({ updateStatus }) && CRONJOB_LABELS,
+    guardsRollback: true,
+  },
+  admission: [
+    {
+      paths: ["create", "update", "rollback", "rollback-to"],
+      apply: (service, { stored, context: { clock, nodeId = "" } }, tx) =>
+        holdForSchedule(tx, service, stored, { nowMs: clock.now(), selfId: nodeId }),
+    },
+  ],
+  tasks: { ownsTasks: hasRuns, baseVersion: versionAcrossRuns },
+  leader: scheduleLoop,
+  rpcs: [
+    {
+      definition: SchedulesService,
+      callers: "users",
+      reads: ["listSchedules", "listRuns"],
+      purpose: "managing schedules",
+      onLeader: (_, context) => schedulesService(context),
+    },
+  ],
+  events: scheduleEvents,
+  metrics: (page, store) =>
+    addJobs(
+      page,
+      store.view((read) => scheduleStatuses(read, Date.now())),
+    ),
+};

@@ -1,0 +1,103 @@
+/** Tasks stay with their volumes, and volumes move between nodes. */
+
+import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
+import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { harmful } from "../../model/docker-limits.js";
+import { AT_MOST_ONE_LABEL, atMostOneSetting, VOLUME_LABELS } from "../../model/volume-use.js";
+import type { StoreEvent } from "../../store/change.js";
+import { RUNS } from "../backups/records.js";
+import { RESTORES } from "../backups/restore-records.js";
+import { CHOSEN } from "../control/hooks.js";
+import type { Feature, FeatureContext } from "../feature.js";
+import type { VolumeBinding } from "../scheduler/volume-binding.js";
+import { LeaderVolumes } from "./leader-volumes.js";
+import { isUnderWay } from "./move-steps.js";
+import { MOVES, PINS } from "./records.js";
+import { checkDefinitions, checkUnderDockerLeader } from "./service-checks.js";
+import { isExclusive, slotVolumes } from "./slot-rules.js";
+import type { Surveyor } from "./survey.js";
+import { allowsNode, claimVolumes, mayHaveDemand, volumeDemand } from "./task-demand.js";
+import { restartElsewhere } from "./users.js";
+import { moveEvents, pinEvent } from "./volume-events.js";
+import { VolumePins } from "./volume-pins-service.js";
+import { VolumePlacement } from "./volume-placement.js";
+
+const AT_MOST_ONE = harmful(
+  "manager",
+  `the label ${AT_MOST_ONE_LABEL}=true`,
+  "Docker's managers may start a second task",
+);
+
+const BINDING: VolumeBinding = {
+  kind: PINS.kind,
+  concerns: mayHaveDemand,
+  whyWaiting: (read, task) => volumeDemand(read, task, false).waits,
+  volumeOf: (read, task) => volumeDemand(read, task, false).volumes[0]?.pin.name,
+  placer(read, view, awaitsSurveys) {
+    const placement = new VolumePlacement(read, view);
+    return (task) => placement.place(task, volumeDemand(read, task, awaitsSurveys));
+  },
+  claim(tx, task, nodeId, awaitsSurveys) {
+    const demand = volumeDemand(tx, task, awaitsSurveys);
+    return allowsNode(demand, nodeId) ? claimVolumes(tx, task, demand, nodeId) : undefined;
+  },
+};
+
+export const VOLUMES: Feature<LeaderVolumes> = {
+  labels: VOLUME_LABELS,
+  use: {
+    capability: "volume-pins",
+    byService: ({ spec }) => atMostOneSetting(spec) === true && AT_MOST_ONE,
+    byCluster: (read) =>
+      MOVES.all(read)
+        .filter(isUnderWay)
+        .map(({ volumes: [first] }) => ({
+          what: `the move of volume ${first?.name}`,
+          underDocker: `volume ${first?.name} is moving`,
+        })),
+  },
+  admission: [{ paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) }],
+  tasks: { isExclusive, slotVolumes, replaceTask: restartElsewhere, binding: BINDING },
+  leader: (context) => new LeaderVolumes(context),
+  rpcs: [
+    {
+      definition: VolumePinsService,
+      callers: "users",
+      reads: ["listPins", "getMove", "checkService"],
+      purpose: "pinning or moving a volume",
+      onLeader: ({ pins }) => pins.service(),
+      underDocker(context) {
+        const { listPins, getMove } = storedPins(context).service();
+        return { listPins: listPins!, getMove: getMove!, checkService: checkUnderDockerLeader(context.control) };
+      },
+    },
+    {
+      definition: VolumeNeedsService,
+      callers: "nodes",
+      onLeader: ({ pins }) => pins.needs(),
+      underDocker: (context) => ({ listNeeded: storedPins(context).needs().listNeeded! }),
+    },
+  ],
+  events({ action, object, previous, all, author }) {
+    if (object.kind === MOVES.kind && action !== "remove")
+      return moveEvents(previous && MOVES.of(previous), MOVES.of(object));
+    // The events of an operation tell what it does to pins.
+    if (object.kind !== PINS.kind || all.some(isOperation)) return undefined;
+    return pinEvent(
+      previous && PINS.of(previous),
+      action === "remove" ? undefined : PINS.of(object),
+      author !== undefined,
+    );
+  },
+};
+
+/** Nodes are asked through the leader, so other managers know nothing of their volumes. */
+const NO_SURVEYOR: Pick<Surveyor, "survey"> = { survey: async () => () => ({ found: new Map(), silent: new Set() }) };
+
+function storedPins(context: FeatureContext): VolumePins {
+  return new VolumePins({ ...context, surveyor: NO_SURVEYOR, mover: { sentBytes: () => 0 } });
+}
+
+function isOperation(change: StoreEvent): boolean {
+  return change.kind === "resource" && [MOVES.kind, RUNS.kind, RESTORES.kind].includes(change.object.kind);
+}
