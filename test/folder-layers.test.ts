@@ -3,7 +3,10 @@ import test from "ava";
 import { importsOf, projectFiles } from "./sources.js";
 
 interface Folder {
-  /** The path below the layer. A folder includes its subfolders, unless they have rows of their own. */
+  /**
+   * The path of a folder or file below the layer. A folder includes its subfolders, unless they have rows of their own. Several paths, separated by spaces,
+   * may import each other, and later rows name them by the first.
+   */
   readonly folder: string;
   /** Folders of earlier rows, separated by spaces. */
   readonly imports: string;
@@ -12,6 +15,7 @@ interface Folder {
 
 /** Stands for the files directly in a layer's folder. Once they have their row, all later rows may import them. */
 const TOP = ".";
+const MAX_CYCLE = 4;
 
 const AGENT: readonly Folder[] = [
   { folder: TOP, imports: "", reason: "clocks, state files, shell words and the view of the cluster serve every part" },
@@ -83,16 +87,108 @@ const AGENT: readonly Folder[] = [
   },
 ];
 
-checkFolders("src/agent", AGENT);
+/** What a feature may use of the core. No row before `features.ts` lists a feature, so the core imports none. */
+const CORE = "loop events orchestrator link access control feature.ts";
 
-/** Tests a layer against its table. A row may import only earlier rows, so the folders cannot form a cycle. */
+const MANAGER: readonly Folder[] = [
+  {
+    folder: TOP,
+    imports: "",
+    reason: "names, states of tasks, records and the support of other managers serve every part",
+  },
+  { folder: "loop", imports: "", reason: "the loop runs any reconciler" },
+  { folder: "autolock", imports: "", reason: "the unlock key depends on the cluster's object alone" },
+  { folder: "logbroker", imports: "", reason: "logs are passed on without being understood" },
+  { folder: "resource-allocator", imports: "", reason: "attachments are tasks, which the allocator finds by itself" },
+  { folder: "events", imports: "autolock", reason: "every part words its events in the same way, whoever keeps them" },
+  { folder: "allocator", imports: "loop", reason: "addresses do not depend on where tasks run" },
+  { folder: "keymanager", imports: "loop events", reason: "network keys rotate by themselves" },
+  { folder: "ca clients", imports: "loop autolock events", reason: "one authority signs for nodes and for people" },
+  { folder: "membership", imports: "loop ca", reason: "managers join and leave regardless of services" },
+  {
+    folder: "orchestrator scheduler",
+    imports: "loop events",
+    reason: "a restart asks where a task fits, a plan which tasks are replaced, and both ask features through hooks",
+  },
+  { folder: "docker-forms.ts", imports: "loop orchestrator", reason: "it only rewrites tasks that are up to date" },
+  { folder: "dispatcher", imports: "ca orchestrator", reason: "sessions carry what others have decided" },
+  { folder: "link", imports: "allocator dispatcher", reason: "links relay rows and calls without knowing their use" },
+  { folder: "access", imports: "link", reason: "calls to nodes are piped without being decoded" },
+  {
+    folder: "control",
+    imports: "autolock events allocator ca orchestrator",
+    reason: "the Control API runs the admission steps that it is given",
+  },
+  { folder: "watch", imports: "control", reason: "watchers see objects as the Control API shows them" },
+  {
+    folder: "bootstrap.ts new-cluster.ts",
+    imports: "autolock allocator ca control",
+    reason: "a new cluster passes the checks of a changed one",
+  },
+  {
+    folder: "metrics",
+    imports: "allocator orchestrator control bootstrap.ts",
+    reason: "features add their own series",
+  },
+  {
+    folder: "feature.ts",
+    imports: "loop orchestrator link access control watch",
+    reason: "the declaration of a feature joins the core's interfaces",
+  },
+  {
+    folder: "leadership",
+    imports: `${CORE} logbroker resource-allocator allocator keymanager ca membership docker-forms.ts dispatcher bootstrap.ts`,
+    reason: "a term runs the core and the features that it is given",
+  },
+  {
+    folder: "serving",
+    imports: `${CORE} ca membership dispatcher metrics leadership`,
+    reason: "the servers offer the services that are declared",
+  },
+  {
+    folder: "member manager-options.ts",
+    imports: `${CORE} autolock ca membership dispatcher watch bootstrap.ts leadership serving`,
+    reason: "a member assembles the core around its log",
+  },
+  ...["history", "images", "load-balancing", "publish-addresses", "schedules", "sockets"].map((folder) => ({
+    folder,
+    imports: CORE,
+    reason: "this feature needs no other",
+  })),
+  { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
+  {
+    folder: "volumes backups pre-start",
+    imports: `${CORE} schedules ingress`,
+    reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
+  },
+  {
+    folder: "features.ts",
+    imports: "feature.ts history images load-balancing publish-addresses schedules sockets ingress volumes",
+    reason: "one list names the features",
+  },
+  {
+    folder: "manager.ts main.ts",
+    imports: "autolock ca membership bootstrap.ts feature.ts serving member features.ts",
+    reason: "the manager gives the features to the core",
+  },
+];
+
+checkFolders("src/agent", AGENT);
+checkFolders("src/manager", MANAGER);
+
+/** Tests a layer against its table. A row may import only earlier rows, so there is no cycle beyond the folders of one row. */
 function checkFolders(layer: string, table: readonly Folder[]): void {
-  const names = table.map(({ folder }) => folder);
+  const nameOf = (folders: string): string => folders.split(" ")[0]!;
+  const names = table.map(({ folder }) => nameOf(folder));
+  const rows = new Map(table.flatMap(({ folder }) => folder.split(" ").map((one) => [one, nameOf(folder)] as const)));
   const sources = projectFiles(layer).filter((path) => /\.tsx?$/.test(path));
   const folderOf = (path: string): string | undefined => {
     const below = path.slice(layer.length + 1);
-    if (!below.includes("/")) return TOP;
-    return names.filter((name) => below.startsWith(`${name}/`)).sort((a, b) => b.length - a.length)[0];
+    if (!below.includes("/")) return rows.get(below) ?? TOP;
+    const [closest] = [...rows.keys()]
+      .filter((name) => below.startsWith(`${name}/`))
+      .sort((a, b) => b.length - a.length);
+    return rows.get(closest ?? "");
   };
 
   test(`every source of ${layer} is in a folder of its table`, (t) => {
@@ -111,8 +207,9 @@ function checkFolders(layer: string, table: readonly Folder[]): void {
         [],
         "these folders have no earlier row",
       );
-      const allowed = [folder, ...listed, ...earlier.filter((name) => name === TOP)];
-      const own = sources.filter((path) => folderOf(path) === folder);
+      t.true(folder.split(" ").length <= MAX_CYCLE);
+      const allowed = [nameOf(folder), ...listed, ...earlier.filter((name) => name === TOP)];
+      const own = sources.filter((path) => folderOf(path) === nameOf(folder));
       t.true(own.length > 0);
       const wrong = own.flatMap((path) =>
         importsOf(path)

@@ -4,6 +4,8 @@ import { dirname, join } from "node:path";
 import test from "ava";
 import { readMovedExports } from "../../scripts/compat/moved-exports.js";
 import { readReleasedExports } from "../../scripts/compat/package-exports.js";
+import { ManualClock } from "../manager/manual-clock.js";
+import { processService } from "../manager/test-cluster.js";
 import { PROJECT, sourceText } from "../sources.js";
 
 const moved = readMovedExports(PROJECT);
@@ -77,4 +79,16 @@ test.serial("an import cycle that an alias closes loads, whichever of its module
   for (const module of new Set(members)) {
     t.notThrows(() => execFileSync(process.execPath, [builtPath(module)], { stdio: "pipe" }), module);
   }
+});
+
+test.serial("released parts of the manager get its features without being given them", async (t) => {
+  const released = (module: string) => import(`tswarm/build/src/manager/${module}.js`);
+  const { checkServiceSpec } = await released("control/validation/service-spec");
+  const spec = processService("web", 1, { annotations: { name: "web", labels: { "tswarm.at-most-one": "maybe" } } });
+  t.throws(() => checkServiceSpec(spec, []), { message: /^label tswarm.at-most-one: "maybe" is not/ });
+  const { Scheduler } = await released("scheduler/scheduler");
+  const clock = new ManualClock();
+  const scheduler = new Scheduler(undefined, clock);
+  t.true(scheduler instanceof Scheduler);
+  t.true(scheduler.selectors.some(({ key }: { readonly key?: string }) => key === "tswarm.volume-pin"));
 });

@@ -90,7 +90,11 @@ test("what Docker has stored can be scaled and found, and goes back to its leade
       tx.create("secret", Secret.fromPartial({ id: `id-${name}`, spec: { annotations: { name } } }));
     }
   });
-  const forwarded = await admittedSpec(writeContext(store), "s", writtenSpec(redactService(stored)));
+  const forwarded = await admittedSpec(
+    writeContext(store, cluster.manager.nodeId),
+    "s",
+    writtenSpec(redactService(stored)),
+  );
   t.deepEqual(forwarded, stored.spec);
   await cluster.updateService("s", (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 1 } } }));
   const changed = cluster.updateService("s", () => containers(1, { dir: "other" }));

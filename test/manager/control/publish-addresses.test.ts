@@ -48,9 +48,11 @@ test("no mistake leaves the port open, and a stored one does not keep the servic
   const { store } = cluster.manager;
   for (const [spec, text] of refused) {
     await refusedAs(t, cluster.createService(spec), INVALID_ARGUMENT, text);
-    await t.throwsAsync(admittedSpec(writeContext(store), "", spec), { message: text });
+    await t.throwsAsync(admittedSpec(writeContext(store, cluster.manager.nodeId), "", spec), { message: text });
     const deployment = CheckChangesRequest.fromPartial({ services: [{ id: "new", spec }] });
-    const { refusals } = store.view((read) => checkChanges(deployment, read, writeContext(store)));
+    const { refusals } = store.view((read) =>
+      checkChanges(deployment, read, writeContext(store, cluster.manager.nodeId)),
+    );
     t.regex(refusals.map(({ reason }) => reason).join(), text);
   }
   const { id } = await cluster.createService(database(ONLY));
