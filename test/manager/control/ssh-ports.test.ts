@@ -1,4 +1,8 @@
 import test from "ava";
+import {
+  ControlService,
+  UpdateServiceRequest_Rollback as Rollback,
+} from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { SSH_PORTS_LABEL } from "../../../src/model/labels/node-labels.js";
 import { nodeId, processService, TestCluster } from "../test-cluster.js";
 
@@ -45,4 +49,32 @@ test("the nodes' SSH port can be published only with the label, or when it is pu
   }));
   t.is((await keeping).spec?.endpoint?.ports[0]?.publishedPort, 2022);
   await t.notThrowsAsync(create("meant", { labels: { "tswarm.takes-ssh-port": "yes" } }, [port(2222)]));
+});
+
+test("a service returns to the SSH port that an earlier release gave it for any value of the label", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const { id: serviceId } = await cluster.createService(processService("web", 0));
+  const rollBack = async (labels: Readonly<Record<string, string>>) => {
+    await cluster.manager.store.update((tx) => {
+      const node = tx.get("node", nodeId(1))!;
+      const engine = { labels: { [SSH_PORTS_LABEL]: "22" }, engineVersion: "", plugins: [] };
+      tx.update("node", { ...node, description: { ...node.description!, engine } });
+      const previousSpec = processService("web", 0, {
+        annotations: { name: "web", labels },
+        endpoint: { ports: [port(22)] },
+      });
+      tx.update("service", { ...tx.get("service", serviceId)!, previousSpec });
+    });
+    await cluster.manager.idle();
+    const serviceVersion = cluster.service(serviceId)!.meta!.version;
+    return cluster.call(ControlService.updateService, {
+      serviceId,
+      serviceVersion,
+      spec: undefined,
+      rollback: Rollback.PREVIOUS,
+    });
+  };
+  await t.throwsAsync(rollBack({}), { message: /port 22 is used by sshd/ });
+  const { service } = await rollBack({ "tswarm.takes-ssh-port": "no" });
+  t.is(service?.spec?.endpoint?.ports[0]?.publishedPort, 22);
 });
