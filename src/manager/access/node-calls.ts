@@ -11,7 +11,6 @@ import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import type { Log } from "../../log/log.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import type { Method } from "../../rpc/proxy/raw-service.js";
 import { contextOf, statusOf } from "../../rpc/server-call.js";
@@ -24,10 +23,8 @@ import {
   unavailable,
   unimplemented,
 } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { Dependencies } from "../dependencies.js";
 import type { LinkService } from "../link/link-service.js";
 import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
 import { type NodeCaller, ownCall, type UnaryMethod } from "./own-call.js";
@@ -45,13 +42,8 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
 /** Their methods that change nothing: what tasks use, which processes they have, which volumes and images there are, and what a node knows of the others. */
 export const NODE_READS: readonly string[] = ["usage", "processes", "list", "view"];
 
-export interface NodeCallsOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
+export interface NodeCallsOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "log"> {
   readonly links: Pick<LinkService, "call">;
-  readonly log: Log;
 }
 
 /** The limit on concurrent calls to one node. Each may be a running command, so it allows many users but keeps a runaway client from exhausting the node. */

@@ -5,17 +5,15 @@
 
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import type { IpRange } from "../../model/address.js";
 import { ROUTES_LABEL } from "../../model/labels/node-labels.js";
 import { type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import { parseRoutes } from "../../model/subnet-clash.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
 import { AddressAllocations } from "./address-allocations.js";
@@ -28,11 +26,8 @@ import { PublishedPorts } from "./published-ports.js";
 import type { SubnetSource } from "./subnet-pool.js";
 import { isEndpointComplete } from "./wanted-endpoint.js";
 
-export interface AllocatorOptions {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface AllocatorOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly subnetSources: readonly SubnetSource[];
-  readonly log: Log;
 }
 
 export class Allocator implements Reconciler {

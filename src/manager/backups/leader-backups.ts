@@ -14,20 +14,18 @@ import {
   type StartBackupRequest,
 } from "../../api/generated/tswarm/v1/backups.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { checkManagers } from "../manager-support.js";
+import { unaryService } from "../unary-service.js";
 import { OperationDriver } from "../volumes/operation-driver.js";
 import { planPin } from "../volumes/pin-plan.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
-import { writing } from "../write-error.js";
 import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
@@ -39,9 +37,7 @@ import { startAsked } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
 import { putTarget, removeTarget } from "./targets.js";
 
-export interface LeaderBackupsOptions extends StepDependencies {
-  readonly causeOf?: CauseOf | undefined;
-}
+export type LeaderBackupsOptions = StepDependencies & Dependencies<"causeOf">;
 
 export class LeaderBackups {
   readonly #options: LeaderBackupsOptions;
@@ -73,19 +69,15 @@ export class LeaderBackups {
 
   /** Creates the handlers of tswarm.v1.Backups. */
   service(): UntypedServiceImplementation {
-    const { causeOf, log } = this.#options;
-    const method = <Request, Response>(handler: (request: Request, cause?: Cause) => Response | Promise<Response>) =>
-      unary((request: Request, call) => writing(() => handler.call(this, request, causeOf?.(call))), log);
-    const handlers = {
-      putTarget: method(this.putTarget),
-      removeTarget: method(this.removeTarget),
-      getBackups: method(this.getBackups),
-      listSnapshots: method(this.listSnapshots),
-      startBackup: method(this.startBackup),
-      getBackupRun: method(this.getBackupRun),
-      cancelBackupRun: method(this.cancelBackupRun),
-    };
-    return partialService(BackupsService, handlers, log);
+    return unaryService(BackupsService, this.#options, {
+      putTarget: (request, cause) => this.putTarget(request, cause),
+      removeTarget: (request, cause) => this.removeTarget(request, cause),
+      getBackups: () => this.getBackups(),
+      listSnapshots: (request) => this.listSnapshots(request),
+      startBackup: (request, cause) => this.startBackup(request, cause),
+      getBackupRun: (request) => this.getBackupRun(request),
+      cancelBackupRun: (request, cause) => this.cancelBackupRun(request, cause),
+    });
   }
 
   async putTarget(request: PutTargetRequest, cause?: Cause): Promise<PutTargetResponse> {

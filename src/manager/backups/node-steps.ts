@@ -10,15 +10,13 @@ import {
   type ResticStepResponse,
   type Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
-import type { Log } from "../../log/log.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { NodeCaller } from "../access/own-call.js";
+import type { Dependencies } from "../dependencies.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
-import { isPassing } from "../volumes/move-run.js";
+import { isPassing, type MoveDependencies } from "../volumes/move-run.js";
 import { PINS } from "../volumes/records.js";
 import { repositoryOf } from "./repositories.js";
 
@@ -26,14 +24,7 @@ export { isPassing };
 
 export type Step = NonNullable<ResticStepRequest["step"]>;
 
-export interface StepDependencies {
-  readonly store: Store;
-  readonly caller: NodeCaller;
-  readonly random: RandomBytes;
-  /** The id of this manager's node. */
-  readonly nodeId: string;
-  readonly log: Log;
-}
+export type StepDependencies = MoveDependencies & Dependencies<"nodeId">;
 
 /** A node answers a step within a second, once its link is up, for which a call waits eight. */
 export const CALL_TIMEOUT_MS = 10_000;

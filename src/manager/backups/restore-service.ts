@@ -12,19 +12,16 @@ import {
 } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs } from "../../api/time.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../events/authors.js";
 import { checkManagers } from "../manager-support.js";
-import type { MoveDependencies } from "../volumes/move-run.js";
+import { unaryService } from "../unary-service.js";
 import { OperationDriver } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
-import { writing } from "../write-error.js";
+import type { LeaderBackupsOptions } from "./leader-backups.js";
 import { listSnapshots, nodeError } from "./node-steps.js";
 import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
@@ -39,40 +36,20 @@ const BEGIN_ATTEMPTS = 15;
 /** A node that has not switched the copies by then is stuck, and the operator may give it up. */
 const SWITCH_MS = 60_000;
 
-export interface LeaderRestoresOptions extends MoveDependencies {
-  /** The id of this manager's node. */
-  readonly nodeId: string;
-  readonly causeOf?: CauseOf | undefined;
-}
+export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
+  readonly #options: LeaderBackupsOptions;
 
-export class LeaderRestores {
-  readonly #options: LeaderRestoresOptions;
-  readonly #driver: OperationDriver<VolumeRestore, RestoreRun>;
-
-  constructor(options: LeaderRestoresOptions) {
+  constructor(options: LeaderBackupsOptions) {
+    super(options, RESTORES, "volume restore", (id) => new RestoreRun(id, options));
     this.#options = options;
-    this.#driver = new OperationDriver(options, RESTORES, "volume restore", (id) => new RestoreRun(id, options));
-  }
-
-  start(): void {
-    this.#driver.start();
-  }
-
-  /** Resolves when no restore does anything any more. The calls to nodes must have been ended before. */
-  stop(): Promise<void> {
-    return this.#driver.stop();
   }
 
   service(): UntypedServiceImplementation {
-    const { causeOf, log } = this.#options;
-    const handler = <Request>(answer: (request: Request, cause?: Cause) => unknown) =>
-      unary((request: Request, call: CallContext) => writing(() => answer(request, causeOf?.(call))), log);
-    const handlers = {
-      startRestore: handler((request: StartRestoreRequest, cause) => this.startRestore(request, cause)),
-      getRestore: handler((request: GetRestoreRequest) => this.getRestore(request)),
-      cancelRestore: handler((request: CancelRestoreRequest, cause) => this.cancelRestore(request, cause)),
-    };
-    return partialService(RestoresService, handlers, log);
+    return unaryService(RestoresService, this.#options, {
+      startRestore: (request, cause) => this.startRestore(request, cause),
+      getRestore: (request) => this.getRestore(request),
+      cancelRestore: (request, cause) => this.cancelRestore(request, cause),
+    });
   }
 
   async startRestore(request: StartRestoreRequest, cause?: Cause): Promise<StartRestoreResponse> {
@@ -98,7 +75,7 @@ export class LeaderRestores {
   getRestore({ id }: GetRestoreRequest): GetRestoreResponse {
     const restore = this.#options.store.view((read) => RESTORES.get(read, id));
     if (!restore) throw notFound(`restore ${id} not found`);
-    return { restore, progress: this.#driver.get(id)?.progress };
+    return { restore, progress: this.get(id)?.progress };
   }
 
   cancelRestore({ volume }: CancelRestoreRequest, cause?: Cause): Promise<VolumeRestore> {

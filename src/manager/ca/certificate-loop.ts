@@ -2,23 +2,18 @@
 
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import { CsrError, readCsr } from "../../security/pki/csr.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { isRequested, issuedRecord, withStatus } from "./certificate-record.js";
 import type { SigningRequest, SigningResult } from "./cluster-root.js";
 import type { CertificateSigner } from "./issue-queue.js";
 
-export interface CertificateLoopOptions {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface CertificateLoopOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly signer: CertificateSigner;
-  readonly log: Log;
 }
 
 /** The delay before failed requests are signed again, as in SwarmKit's CA server. */

@@ -2,15 +2,10 @@
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { AttemptLimiter } from "../../security/attempt-limiter.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
 import { clientCertificateService } from "../clients/client-certificates.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { managerPeers } from "../manager-list.js";
 import { CertificateLoop } from "./certificate-loop.js";
@@ -22,14 +17,9 @@ import { NodeIdentityRpcs } from "./node-identity-service.js";
 import { RemovedNodesReconciler } from "./removed-nodes-reconciler.js";
 import { RootRotator } from "./rotation/root-rotator.js";
 
-export interface LeaderAuthorityOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
+export interface LeaderAuthorityOptions
+  extends Dependencies<"store" | "clock" | "random" | "identity" | "causeOf" | "log"> {
   readonly external: ExternalSigner;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
 }
 
 /** One address may send this number of wrong join tokens: enough for typing errors, too few for guessing. */

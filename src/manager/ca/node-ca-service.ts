@@ -14,29 +14,21 @@ import {
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Membership as Membership } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, resourceExhausted, StatusError } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { Dependencies } from "../dependencies.js";
 import { newNode } from "../new-node.js";
 import { writing } from "../write-error.js";
 import { type Admission, admit, renewalRefusal } from "./admission.js";
 import { isRequested, issuanceOf, requestedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
 
-export interface NodeCaOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
+export interface NodeCaOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "log"> {
   readonly csrQueue: CsrQueue;
   /** Counts wrong tokens. */
   readonly attempts: Admission["attempts"];
-  readonly log: Log;
 }
 
 /** The limit on concurrent certificate requests, which lets a thousand nodes join at once. */

@@ -8,33 +8,27 @@ import {
   type RenewCertificateRequest,
   type RenewCertificateResponse,
 } from "../../api/generated/tswarm/v1/identity.js";
-import type { Log } from "../../log/log.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import type { Dependencies } from "../dependencies.js";
 import { newNode } from "../new-node.js";
 import { type Admission, admit, renewalRefusal, roleOfToken, tokenNeeded } from "./admission.js";
 import { issuedRecord } from "./certificate-record.js";
 import type { CsrQueue } from "./csr-queue.js";
 import type { IssueQueue } from "./issue-queue.js";
 
-export interface NodeIdentityOptions {
-  readonly store: Store;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
+export interface NodeIdentityOptions extends Dependencies<"store" | "random" | "identity" | "log"> {
   readonly csrQueue: CsrQueue;
   readonly queue: IssueQueue;
   /** Counts wrong tokens. */
   readonly attempts: Admission["attempts"];
   /** Returns the managers that a new node is told of. */
   readonly managers: (read: StoreReader) => readonly WeightedPeer[];
-  readonly log: Log;
 }
 
 export class NodeIdentityRpcs {

@@ -6,29 +6,19 @@ import {
   type IssueClientCertificateResponse,
 } from "../../api/generated/tswarm/v1/client.js";
 import { durationMs, timestampOf } from "../../api/time.js";
-import type { Log } from "../../log/log.js";
 import { clientCertificates, clientLabel, isClientName, withoutClient } from "../../model/labels/client-labels.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { unary } from "../../rpc/server-call.js";
 import { alreadyExists, failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { CsrError } from "../../security/pki/csr.js";
 import { parseCertificatePem } from "../../security/pki/parse-certificate.js";
 import type { Cause } from "../../store/cause.js";
-import type { Clock } from "../../store/clock.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { ClusterSigner } from "../ca/cluster-signer.js";
-import type { CauseOf } from "../events/authors.js";
-import { writing } from "../write-error.js";
+import type { Dependencies } from "../dependencies.js";
+import { unaryService } from "../unary-service.js";
 
-export interface ClientCertificateOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
+export interface ClientCertificateOptions extends Dependencies<"store" | "clock" | "random" | "causeOf" | "log"> {
   readonly signer: Pick<ClusterSigner, "signClient">;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
 }
 
 /** Client certificates have the same default lifetime as node certificates. */
@@ -39,12 +29,9 @@ const MIN_EXPIRY_MS = 60_000;
 const MAX_CLIENTS = 1000;
 
 export function clientCertificateService(options: ClientCertificateOptions) {
-  const { causeOf, log } = options;
-  const issue = unary(
-    (request: IssueClientCertificateRequest, call) => writing(() => issued(options, request, causeOf?.(call))),
-    log,
-  );
-  return partialService(ClientCertificatesService, { issue }, log);
+  return unaryService(ClientCertificatesService, options, {
+    issue: (request, cause) => issued(options, request, cause),
+  });
 }
 
 async function issued(

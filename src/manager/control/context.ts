@@ -1,12 +1,10 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { Log } from "../../log/log.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
 import { invalidArgument, notFound } from "../../rpc/status-error.js";
-import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { writing } from "../write-error.js";
 import type { WriteContext } from "./hooks.js";
 import { checkId } from "./validation/name.js";
@@ -23,13 +21,10 @@ export interface ControlLog {
 }
 
 /** The control context is what the calls of the Control API work with. */
-export interface ControlContext extends WriteContext {
-  readonly random: RandomBytes;
+export interface ControlContext extends WriteContext, Dependencies<"random" | "causeOf" | "log"> {
   readonly raft: ControlLog;
   /** The external authorities that hold the root's key. */
   readonly authorities: Authorities;
-  readonly causeOf?: CauseOf;
-  readonly log: Log;
 }
 
 export type Methods = Readonly<Record<string, UntypedHandleCall>>;

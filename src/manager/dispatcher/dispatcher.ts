@@ -8,12 +8,10 @@ import { type NodeDescription, NodeRole } from "../../api/generated/docker/swarm
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import { aborted, notFound, permissionDenied, unavailable } from "../../rpc/status-error.js";
-import type { Caller, CallerIdentity } from "../../security/identity.js";
+import type { Caller } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { Dependencies } from "../dependencies.js";
 import type { MemberAddress } from "../manager-list.js";
 import { AgentSession } from "./agent-session.js";
 import { AssignmentWriter } from "./assignment-writer.js";
@@ -25,11 +23,7 @@ import { OverdueHeartbeats } from "./overdue-heartbeats.js";
 import { SessionUpdates } from "./session-updates.js";
 import type { StatusReport } from "./status-collector.js";
 
-export interface DispatcherOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
+export interface DispatcherOptions extends Dependencies<"store" | "clock" | "random" | "identity"> {
   /** The id of the node that this manager runs on. */
   readonly managerNodeId: string;
   /** Returns the address at which other nodes reach this manager at present, for example "10.0.0.1:4242". */

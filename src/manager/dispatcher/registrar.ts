@@ -8,11 +8,9 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { timestampMs } from "../../api/time.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
-import type { Log } from "../../log/log.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
+import type { Dependencies } from "../dependencies.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isTermOver } from "../write-error.js";
 import { type LeaderLink, LinkLostError } from "./leader-link.js";
@@ -28,13 +26,10 @@ import {
 import { RegistrationLimit } from "./registration-limit.js";
 import { StatusCollector, type StatusReport } from "./status-collector.js";
 
-export interface RegistrarOptions {
+export interface RegistrarOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly features: TaskHooks;
-  readonly store: Store;
-  readonly clock: Clock;
   /** The id of this manager's node. */
   readonly managerNodeId: string;
-  readonly log: Log;
 }
 
 /** The tasks of a node that has been down for this long become ORPHANED, as in SwarmKit. */

@@ -9,24 +9,17 @@ import {
   type RelayResult,
   SessionRelayService,
 } from "../../api/generated/tswarm/v1/dispatcher.js";
-import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { bidirectional, type RequestListener, type ResponseStream, statusOf } from "../../rpc/server-call.js";
 import { aborted, resourceExhausted, unavailable } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
+import type { Dependencies } from "../dependencies.js";
 import { asStatus } from "../write-error.js";
 import { LinkLostError } from "./leader-link.js";
 import type { Registrar, RegistrarLink } from "./registrar.js";
 import { reportsOf } from "./status-collector.js";
 
-export interface RelayServiceOptions {
+export interface RelayServiceOptions extends Dependencies<"store" | "clock" | "identity" | "log"> {
   readonly registrar: Registrar;
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly identity: CallerIdentity;
-  readonly log: Log;
 }
 
 /** The keepalive interval of the relay. It is well below the default heartbeat period, so a lost manager is noticed before its nodes' grace ends. */

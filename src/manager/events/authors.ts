@@ -6,14 +6,11 @@ import type { Cause } from "../../store/cause.js";
 import type { Store } from "../../store/store.js";
 import { hostOf } from "./wording.js";
 
-/** Returns the cause of the changes that a call makes. */
-export type CauseOf = (call: CallContext) => Cause;
-
 /** The author of a client that names nobody, such as swarmctl, and of calls through a manager of an earlier release or of Docker's. */
 const UNNAMED: AuthorName = { kind: "user", name: "" };
 
-/** @param selfId the id of this manager's node */
-export function causes(store: Store, selfId: string): CauseOf {
+/** Returns a function that tells the cause of the changes that a call makes. @param selfId the id of this manager's node */
+export function causes(store: Store, selfId: string): (call: CallContext) => Cause {
   return (call) => {
     const { kind, name } = call.isLocal ? directAuthor(call) : (decodeAuthor(forwardedAuthor(call)) ?? UNNAMED);
     const nodeId = call.isLocal ? selfId : managerOf(call);

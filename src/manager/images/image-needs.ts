@@ -11,23 +11,14 @@ import type { Log } from "../../log/log.js";
 import { imageKey } from "../../model/image-key.js";
 import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
 import { taskImages } from "../../model/service-images.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { unary } from "../../rpc/server-call.js";
 import type { Store } from "../../store/store.js";
+import { unaryService } from "../unary-service.js";
 
 export function imageNeedsService(store: Store, log: Log): UntypedServiceImplementation {
-  return partialService(
-    ImageNeedsService,
-    {
-      listNamed: unary(
-        async ({ keys }: ListNamedImagesRequest) => ({
-          images: store.view((read) => namedImages(read.all("service"), new Set(keys))),
-        }),
-        log,
-      ),
-    },
-    log,
-  );
+  const listNamed = ({ keys }: ListNamedImagesRequest) => ({
+    images: store.view((read) => namedImages(read.all("service"), new Set(keys))),
+  });
+  return unaryService(ImageNeedsService, { log }, { listNamed });
 }
 
 /** Finds the services that name each of the images. Images that none names are left out. This function is pure. */

@@ -2,33 +2,26 @@
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import {
   type ConfigureIngressRequest,
+  IngressService,
   IngressSettings,
   type IngressStatus,
 } from "../../api/generated/tswarm/v1/ingress.js";
-import type { Log } from "../../log/log.js";
-import { unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
-import type { Store } from "../../store/store.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { addExtension } from "../resource-records.js";
-import { writing } from "../write-error.js";
+import { unaryService } from "../unary-service.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";
 import { ProxyFeed } from "./proxy-feed.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { ingressSettings, SETTINGS } from "./settings.js";
 import { checkAgainstCluster, checkedSettings } from "./settings-checks.js";
 
-export interface LeaderIngressOptions {
-  readonly store: Store;
+export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
   readonly clock: Clock;
-  /** The id of this manager's node. */
-  readonly nodeId: string;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
 }
 
 export class LeaderIngress {
@@ -54,14 +47,10 @@ export class LeaderIngress {
 
   /** Creates the handlers of tswarm.v1.Ingress. */
   service(): UntypedServiceImplementation {
-    const { causeOf, log } = this.#options;
-    return {
-      configure: unary(async (request: ConfigureIngressRequest, call) => {
-        await writing(() => this.#configure(request, causeOf?.(call)));
-        return {};
-      }, log),
-      getIngress: unary(() => this.status(), log),
-    };
+    return unaryService(IngressService, this.#options, {
+      configure: (request, cause) => this.#configure(request, cause).then(() => ({})),
+      getIngress: () => this.status(),
+    });
   }
 
   async #configure({ settings: asked, previous }: ConfigureIngressRequest, cause: Cause | undefined): Promise<void> {

@@ -3,30 +3,18 @@
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { NetworkKeysService, type RotateNetworkKeysResponse } from "../../api/generated/tswarm/v1/keys.js";
 import { timestampOf } from "../../api/time.js";
-import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
-import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
-import type { CauseOf } from "../events/authors.js";
-import { writing } from "../write-error.js";
+import type { Dependencies } from "../dependencies.js";
+import { unaryService } from "../unary-service.js";
 import { rotationRefusal } from "./docker-pace.js";
 import { hasAllKeys, withRotatedKeys } from "./key-ring.js";
 
-export interface NetworkKeysOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
-}
+export type NetworkKeysOptions = Dependencies<"store" | "clock" | "random" | "causeOf" | "log">;
 
 /** The implementation of tswarm.v1.NetworkKeys. */
 export function networkKeysService(options: NetworkKeysOptions): UntypedServiceImplementation {
-  const { store, clock, random, causeOf, log } = options;
+  const { store, clock, random, log } = options;
   const rotate = async (cause: Cause | undefined): Promise<RotateNetworkKeysResponse> => {
     const nowMs = clock.now();
     await store.update((tx) => {
@@ -41,6 +29,5 @@ export function networkKeysService(options: NetworkKeysOptions): UntypedServiceI
     log("network keys were rotated on request");
     return { rotatedAt: timestampOf(nowMs) };
   };
-  const handler = unary((_, call) => writing(() => rotate(causeOf?.(call))), log);
-  return partialService(NetworkKeysService, { rotate: handler }, log);
+  return unaryService(NetworkKeysService, options, { rotate: (_, cause) => rotate(cause) });
 }

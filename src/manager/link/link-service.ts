@@ -15,17 +15,14 @@ import {
   type TrafficReport,
 } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import type { Log } from "../../log/log.js";
 import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { MAX_DRIFT_TEXT } from "../../model/traffic.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { Dependencies } from "../dependencies.js";
 import { Coalescer } from "./coalescer.js";
 import { DockerNodeList } from "./docker-nodes.js";
 import { LinkAuthorizer } from "./link-authorizer.js";
@@ -43,16 +40,12 @@ export interface ProxyLinks {
   unlinked(nodeId: string): void;
 }
 
-export interface LinkServiceOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly identity: CallerIdentity;
+export interface LinkServiceOptions extends Dependencies<"store" | "clock" | "identity" | "log"> {
   /** Takes the reports of broken paths. */
   readonly paths?: Pick<PathWatch, "heard" | "reported" | "forget">;
   readonly proxies?: ProxyLinks | undefined;
   /** Called when a node has repaired what another program had changed, with one line that says what. */
   readonly onDrift?: (nodeId: string, text: string) => void;
-  readonly log: Log;
 }
 
 /** How long row changes are collected, so that a burst becomes one message at little added latency. */

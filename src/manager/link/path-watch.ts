@@ -3,22 +3,17 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BrokenPath, PathReport } from "../../api/generated/tswarm/v1/link.js";
 import { DeadlineTimer } from "../../async/deadline-timer.js";
-import type { Log } from "../../log/log.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Registrar } from "../dispatcher/registrar.js";
 import { DeadHosts } from "./dead-hosts.js";
 import { blamePaths, staleNotes } from "./path-blame.js";
 
-export interface PathWatchOptions {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface PathWatchOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly registrar: Pick<Registrar, "hostsDied" | "pathNotes" | "notePaths">;
   /** Sends a node's agent something that it answers. */
   readonly ping: (nodeId: string) => void;
-  readonly log: Log;
 }
 
 /** The limit on paths in one report, as in link.proto. */

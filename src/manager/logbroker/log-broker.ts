@@ -15,25 +15,16 @@ import {
   type SubscribeLogsRequest,
   type SubscriptionMessage,
 } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
-import type { Log } from "../../log/log.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { type CallContext, clientStream, type ResponseStream, serverStream } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { Dependencies } from "../dependencies.js";
 import { Listeners } from "./listeners.js";
 import { validSelector } from "./selection.js";
 import { Subscription } from "./subscription.js";
 
-export interface LogBrokerOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
-  readonly log: Log;
-}
+export type LogBrokerOptions = Dependencies<"store" | "clock" | "random" | "identity" | "log">;
 
 /** Each subscription buffers a batch per node, so their number is limited, far above what interactive use needs. */
 const MAX_SUBSCRIPTIONS = 1000;

@@ -16,14 +16,13 @@ import { GrpcTransport } from "../../raft/transport/grpc-transport.js";
 import { memberAuthorizer, RaftServices } from "../../raft/transport/raft-services.js";
 import { callUnary, openChannel } from "../../rpc/client-call.js";
 import type { KeyFile } from "../../security/at-rest/key-file.js";
-import type { CallerIdentity } from "../../security/identity.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import { grpcTarget } from "../../security/transport.js";
 import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
 import type { Proposal } from "../../store/proposer.js";
 import { ReplicatedStore } from "../../store/replicated-store.js";
 import type { ClusterDefaults } from "../bootstrap.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Features } from "../feature.js";
 import type { ManagerOptions } from "../manager-options.js";
 import { askToJoin } from "../membership/joining.js";
@@ -37,15 +36,13 @@ import { RunningMember } from "./running-member.js";
 
 export interface MemberStarterOptions
   extends Pick<
-    ManagerOptions,
-    "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "raftClock" | "disk" | "log"
-  > {
-  readonly clock: Clock;
+      ManagerOptions,
+      "stateDir" | "nodeId" | "join" | "forceNewCluster" | "raft" | "raftClock" | "disk" | "log"
+    >,
+    Dependencies<"clock" | "random" | "identity"> {
   /** The monotonic clock, for sessions and timeouts. */
   readonly steadyClock: Clock;
-  readonly random: RandomBytes;
   readonly features: Features;
-  readonly identity: CallerIdentity;
   /** The identity that this manager presents to other members, and that says which ones it trusts. */
   readonly tls: TlsIdentity;
   readonly certificate: ManagerCertificate;

@@ -5,15 +5,12 @@
 
 import type { Client, UntypedServiceImplementation } from "@grpc/grpc-js";
 import { Timeout } from "../../async/timeout.js";
-import type { Log } from "../../log/log.js";
 import { stackOf } from "../../log/stack-trace.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import { unavailable } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
 import type { Proposal } from "../../store/proposer.js";
 import type { Store } from "../../store/store.js";
 import { type SealedKeys, UnlockKeyWatcher } from "../autolock/unlock-key-watcher.js";
@@ -22,6 +19,7 @@ import { ExternalAuthority } from "../ca/external/external-authority.js";
 import type { ControlContext } from "../control/context.js";
 import { controlService } from "../control/control-service.js";
 import { type ClusterPort, clusterPorts } from "../control/validation/endpoint-spec.js";
+import type { Dependencies } from "../dependencies.js";
 import { Dispatcher } from "../dispatcher/dispatcher.js";
 import { LeaderConnector } from "../dispatcher/leader-connector.js";
 import { causes } from "../events/authors.js";
@@ -36,18 +34,14 @@ import { dispatcherServices, ServedMember } from "../serving/served-member.js";
 import { StoreWatch } from "../watch/watch-service.js";
 import { RaftSettingsWatcher } from "./raft-settings-watcher.js";
 
-export interface RunningMemberOptions {
-  readonly store: Store;
+export interface RunningMemberOptions
+  extends Dependencies<"store" | "clock" | "random" | "identity" | "nodeId" | "log"> {
   readonly raft: Raft<Proposal>;
   readonly keys: SealedKeys;
-  readonly clock: Clock;
   /** The monotonic clock, for sessions and timeouts. */
   readonly steadyClock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
   /** Opens a channel to another manager, in the name of this one. */
   readonly channelTo: (address: string) => Client;
-  readonly nodeId: string;
   /** Returns the address at which other nodes reach this manager. */
   readonly address: () => string;
   readonly remotePort: number;
@@ -59,7 +53,6 @@ export interface RunningMemberOptions {
   readonly ownCertificate?: (() => NodeCertificate | undefined) | undefined;
   /** Called when another manager leads, or none, so that streams to the leader must end. */
   readonly onLeaderChange: () => void;
-  readonly log: Log;
 }
 
 /**

@@ -9,28 +9,22 @@ import {
   RaftMembershipService,
 } from "../../api/generated/docker/swarmkit/v1/raft.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import type { Raft } from "../../raft/node/raft.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { type CallContext, unary } from "../../rpc/server-call.js";
+import type { CallContext } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, permissionDenied } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Store } from "../../store/store.js";
 import { isRemoved } from "../ca/removed-nodes.js";
+import type { Dependencies } from "../dependencies.js";
 import type { UsedFeatures } from "../feature-use.js";
 import { checkDockerManager } from "../feature-use.js";
 import { nodeNameOf } from "../names.js";
-import { writing } from "../write-error.js";
+import { unaryService } from "../unary-service.js";
 import { dockerMembers } from "./docker-members.js";
 import { clearStatuses, writeStatuses } from "./manager-status-reconciler.js";
 import { checkRemovable } from "./removable.js";
 
-export interface MembershipServiceOptions {
-  readonly store: Store;
+export interface MembershipServiceOptions extends Dependencies<"store" | "identity" | "log"> {
   readonly features: UsedFeatures;
   readonly raft: Raft<unknown>;
-  readonly identity: CallerIdentity;
-  readonly log: Log;
 }
 
 /** This key in the metadata of Leave forces the removal even where the remaining managers are no quorum. */
@@ -60,10 +54,10 @@ export class MembershipService {
 
   /** Creates the handlers of the gRPC service. */
   service() {
-    const { log } = this.#options;
-    const join = unary((request: JoinRequest, context) => writing(() => this.#join(request, context)), log);
-    const leave = unary((request: LeaveRequest, context) => writing(() => this.#leave(request, context)), log);
-    return partialService(RaftMembershipService, { join, leave }, log);
+    return unaryService(RaftMembershipService, this.#options, {
+      join: (request, _, call) => this.#join(request, call),
+      leave: (request, _, call) => this.#leave(request, call),
+    });
   }
 
   async #join({ addr }: JoinRequest, context: CallContext): Promise<JoinResponse> {

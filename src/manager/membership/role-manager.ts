@@ -1,23 +1,18 @@
 /** The role manager brings the roles of nodes and the members of the log in line with the desired roles. It runs on the leader, for one term. */
 
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../log/log.js";
 import { type Raft, RaftError } from "../../raft/node/raft.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
-import type { Store } from "../../store/store.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { nodeNameOf } from "../names.js";
 import { isTermOver } from "../write-error.js";
 import { planRoles, type RolePlan, type RoleStep } from "./role-plan.js";
 
-export interface RoleManagerOptions {
-  readonly store: Store;
-  readonly clock: Clock;
+export interface RoleManagerOptions extends Dependencies<"store" | "clock" | "log"> {
   readonly raft: Pick<Raft<unknown>, "members" | "canRemove" | "removeMember" | "transferLeadership">;
   readonly selfNodeId: string;
-  readonly log: Log;
 }
 
 /** The delay before a blocked role change is retried, as in SwarmKit's role manager. */

@@ -5,10 +5,10 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { TimerQueue } from "../../async/timer-queue.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import type { Step } from "./action.js";
 import { ActionApplier } from "./action-applier.js";
@@ -17,10 +17,7 @@ import { ServiceReconciler, type ServiceTimer } from "./service-reconciler.js";
 import { historyLimitOf, serviceStoreView } from "./service-store-view.js";
 import type { TaskHooks } from "./task-hooks.js";
 
-export interface OrchestratorOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
+export interface OrchestratorOptions extends Dependencies<"store" | "clock" | "random"> {
   readonly features: TaskHooks;
 }
 

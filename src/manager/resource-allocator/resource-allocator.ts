@@ -6,34 +6,22 @@
 
 import { type Network, Task as TaskMessage } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
-  type AttachNetworkRequest,
-  type AttachNetworkResponse,
   type DetachNetworkRequest,
   type DetachNetworkResponse,
   ResourceAllocatorService,
 } from "../../api/generated/docker/swarmkit/v1/resource.js";
 import { type NetworkAttachmentConfig, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type AttachAllRequest, ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
-import type { Log } from "../../log/log.js";
+import { ContainerNetworksService } from "../../api/generated/tswarm/v1/attachment.js";
 import { contains, parseAddress, parseRange } from "../../model/address.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { type CallContext, unary } from "../../rpc/server-call.js";
+import type { CallContext } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
-import type { Clock } from "../../store/clock.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import type { Dependencies } from "../dependencies.js";
 import { isAttachment, statusAt } from "../task-life.js";
-import { writing } from "../write-error.js";
+import { unaryService } from "../unary-service.js";
 
-export interface ResourceAllocatorOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
-  readonly log: Log;
-}
+export type ResourceAllocatorOptions = Dependencies<"store" | "clock" | "random" | "identity" | "log">;
 
 /** Attachments are limited so that a compromised node cannot fill the store. */
 export const MAX_ATTACHMENTS_PER_NODE = 1000;
@@ -55,28 +43,17 @@ export class ResourceAllocator {
 
   /** Creates the handlers of docker.swarmkit.v1.ResourceAllocator. */
   service() {
-    const { log } = this.#options;
-    const attachNetwork = unary(
-      ({ config, containerId }: AttachNetworkRequest, context): Promise<AttachNetworkResponse> =>
-        writing(() => this.#attach(config ? [config] : [], containerId, context)),
-      log,
-    );
-    const detachNetwork = unary(
-      (request: DetachNetworkRequest, context) => writing(() => this.#detach(request, context)),
-      log,
-    );
-    return partialService(ResourceAllocatorService, { attachNetwork, detachNetwork }, log);
+    return unaryService(ResourceAllocatorService, this.#options, {
+      attachNetwork: ({ config, containerId }, _, call) => this.#attach(config ? [config] : [], containerId, call),
+      detachNetwork: (request, _, call) => this.#detach(request, call),
+    });
   }
 
   /** Creates the handlers of tswarm.v1.ContainerNetworks. */
   containerNetworks() {
-    const { log } = this.#options;
-    const attachAll = unary(
-      ({ networks, containerId }: AttachAllRequest, context) =>
-        writing(() => this.#attach(networks, containerId, context)),
-      log,
-    );
-    return partialService(ContainerNetworksService, { attachAll }, log);
+    return unaryService(ContainerNetworksService, this.#options, {
+      attachAll: ({ networks, containerId }, _, call) => this.#attach(networks, containerId, call),
+    });
   }
 
   async #attach(

@@ -13,18 +13,15 @@ import {
   type RebalanceRequest,
   type RebalanceResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
-import type { Log } from "../../log/log.js";
 import { withKnownImages } from "../../model/service-images.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, notFound, unavailable, unimplemented } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
-import type { Clock } from "../../store/clock.js";
 import { Overlay } from "../../store/overlay.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { recordEvent } from "../events/record-event.js";
 import { serviceRebalance } from "../events/service-events.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
@@ -43,14 +40,10 @@ export interface Planning {
   readonly rebalancer: Rebalancer;
 }
 
-export interface PlannerOptions {
+export interface PlannerOptions extends Dependencies<"store" | "clock" | "causeOf" | "log"> {
   readonly features: TaskHooks;
-  readonly store: Store;
-  readonly clock: Clock;
   /** Returns the scheduler and the rebalancer; undefined until they have started. */
   readonly planning: () => Planning | undefined;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
 }
 
 export class Planner {

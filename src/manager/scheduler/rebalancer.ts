@@ -11,6 +11,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isWanted, stateOf } from "../task-life.js";
@@ -37,11 +38,8 @@ const SETTLE_MS = 1000;
 /** The budget for updating a ranking before yielding, which is the same as that of a scheduler's time slice. */
 const SLICE_UNITS = 5000;
 
-export interface RebalancerOptions {
+export interface RebalancerOptions extends Dependencies<"store" | "clock" | "random"> {
   readonly features: TaskHooks;
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly random: RandomBytes;
   /** The scheduler of the same loop, which knows which tasks run on which nodes. */
   readonly scheduler: Scheduler;
 }

@@ -3,14 +3,12 @@
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TimerQueue } from "../../async/timer-queue.js";
-import type { Log } from "../../log/log.js";
 import { hasCronjobLabels } from "../../model/schedules/cronjob-labels.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
-import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import { evictionReason } from "../eviction.js";
 import { ControlLoop, type Reconciler } from "../loop/control-loop.js";
 import { placementFacts } from "../orchestrator/service-orchestrator.js";
@@ -19,15 +17,10 @@ import { stateOf } from "../task-life.js";
 import { SCHEDULE_SETTINGS, SCHEDULES } from "./records.js";
 import { type JobTimers, ScheduledJob } from "./scheduled-job.js";
 
-export interface RunnerOptions {
-  readonly store: Store;
+export interface RunnerOptions extends Dependencies<"store" | "random" | "nodeId" | "log"> {
   /** The clock of this host. The store's never returns from a jump ahead, so it does not tell the time of day. */
   readonly clock: Clock;
-  readonly random: RandomBytes;
   readonly features: TaskHooks;
-  /** The id of this manager's node. */
-  readonly nodeId: string;
-  readonly log: Log;
 }
 
 /** Nothing tells a process that its clock was set, so the clock is read this often while there are schedules. */

@@ -1,25 +1,25 @@
 /** Serves tswarm.v1.Schedules on the leader. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type {
-  ConfigureSchedulesRequest,
-  ConfigureSchedulesResponse,
-  JobRun,
-  ListRunsRequest,
-  ListRunsResponse,
-  ListSchedulesRequest,
-  ListSchedulesResponse,
-  StartRunRequest,
+import {
+  type ConfigureSchedulesRequest,
+  type ConfigureSchedulesResponse,
+  type JobRun,
+  type ListRunsRequest,
+  type ListRunsResponse,
+  type ListSchedulesRequest,
+  type ListSchedulesResponse,
+  SchedulesService,
+  type StartRunRequest,
 } from "../../api/generated/tswarm/v1/schedules.js";
 import { OVERLAP_LABEL } from "../../model/schedules/labels.js";
-import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { serviceName } from "../names.js";
 import { addExtension } from "../resource-records.js";
-import { writing } from "../write-error.js";
+import { unaryService } from "../unary-service.js";
 import { SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
 import { checkScheduleSettings } from "./schedule-checks.js";
 import type { RunnerOptions } from "./schedule-runner.js";
@@ -27,25 +27,14 @@ import { runsOf, scheduleStatus, scheduleStatuses } from "./schedule-status.js";
 import { ScheduledJob } from "./scheduled-job.js";
 import { wantedSchedule } from "./wanted-schedule.js";
 
-export function schedulesService(
-  options: RunnerOptions & { readonly causeOf?: CauseOf | undefined },
-): UntypedServiceImplementation {
-  const { store, clock, causeOf, log } = options;
-  return {
-    listSchedules: unary(
-      (request: ListSchedulesRequest) => store.view((read) => listSchedules(read, request, clock.now())),
-      log,
-    ),
-    listRuns: unary((request: ListRunsRequest) => store.view((read) => listRuns(read, request, clock.now())), log),
-    startRun: unary(
-      (request: StartRunRequest, call) => writing(() => startRun(options, request, causeOf?.(call))),
-      log,
-    ),
-    configureSchedules: unary(
-      (request: ConfigureSchedulesRequest, call) => writing(() => configure(options, request, causeOf?.(call))),
-      log,
-    ),
-  };
+export function schedulesService(options: RunnerOptions & Dependencies<"causeOf">): UntypedServiceImplementation {
+  const { store, clock } = options;
+  return unaryService(SchedulesService, options, {
+    listSchedules: (request) => store.view((read) => listSchedules(read, request, clock.now())),
+    listRuns: (request) => store.view((read) => listRuns(read, request, clock.now())),
+    startRun: (request, cause) => startRun(options, request, cause),
+    configureSchedules: (request, cause) => configure(options, request, cause),
+  });
 }
 
 function listSchedules(read: StoreReader, { serviceIds }: ListSchedulesRequest, nowMs: number): ListSchedulesResponse {

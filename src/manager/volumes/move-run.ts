@@ -9,25 +9,20 @@ import {
 } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { timestampMs } from "../../api/time.js";
-import type { Log } from "../../log/log.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import { StatusError } from "../../rpc/status-error.js";
-import type { RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";
+import type { Dependencies } from "../dependencies.js";
 import { plannedTasks, volumeGroup } from "./move-start.js";
 import { advanced, failed, isUnderWay, stepsOf } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import { MOVES, PINS } from "./records.js";
 import { lateUser, liveUsers } from "./users.js";
 
-export interface MoveDependencies {
-  readonly store: Store;
+export interface MoveDependencies extends Dependencies<"store" | "random" | "log"> {
   readonly caller: NodeCaller;
-  readonly random: RandomBytes;
-  readonly log: Log;
 }
 
 /** A node answers a step within a second, once its link is up, for which a call waits eight. */

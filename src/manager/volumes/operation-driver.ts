@@ -1,6 +1,6 @@
 /** Runs all recorded operations of one kind while this manager leads, each at its own pace. */
-import type { Log } from "../../log/log.js";
-import type { Store } from "../../store/store.js";
+
+import type { Dependencies } from "../dependencies.js";
 import type { Records } from "../resource-records.js";
 import { isTermOver } from "../write-error.js";
 
@@ -15,11 +15,6 @@ export interface Operation {
   advance(): Promise<number | undefined>;
 }
 
-interface Dependencies {
-  readonly store: Store;
-  readonly log: Log;
-}
-
 interface Running<Run> {
   readonly run: Run;
   ended: Promise<void>;
@@ -28,7 +23,7 @@ interface Running<Run> {
 }
 
 export class OperationDriver<Value extends { readonly id: string }, Run extends Operation> {
-  readonly #deps: Dependencies;
+  readonly #deps: Dependencies<"store" | "log">;
   readonly #records: Records<Value>;
   readonly #what: string;
   readonly #newRun: (id: string) => Run;
@@ -37,7 +32,12 @@ export class OperationDriver<Value extends { readonly id: string }, Run extends 
   #isStopped = false;
 
   /** @param what the kind of operation, for the log */
-  constructor(dependencies: Dependencies, records: Records<Value>, what: string, newRun: (id: string) => Run) {
+  constructor(
+    dependencies: Dependencies<"store" | "log">,
+    records: Records<Value>,
+    what: string,
+    newRun: (id: string) => Run,
+  ) {
     this.#deps = dependencies;
     this.#records = records;
     this.#what = what;

@@ -1,42 +1,29 @@
 /** Serves tswarm.v1.VolumePins and tswarm.v1.VolumeNeeds while this manager leads. */
 
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import {
-  type ForgetCopiesRequest,
-  type ListNeededRequest,
-  VolumeNeedsService,
-} from "../../api/generated/tswarm/v1/volume_needs.js";
+import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import {
   type CancelMoveRequest,
   type CancelMoveResponse,
-  type CheckServiceRequest,
-  type ForgetCopyRequest,
   type GetMoveRequest,
   type GetMoveResponse,
   type ListPinsResponse,
-  type PinRequest,
-  type ReleaseRequest,
   type StartMoveRequest,
   type StartMoveResponse,
   VolumePinsService,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import type { Log } from "../../log/log.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
-import { partialService } from "../../rpc/partial-service.js";
-import { type CallContext, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
-import type { CallerIdentity } from "../../security/identity.js";
 import type { Cause } from "../../store/cause.js";
-import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { Store } from "../../store/store.js";
+import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { WriteContext } from "../control/hooks.js";
-import type { CauseOf } from "../events/authors.js";
+import type { Dependencies } from "../dependencies.js";
 import { checkManagers, outdatedManagers } from "../manager-support.js";
 import { nodeNameOf, serviceName } from "../names.js";
-import { writing } from "../write-error.js";
+import { unaryService } from "../unary-service.js";
 import { startMove, volumeGroup } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
@@ -52,17 +39,11 @@ import type { VolumeMover } from "./volume-mover.js";
 /** How often the nodes are asked for one change of a pin. */
 const MAX_SURVEYS = 3;
 
-export interface VolumePinsOptions {
-  readonly store: Store;
-  readonly random: RandomBytes;
-  readonly identity: CallerIdentity;
-  /** The id of this manager's node. */
-  readonly nodeId: string;
+export interface VolumePinsOptions
+  extends Dependencies<"store" | "random" | "identity" | "nodeId" | "causeOf" | "log"> {
   readonly surveyor: Pick<Surveyor, "survey">;
   readonly control: WriteContext;
   readonly mover: Pick<VolumeMover, "sentBytes">;
-  readonly causeOf?: CauseOf | undefined;
-  readonly log: Log;
 }
 
 export class VolumePins {
@@ -74,42 +55,30 @@ export class VolumePins {
 
   /** Creates the handlers of tswarm.v1.VolumePins. */
   service(): UntypedServiceImplementation {
-    const by = (call: CallContext) => this.#options.causeOf?.(call);
-    const handlers = {
-      listPins: this.#unary(() => this.listPins()),
-      checkService: this.#unary(async (request: CheckServiceRequest) => ({
-        warnings: await checkService(this.#options.control, request, this.#options.surveyor),
-      })),
-      pin: this.#unary(async ({ name, nodeId }: PinRequest, call) => ({
-        warnings: await this.pin(name, nodeId, by(call)),
-      })),
-      release: this.#unary(async ({ name }: ReleaseRequest, call) => ({
-        warnings: await this.release(name, by(call)),
-      })),
-      forgetCopy: this.#unary(({ name, nodeId }: ForgetCopyRequest, call) =>
-        this.forgetCopies([name], nodeId, by(call)),
-      ),
-      startMove: this.#unary((request: StartMoveRequest, call) => this.startMove(request, by(call))),
-      getMove: this.#unary((request: GetMoveRequest) => this.getMove(request)),
-      cancelMove: this.#unary((request: CancelMoveRequest, call) => this.cancelMove(request, by(call))),
-    };
-    return partialService(VolumePinsService, handlers, this.#options.log);
+    const { control, surveyor } = this.#options;
+    return unaryService(VolumePinsService, this.#options, {
+      listPins: () => this.listPins(),
+      checkService: async (request) => ({ warnings: await checkService(control, request, surveyor) }),
+      pin: async ({ name, nodeId }, cause) => ({ warnings: await this.pin(name, nodeId, cause) }),
+      release: async ({ name }, cause) => ({ warnings: await this.release(name, cause) }),
+      forgetCopy: ({ name, nodeId }, cause) => this.forgetCopies([name], nodeId, cause),
+      startMove: (request, cause) => this.startMove(request, cause),
+      getMove: (request) => this.getMove(request),
+      cancelMove: (request, cause) => this.cancelMove(request, cause),
+    });
   }
 
   /** Creates the handlers of tswarm.v1.VolumeNeeds, whose callers are nodes. */
   needs(): UntypedServiceImplementation {
-    const { identity, log } = this.#options;
-    const handlers = {
-      listNeeded: this.#unary(({ names }: ListNeededRequest, context) => {
-        const { nodeId } = identity.identify(context);
+    const { identity } = this.#options;
+    return unaryService(VolumeNeedsService, this.#options, {
+      listNeeded: ({ names }, _, call) => {
+        const { nodeId } = identity.identify(call);
         const reasonFor = volumeNeeds(this.listPins());
         return { reasons: Object.fromEntries(names.flatMap((name) => entryOf(name, reasonFor(name, nodeId)))) };
-      }),
-      forgetCopies: this.#unary(({ names }: ForgetCopiesRequest, context) =>
-        this.forgetCopies(names, identity.identify(context).nodeId),
-      ),
-    };
-    return partialService(VolumeNeedsService, handlers, log);
+      },
+      forgetCopies: ({ names }, _, call) => this.forgetCopies(names, identity.identify(call).nodeId),
+    });
   }
 
   listPins(): ListPinsResponse {
@@ -200,10 +169,6 @@ export class VolumePins {
       if (warnings) return warnings;
     }
     throw failedPrecondition(`volume ${name} keeps changing its location: try again`);
-  }
-
-  #unary<Request, Response>(handler: (request: Request, context: CallContext) => Response | Promise<Response>) {
-    return unary((request: Request, context) => writing(() => handler(request, context)), this.#options.log);
   }
 }
 

@@ -2,23 +2,17 @@
 
 import type { Cluster } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { IssuanceStatus_State as Issuance, type RootCA } from "../../../api/generated/docker/swarmkit/v1/types.js";
-import type { Log } from "../../../log/log.js";
 import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
 import type { StoreEvent } from "../../../store/change.js";
-import type { Clock } from "../../../store/clock.js";
-import type { Store } from "../../../store/store.js";
 import type { Transaction } from "../../../store/transaction.js";
 import type { Selector } from "../../../store/watch-hub.js";
+import type { Dependencies } from "../../dependencies.js";
 import type { Reconciler } from "../../loop/control-loop.js";
 import { requestedRecord, withStatus } from "../certificate-record.js";
 import { freshRoot } from "../cluster-root.js";
 import { type Issuer, planRotation } from "./rotation-plan.js";
 
-export interface RootRotatorOptions {
-  readonly store: Store;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+export type RootRotatorOptions = Dependencies<"store" | "clock" | "log">;
 
 /** The interval between batches, as in SwarmKit's root rotation reconciler. */
 const INTERVAL_MS = 3000;

@@ -10,13 +10,12 @@ import {
 } from "../../../api/generated/tswarm/v1/ingress.js";
 import { timestampOf } from "../../../api/time.js";
 import { DeadlineTimer } from "../../../async/deadline-timer.js";
-import type { Log } from "../../../log/log.js";
 import { stackOf } from "../../../log/stack-trace.js";
 import { type CertificateSource, formatCertificateSource } from "../../../model/http-routes.js";
 import type { StoreEvent } from "../../../store/change.js";
 import type { Clock } from "../../../store/clock.js";
-import type { Store } from "../../../store/store.js";
 import type { StoreReader } from "../../../store/tables.js";
+import type { Dependencies } from "../../dependencies.js";
 import { recordEvent } from "../../events/record-event.js";
 import { isTermOver } from "../../write-error.js";
 import { directoryOf } from "../acme/directory-url.js";
@@ -45,14 +44,10 @@ import { RunningJobs } from "./running-jobs.js";
 import type { ServedCertificate } from "./served-certificate.js";
 import { authorityOf, servedHosts } from "./served-hosts.js";
 
-export interface LeaderCertificatesOptions {
-  readonly store: Store;
+export interface LeaderCertificatesOptions extends Dependencies<"store" | "nodeId" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
   readonly clock: Clock;
-  /** The id of this manager's node. */
-  readonly nodeId: string;
   readonly proxies: Proxies;
-  readonly log: Log;
   /** By default as this host resolves names. */
   readonly lookUp?: LookUp | undefined;
   /** The port at which the CA fetches challenges; by default 80. */
