@@ -26,6 +26,7 @@ import {
 import { newObjectId } from "../../store/object-id.js";
 import type { Dependencies } from "../dependencies.js";
 import type { LinkService } from "../link/link-service.js";
+import { existing } from "../refusals.js";
 import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
 import { type NodeCaller, ownCall, type UnaryMethod } from "./own-call.js";
 import { type NodeStream, PipedCall } from "./piped-call.js";
@@ -139,8 +140,7 @@ export class NodeCalls implements NodeCaller {
   #nodeOf(method: Method, first: Buffer): Pick<OpenCall, "nodeId" | "nodeName"> {
     const { nodeId } = readRequest(method, first);
     if (!nodeId) throw invalidArgument("the request does not specify a node");
-    const node = this.#options.store.view((read) => read.get("node", nodeId));
-    if (!node) throw notFound(`node ${nodeId} not found`);
+    const node = this.#options.store.view((read) => existing(read, "node", nodeId));
     const nodeName = node.description?.hostname || nodeId;
     if (isDockerNode(node.description)) {
       throw failedPrecondition(`node ${nodeName} runs Docker, which takes no such requests: use docker on that host`);

@@ -21,6 +21,7 @@ import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";
+import { orInvalid } from "../refusals.js";
 import { readConstraints } from "../scheduler/requirements.js";
 import { PINS } from "../volumes/records.js";
 import type { Survey } from "../volumes/survey.js";
@@ -60,12 +61,8 @@ export function labelsOf(spec: ServiceSpec | undefined): {
 }
 
 function checkValues(labels: Labels, where: string): void {
-  try {
-    const problem = timetableProblem(parseBackupLabels(labels));
-    if (problem) throw new BackupSettingError(`label ${BACKUP_LABEL[problem.setting]}: ${problem.reason}`);
-  } catch (error) {
-    throw error instanceof BackupSettingError ? invalidArgument(where + error.message) : error;
-  }
+  const problem = timetableProblem(orInvalid(BackupSettingError, () => parseBackupLabels(labels), where));
+  if (problem) throw invalidArgument(`${where}label ${BACKUP_LABEL[problem.setting]}: ${problem.reason}`);
 }
 
 function checkCoverage(read: StoreReader, service: Service): void {

@@ -6,6 +6,7 @@ import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { BackupSettingError, repositoryAt } from "../../model/backups/repository.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import { orInvalid } from "../refusals.js";
 import { chosenTarget, volumePolicies } from "./policies.js";
 import { BACKUPS, TARGETS } from "./records.js";
 
@@ -30,11 +31,7 @@ export function repositoryOf(read: StoreReader, target: BackupTarget, volume: st
   const key = dataOf(passwordSecret);
   const environment = environmentSecret === "" ? undefined : dataOf(environmentSecret);
   const files = Object.fromEntries(Object.entries(fileSecrets).map(([purpose, name]) => [purpose, dataOf(name)]));
-  try {
-    return repositoryAt({ location, key, environment, files, options }, volume);
-  } catch (error) {
-    throw error instanceof BackupSettingError ? invalidArgument(error.message) : error;
-  }
+  return orInvalid(BackupSettingError, () => repositoryAt({ location, key, environment, files, options }, volume));
 }
 
 /** @throws StatusError */

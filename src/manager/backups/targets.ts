@@ -19,6 +19,7 @@ import type { Cause } from "../../store/cause.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { checkManagers } from "../manager-support.js";
+import { orInvalid } from "../refusals.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
 import { checkBackupNode, runErrand, type StepDependencies } from "./node-steps.js";
 import { volumePolicies } from "./policies.js";
@@ -75,16 +76,9 @@ function checkSettings(target: BackupTarget): void {
   if (passwordSecret === "") throw invalidArgument("a backup target needs a password secret, with its recovery key");
   const problem = timetableProblem({ schedule, timeZone });
   if (problem) throw invalidArgument(problem.reason);
-  refusing("", () => checkLocation(repository));
-  if (clusterKeep !== "") refusing("the retention of the cluster's state: ", () => parseKeep(clusterKeep));
-}
-
-function refusing(where: string, check: () => unknown): void {
-  try {
-    check();
-  } catch (error) {
-    throw error instanceof BackupSettingError ? invalidArgument(where + error.message) : error;
-  }
+  orInvalid(BackupSettingError, () => checkLocation(repository));
+  if (clusterKeep !== "")
+    orInvalid(BackupSettingError, () => parseKeep(clusterKeep), "the retention of the cluster's state: ");
 }
 
 /** @returns the repository of the cluster's state @throws StatusError */

@@ -15,6 +15,7 @@ import { newObjectId } from "../../store/object-id.js";
 import { trustedRoots } from "../ca/cluster-root.js";
 import type { ClusterSigner } from "../ca/cluster-signer.js";
 import type { Dependencies } from "../dependencies.js";
+import { orInvalid } from "../refusals.js";
 import { unaryService } from "../unary-service.js";
 
 export interface ClientCertificateOptions extends Dependencies<"store" | "clock" | "random" | "causeOf" | "log"> {
@@ -74,13 +75,8 @@ function signed(
   signer: ClientCertificateOptions["signer"],
   ...request: Parameters<ClusterSigner["signClient"]>
 ): string {
-  try {
-    const chain = signer.signClient(...request);
-    if (chain !== undefined) return chain;
-  } catch (error) {
-    if (error instanceof CsrError) throw invalidArgument(error.message);
-    throw error;
-  }
+  const chain = orInvalid(CsrError, () => signer.signClient(...request));
+  if (chain !== undefined) return chain;
   throw failedPrecondition(
     "client certificates are not available: the root key is held by an external CA, which signs only node certificates",
   );

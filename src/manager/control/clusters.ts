@@ -10,7 +10,7 @@ import type {
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import { versionOf } from "../../store/change.js";
 import { StoreError } from "../../store/errors.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -19,35 +19,23 @@ import { unlockKeyOf, withNewUnlockKey, withoutUnlockKey } from "../autolock/clu
 import { freshTokens } from "../ca/cluster-root.js";
 import { withoutExpired } from "../ca/removed-nodes.js";
 import { desiredRoot } from "../ca/rotation/desired-root.js";
+import { existing } from "../refusals.js";
 import { checkClusterSpec } from "./cluster-spec.js";
-import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
-import { fitsFilters } from "./filter.js";
+import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
+import { fitsFilters, namedBySpec } from "./filter.js";
 import { checkId } from "./validation/name.js";
 
 export function clusterMethods(context: ControlContext): Methods {
-  return {
-    getCluster: control(context, (request: GetClusterRequest) => getCluster(context, request)),
-    listClusters: control(context, (request: ListClustersRequest) => listClusters(context, request)),
-    updateCluster: controlWrite(context, updateCluster),
-  };
+  return controlMethods(context, { getCluster, listClusters }, { updateCluster });
 }
 
 function getCluster({ store }: ControlContext, { clusterId }: GetClusterRequest): GetClusterResponse {
-  checkId("cluster", clusterId);
-  const cluster = store.view((read) => read.get("cluster", clusterId));
-  if (!cluster) throw notFound(`cluster ${clusterId} not found`);
-  return { cluster: withoutKeys(cluster) };
+  return { cluster: withoutKeys(store.view((read) => existing(read, "cluster", checkId("cluster", clusterId)))) };
 }
 
 function listClusters({ store }: ControlContext, { filters }: ListClustersRequest): ListClustersResponse {
   const clusters = store.view((read) => read.all("cluster"));
-  return {
-    clusters: clusters
-      .filter(({ id, spec }) =>
-        fitsFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }),
-      )
-      .map(withoutKeys),
-  };
+  return { clusters: clusters.filter((one) => fitsFilters(filters, namedBySpec(one))).map(withoutKeys) };
 }
 
 async function updateCluster(
@@ -57,13 +45,11 @@ async function updateCluster(
   const { store, clock, random, cause } = context;
   checkId("cluster", clusterId);
   if (!spec) throw invalidArgument("invalid argument: cluster spec is missing");
-  const before = store.view((read) => read.get("cluster", clusterId));
-  if (!before) throw notFound(`cluster ${clusterId} not found`);
+  const before = store.view((read) => existing(read, "cluster", clusterId));
   store.view((read) => checkClusterUpdate(context, spec, read));
   const rootCa = await rootFor(context, atVersion(before, clusterVersion), before, spec);
   await store.update((tx) => {
-    const cluster = tx.get("cluster", clusterId);
-    if (!cluster) throw notFound(`cluster ${clusterId} not found`);
+    const cluster = existing(tx, "cluster", clusterId);
     // The update applies to the version that the client has seen, and so does the decision about the root above.
     const updated = withoutExpired(atVersion(cluster, clusterVersion), clock.now());
     const rooted = { ...updated, rootCa: withTokens(rootCa, rotation), spec: withoutRoot(spec) };

@@ -1,10 +1,13 @@
 import { type handleUnaryCall, Metadata, type UntypedHandleCall } from "@grpc/grpc-js";
+import type { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type CallContext, unary } from "../../rpc/server-call.js";
-import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Authorities } from "../ca/rotation/desired-root.js";
 import type { Dependencies } from "../dependencies.js";
+import { existing } from "../refusals.js";
+import type { AnswerOf, RequestOf } from "../unary-service.js";
 import { writing } from "../write-error.js";
 import type { WriteContext } from "./hooks.js";
 import { checkId } from "./validation/name.js";
@@ -67,6 +70,20 @@ export function controlWrite<Request, Response>(
   return control(context, (request: Request, call) => handler({ ...context, cause: context.causeOf?.(call) }, request));
 }
 
+type Api = typeof ControlService;
+type Handlers = {
+  readonly [Name in keyof Api]?: (context: ControlContext, request: RequestOf<Api[Name]>) => AnswerOf<Api[Name]>;
+};
+
+/** Creates the handlers of methods of the Control API: of those that only read, and of those that change something. */
+export function controlMethods(context: ControlContext, reads: Handlers, writes: Handlers): Methods {
+  const entries = (handlers: Handlers) => Object.entries(handlers) as [string, Parameters<typeof controlWrite>[1]][];
+  return Object.fromEntries([
+    ...entries(reads).map(([name, read]) => [name, control(context, (request) => read(context, request))]),
+    ...entries(writes).map(([name, write]) => [name, controlWrite(context, write)]),
+  ]);
+}
+
 function trailerOf({ store, raft }: ControlContext): Metadata {
   const trailer = new Metadata();
   trailer.set(VERSION_KEY, String(store.version));
@@ -86,7 +103,5 @@ export function atVersion<T extends { readonly meta: { readonly version: unknown
 
 /** @throws StatusError (INVALID_ARGUMENT, NOT_FOUND) */
 export function findService(read: StoreReader, id: string): Service {
-  const service = read.get("service", checkId("service", id));
-  if (!service) throw notFound(`service ${id} not found`);
-  return service;
+  return existing(read, "service", checkId("service", id));
 }

@@ -1,4 +1,6 @@
 /** These filters select the results of List calls: one value of each list must match. An empty list matches everything. */
+
+import type { Cluster, Config, Network, Secret, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { nameKey } from "../../store/tables.js";
 
 export interface CommonFilters {
@@ -47,4 +49,8 @@ export function hasLabels(
   return Object.entries(wanted ?? {}).every(
     ([key, value]) => Object.hasOwn(labels, key) && (value === "" || labels[key] === value),
   );
+}
+
+export function namedBySpec({ id, spec }: Cluster | Network | Service | Secret | Config): Named {
+  return { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} };
 }

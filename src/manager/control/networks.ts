@@ -17,18 +17,13 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import { publishesOnIngress } from "../allocator/wanted-endpoint.js";
 import { checkNetworkUnderDocker, dockerManagers } from "../docker-support.js";
 import { isOver, isWanted } from "../task-life.js";
-import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
-import { fitsFilters } from "./filter.js";
+import { type ControlContext, controlMethods, type Methods } from "./context.js";
+import { fitsFilters, namedBySpec } from "./filter.js";
 import { checkNetworkConflicts, checkNetworkSpec } from "./validation/network-spec.js";
 import { checkWireguardPortIsFree } from "./validation/wireguard-port.js";
 
 export function networkMethods(context: ControlContext): Methods {
-  return {
-    getNetwork: control(context, (request: GetNetworkRequest) => getNetwork(context, request)),
-    listNetworks: control(context, (request: ListNetworksRequest) => listNetworks(context, request)),
-    createNetwork: controlWrite(context, createNetwork),
-    removeNetwork: controlWrite(context, removeNetwork),
-  };
+  return controlMethods(context, { getNetwork, listNetworks }, { createNetwork, removeNetwork });
 }
 
 function getNetwork({ store }: ControlContext, request: GetNetworkRequest): GetNetworkResponse {
@@ -37,11 +32,7 @@ function getNetwork({ store }: ControlContext, request: GetNetworkRequest): GetN
 
 function listNetworks({ store }: ControlContext, { filters }: ListNetworksRequest): ListNetworksResponse {
   const networks = store.view((read) => read.all("network"));
-  return {
-    networks: networks.filter(({ id, spec }) =>
-      fitsFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }),
-    ),
-  };
+  return { networks: networks.filter((one) => fitsFilters(filters, namedBySpec(one))) };
 }
 
 async function createNetwork(

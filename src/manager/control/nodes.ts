@@ -15,30 +15,23 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { labelsAt } from "../../model/labels/label-faults.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withRemoved } from "../ca/removed-nodes.js";
 import { checkPromotion } from "../feature-use.js";
+import { existing } from "../refusals.js";
 import { hasEnded, statusAt } from "../task-life.js";
-import { atVersion, type ControlContext, control, controlWrite, type Methods } from "./context.js";
+import { atVersion, type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters, hasLabels } from "./filter.js";
 import { checkId } from "./validation/name.js";
 import { checkLabels } from "./validation/service-labels.js";
 
 export function nodeMethods(context: ControlContext): Methods {
-  return {
-    getNode: control(context, (request: GetNodeRequest) => getNode(context, request)),
-    listNodes: control(context, (request: ListNodesRequest) => listNodes(context, request)),
-    updateNode: controlWrite(context, updateNode),
-    removeNode: controlWrite(context, removeNode),
-  };
+  return controlMethods(context, { getNode, listNodes }, { updateNode, removeNode });
 }
 
 function getNode({ store }: ControlContext, { nodeId }: GetNodeRequest): GetNodeResponse {
-  checkId("node", nodeId);
-  const node = store.view((read) => read.get("node", nodeId));
-  if (!node) throw notFound(`node ${nodeId} not found`);
-  return { node };
+  return { node: store.view((read) => existing(read, "node", checkId("node", nodeId))) };
 }
 
 function listNodes({ store }: ControlContext, { filters }: ListNodesRequest): ListNodesResponse {
@@ -66,8 +59,7 @@ async function updateNode(
   checkId("node", nodeId);
   if (!spec) throw invalidArgument("invalid argument: node spec is missing");
   await store.update((tx) => {
-    const node = tx.get("node", nodeId);
-    if (!node) throw notFound(`node ${nodeId} not found`);
+    const node = existing(tx, "node", nodeId);
     checkNodeSpec(spec);
     checkLabels(labelsAt("node", spec.annotations?.labels), labelsAt("node", node.spec?.annotations?.labels));
     if (spec.desiredRole === NodeRole.WORKER && node.spec?.desiredRole === NodeRole.MANAGER) {
@@ -122,8 +114,7 @@ async function removeNode(context: ControlContext, { nodeId, force }: RemoveNode
   const { store, clock, raft, cause } = context;
   await untilDemoted(context, nodeId);
   await store.update((tx) => {
-    const node = tx.get("node", nodeId);
-    if (!node) throw notFound(`node ${nodeId} not found`);
+    const node = existing(tx, "node", nodeId);
     if (raft.isMember(nodeId)) {
       if (node.spec?.desiredRole === NodeRole.WORKER)
         throw failedPrecondition(

@@ -8,9 +8,11 @@ import { invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
+import { existing, givenSpec } from "../refusals.js";
 import { specDependencies } from "../task-references.js";
 import { atVersion, type ControlContext } from "./context.js";
-import { type CommonFilters, fitsPayloadFilters } from "./filter.js";
+import { type CommonFilters, fitsPayloadFilters, namedBySpec } from "./filter.js";
 import type { ControlHooks } from "./hooks.js";
 import { checkId } from "./validation/name.js";
 
@@ -47,9 +49,7 @@ export class Payloads<K extends "secret" | "config"> {
 
   list(filters: CommonFilters | undefined): readonly ObjectTypes[K][] {
     const all = this.#context.store.view((read) => read.all(this.#kind.kind));
-    return all.filter(({ id, spec }) =>
-      fitsPayloadFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }),
-    );
+    return all.filter((one) => fitsPayloadFilters(filters, namedBySpec(one)));
   }
 
   /**
@@ -59,7 +59,7 @@ export class Payloads<K extends "secret" | "config"> {
   async create(asked: Spec<K> | undefined, cause?: Cause): Promise<ObjectTypes[K]> {
     const { store, random } = this.#context;
     const { kind, check, checkCreated, make } = this.#kind;
-    const spec = this.#given(asked);
+    const spec = givenSpec(kind, asked);
     check(spec);
     const id = newObjectId(random);
     await store.update((tx) => {
@@ -81,7 +81,7 @@ export class Payloads<K extends "secret" | "config"> {
     cause?: Cause,
   ): Promise<ObjectTypes[K]> {
     const { kind } = this.#kind;
-    const { annotations, data } = this.#given(asked);
+    const { annotations, data } = givenSpec(kind, asked);
     await this.#context.store.update((tx) => {
       const before = this.#find(tx, id);
       const spec = before.spec!;
@@ -108,16 +108,9 @@ export class Payloads<K extends "secret" | "config"> {
     }, cause);
   }
 
-  #given(spec: Spec<K> | undefined): Spec<K> {
-    if (spec) return spec;
-    throw invalidArgument(`invalid argument: ${this.#kind.kind} spec is missing`);
-  }
-
   #find(read: StoreReader, id: string): ObjectTypes[K] {
     const { kind } = this.#kind;
-    const found = read.get(kind, checkId(kind, id));
-    if (!found) throw notFound(`${kind} ${id} not found`);
-    return found;
+    return existing(read, kind, checkId(kind, id));
   }
 }
 
@@ -152,7 +145,7 @@ export function refuseWhileUsed(
   const mounting = read
     .all("service")
     .filter((service) => uses(service, kind, id))
-    .map(({ spec }) => spec?.annotations?.name ?? "");
+    .map(serviceName);
   const users = [...new Set([...mounting, ...others])];
   if (users.length === 0) return;
   const services = users.length > 1 ? "services" : "service";

@@ -1,18 +1,6 @@
 /** Secrets are returned to callers without their data. */
-import type {
-  CreateSecretRequest,
-  CreateSecretResponse,
-  GetSecretRequest,
-  GetSecretResponse,
-  ListSecretsRequest,
-  ListSecretsResponse,
-  RemoveSecretRequest,
-  RemoveSecretResponse,
-  UpdateSecretRequest,
-  UpdateSecretResponse,
-} from "../../api/generated/docker/swarmkit/v1/control.js";
 import { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
+import { type ControlContext, controlMethods, type Methods } from "./context.js";
 import { Payloads } from "./payloads.js";
 import { checkSecretSpec } from "./validation/payload.js";
 
@@ -25,35 +13,20 @@ export function secretMethods(context: ControlContext): Methods {
     },
     make: (id, spec) => Secret.fromPartial({ id, spec }),
   });
-  return {
-    getSecret: control(
-      context,
-      ({ secretId }: GetSecretRequest): GetSecretResponse => ({ secret: withoutData(secrets.get(secretId)) }),
-    ),
-    listSecrets: control(
-      context,
-      ({ filters }: ListSecretsRequest): ListSecretsResponse => ({ secrets: secrets.list(filters).map(withoutData) }),
-    ),
-    createSecret: controlWrite(
-      context,
-      async ({ cause }, { spec }: CreateSecretRequest): Promise<CreateSecretResponse> => ({
-        secret: withoutData(await secrets.create(spec, cause)),
-      }),
-    ),
-    updateSecret: controlWrite(
-      context,
-      async ({ cause }, { secretId, secretVersion, spec }: UpdateSecretRequest): Promise<UpdateSecretResponse> => ({
+  return controlMethods(
+    context,
+    {
+      getSecret: (_, { secretId }) => ({ secret: withoutData(secrets.get(secretId)) }),
+      listSecrets: (_, { filters }) => ({ secrets: secrets.list(filters).map(withoutData) }),
+    },
+    {
+      createSecret: async ({ cause }, { spec }) => ({ secret: withoutData(await secrets.create(spec, cause)) }),
+      updateSecret: async ({ cause }, { secretId, secretVersion, spec }) => ({
         secret: withoutData(await secrets.updateLabels(secretId, secretVersion, spec, cause)),
       }),
-    ),
-    removeSecret: controlWrite(
-      context,
-      async ({ cause }, { secretId }: RemoveSecretRequest): Promise<RemoveSecretResponse> => {
-        await secrets.remove(secretId, cause);
-        return {};
-      },
-    ),
-  };
+      removeSecret: ({ cause }, { secretId }) => secrets.remove(secretId, cause).then(() => ({})),
+    },
+  );
 }
 
 export function withoutData(secret: Secret): Secret {

@@ -11,34 +11,27 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { getOrAdd } from "../../async/get-or-add.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { runtimeName } from "../../model/workload.js";
-import { notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { taskRemoval } from "../events/task-events.js";
 import { evict } from "../eviction.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { iterationOf } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { existing } from "../refusals.js";
 import { redactTask } from "../registry-credentials.js";
 import { isOnNode } from "../task-life.js";
-import { type ControlContext, control, controlWrite, type Methods } from "./context.js";
+import { type ControlContext, controlMethods, type Methods } from "./context.js";
 import { anyOf, fitsFilters } from "./filter.js";
 import { checkId } from "./validation/name.js";
 
 const REMOVED = "removed on request";
 
 export function taskMethods(context: ControlContext): Methods {
-  return {
-    getTask: control(context, (request: GetTaskRequest) => getTask(context, request)),
-    listTasks: control(context, (request: ListTasksRequest) => listTasks(context, request)),
-    removeTask: controlWrite(context, removeTask),
-  };
+  return controlMethods(context, { getTask, listTasks }, { removeTask });
 }
 
 function getTask({ store }: ControlContext, { taskId }: GetTaskRequest): GetTaskResponse {
-  checkId("task", taskId);
-  const task = store.view((read) => read.get("task", taskId));
-  if (!task) throw notFound(`task ${taskId} not found`);
-  return { task: redactTask(task) };
+  return { task: redactTask(store.view((read) => existing(read, "task", checkId("task", taskId)))) };
 }
 
 function listTasks({ store, features }: ControlContext, { filters }: ListTasksRequest): ListTasksResponse {
@@ -100,8 +93,7 @@ async function removeTask(
   });
   await store.update(
     (tx) => {
-      const task = tx.get("task", taskId);
-      if (!task) throw notFound(`task ${taskId} not found`);
+      const task = existing(tx, "task", taskId);
       const service = isOnNode(task) ? tx.get("service", task.serviceId) : undefined;
       const isAwaited = service !== undefined && features.isExclusive(tx, service, task.slot);
       if (service?.spec?.mode?.$case === "replicated")

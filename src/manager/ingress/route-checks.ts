@@ -23,6 +23,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { DryRun, ServiceWrite } from "../control/hooks.js";
 import { serviceName } from "../names.js";
+import { orInvalid } from "../refusals.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
 import { queueClaims, type RoutedService, routedServices, routeNames } from "./route-claims.js";
@@ -153,11 +154,7 @@ function stackOf(spec: ServiceSpec | undefined): string | undefined {
 export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
   const labels = spec.annotations?.labels ?? {};
   if (hasSameHttpLabels(labels, stored?.annotations?.labels)) return;
-  try {
-    if (!parseHttpRouting(labels) || !isJob(spec)) return;
-  } catch (error) {
-    throw error instanceof HttpLabelError ? invalidArgument(error.message) : error;
-  }
+  if (!orInvalid(HttpLabelError, () => parseHttpRouting(labels)) || !isJob(spec)) return;
   throw invalidArgument(`label ${HTTP_HOST_LABEL}: a job cannot have HTTP routes: use the mode replicated or global`);
 }
 

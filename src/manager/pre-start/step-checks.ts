@@ -7,33 +7,22 @@ import { containerOf } from "../../model/workload.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { ServiceWrite } from "../control/hooks.js";
 import { checkRuntime } from "../control/validation/runtime-spec.js";
+import { orInvalid } from "../refusals.js";
 import { stepTask } from "./step-job.js";
 
 /** @throws StatusError (INVALID_ARGUMENT) */
 export function checkSteps({ spec, stored }: ServiceWrite): void {
   const text = preStartLabel(spec);
   if (text === undefined || text === preStartLabel(stored?.spec)) return;
-  try {
-    const steps = readPreStart(text);
-    if (steps.length > 0 && isJob(spec)) throw new PreStartError("jobs cannot have steps: run them in the command");
-    const service = { ...Service.fromPartial({}), spec };
-    for (const [at, step] of steps.entries()) {
-      if (!containerOf(spec.task) && (step.image !== undefined || step.privileged)) {
-        throw new PreStartError(
-          `step ${at + 1}: image and privileged are for containers, and this service runs a process`,
-        );
-      }
-      checkStep(() => checkRuntime(stepTask(service, step)), at);
+  const where = `label ${PRE_START_LABEL}: `;
+  const steps = orInvalid(PreStartError, () => readPreStart(text), where);
+  if (steps.length > 0 && isJob(spec)) throw invalidArgument(`${where}jobs cannot have steps: run them in the command`);
+  const service = { ...Service.fromPartial({}), spec };
+  for (const [at, step] of steps.entries()) {
+    const prefix = `${where}step ${at + 1}: `;
+    if (!containerOf(spec.task) && (step.image !== undefined || step.privileged)) {
+      throw invalidArgument(`${prefix}image and privileged are for containers, and this service runs a process`);
     }
-  } catch (error) {
-    throw error instanceof PreStartError ? invalidArgument(`label ${PRE_START_LABEL}: ${error.message}`) : error;
-  }
-}
-
-function checkStep(check: () => void, at: number): void {
-  try {
-    check();
-  } catch (error) {
-    throw error instanceof StatusError ? new PreStartError(`step ${at + 1}: ${error.message}`) : error;
+    orInvalid(StatusError, () => checkRuntime(stepTask(service, step)), prefix);
   }
 }

@@ -17,7 +17,7 @@ import { withKnownImages } from "../../model/service-images.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
-import { invalidArgument, notFound, unavailable, unimplemented } from "../../rpc/status-error.js";
+import { invalidArgument, unavailable, unimplemented } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { Overlay } from "../../store/overlay.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -27,6 +27,7 @@ import { serviceRebalance } from "../events/service-events.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import { isJob } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { existing } from "../refusals.js";
 import { withKnownCredentials } from "../registry-credentials.js";
 import { hasEnded, isWanted } from "../task-life.js";
 import { MAX_PLANNED_TASKS, type PlacementOptions, placementView, planPlacement } from "./plan-placement.js";
@@ -140,9 +141,7 @@ export class Planner {
   }
 
   #service(serviceId: string): Service {
-    const service = this.#options.store.view((read) => read.get("service", serviceId));
-    if (!service) throw notFound(`service ${serviceId} not found`);
-    return service;
+    return this.#options.store.view((read) => existing(read, "service", serviceId));
   }
 
   /** The scheduler's own view if it is up to date; otherwise a new one, which takes longer. */

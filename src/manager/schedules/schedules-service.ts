@@ -1,6 +1,5 @@
 /** Serves tswarm.v1.Schedules on the leader. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type ConfigureSchedulesRequest,
   type ConfigureSchedulesResponse,
@@ -13,11 +12,12 @@ import {
   type StartRunRequest,
 } from "../../api/generated/tswarm/v1/schedules.js";
 import { OVERLAP_LABEL } from "../../model/schedules/labels.js";
-import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import { serviceName } from "../names.js";
+import { existing } from "../refusals.js";
 import { addExtension } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
@@ -47,7 +47,7 @@ function listSchedules(read: StoreReader, { serviceIds }: ListSchedulesRequest, 
 }
 
 function listRuns(read: StoreReader, { serviceId }: ListRunsRequest, nowMs: number): ListRunsResponse {
-  const service = serviceOf(read, serviceId);
+  const service = existing(read, "service", serviceId);
   if (!scheduleStatus(read, service, nowMs))
     throw failedPrecondition(`service ${serviceName(service)} has no schedule`);
   return { runs: runsOf(read, serviceId) };
@@ -59,7 +59,7 @@ function startRun(
   cause: Cause | undefined,
 ): Promise<JobRun> {
   return store.update((tx) => {
-    const service = serviceOf(tx, serviceId);
+    const service = existing(tx, "service", serviceId);
     const name = serviceName(service);
     const nowMs = clock.now();
     const job = ScheduledJob.open(tx, serviceId, { store, random, features, selfId: nodeId, nowMs });
@@ -92,10 +92,4 @@ function configure(
     });
     return { warnings };
   }, cause);
-}
-
-function serviceOf(read: StoreReader, id: string): Service {
-  const service = read.get("service", id);
-  if (!service) throw notFound(`service ${id} not found`);
-  return service;
 }

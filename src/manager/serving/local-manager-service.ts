@@ -18,6 +18,7 @@ import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-res
 import type { Store } from "../../store/store.js";
 import { portOf } from "../address.js";
 import { ManagerMetrics } from "../metrics/manager-metrics.js";
+import { orInvalid } from "../refusals.js";
 import { writing } from "../write-error.js";
 import { countObjects, managerStatus } from "./manager-status.js";
 import { type Phase, refusalOf } from "./phase.js";
@@ -93,13 +94,8 @@ export function localManagerService(host: LocalManagerHost, log: Log) {
 
 /** Parses an unlock key; no error contains the text. */
 function readKey(text: string): Buffer {
-  try {
-    const kek = parseUnlockKey(text.trim());
-    if (kek.length === KEK_BYTES) return kek;
-  } catch (error) {
-    if (!(error instanceof UnlockKeyError)) throw error;
-    throw invalidArgument(error.message);
-  }
+  const kek = orInvalid(UnlockKeyError, () => parseUnlockKey(text.trim()));
+  if (kek.length === KEK_BYTES) return kek;
   throw invalidArgument("invalid key string: the unlock key has the wrong length");
 }
 

@@ -15,6 +15,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
+import { existing } from "../refusals.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isWanted, statusAt } from "../task-life.js";
 import { copyKind } from "./pin-plan.js";
@@ -35,8 +36,7 @@ export interface PinChange {
 /** Pins a volume to a node's copy; tasks on other copies restart there. @returns warnings @throws StatusError */
 export function pinTo(tx: Transaction, nodeId: string, change: PinChange): readonly string[] {
   const { name, survey, random, nowMs } = change;
-  const node = tx.get("node", nodeId);
-  if (!node) throw notFound(`node ${nodeId} not found`);
+  const node = existing(tx, "node", nodeId);
   const where = `node ${hostnameOf(node)}`;
   const pin = unlockedPin(tx, name) ?? newPin(name);
   const copy = survey.found.get(nodeId);

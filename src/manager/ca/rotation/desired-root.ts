@@ -13,6 +13,7 @@ import { CA_NAME } from "../../../security/pki/distinguished-name.js";
 import { checkNewRoot, haveSameKey, type NewRoot } from "../../../security/pki/new-root.js";
 import type { CertifiedKey } from "../../../security/pki/private-key.js";
 import { crossSign, makeRootCa } from "../../../security/pki/root-ca.js";
+import { orInvalid } from "../../refusals.js";
 import { authoritiesFor, normalizedPem } from "../cluster-root.js";
 
 /** These authorities hold a root's key outside of the cluster. */
@@ -76,12 +77,7 @@ export function readGivenRoot({ signingCaCert, signingCaKey }: CAConfig, nowMs: 
     throw invalidArgument("if a signing CA key is provided, the signing CA cert must also be provided");
   }
   const keyPem = signingCaKey.length === 0 ? undefined : signingCaKey.toString();
-  try {
-    return checkNewRoot(signingCaCert.toString(), keyPem, nowMs);
-  } catch (error) {
-    if (error instanceof CertificateError) throw invalidArgument(error.message);
-    throw error;
-  }
+  return orInvalid(CertificateError, () => checkNewRoot(signingCaCert.toString(), keyPem, nowMs));
 }
 
 /** Returns the wanted root when the user asks for no particular one. */

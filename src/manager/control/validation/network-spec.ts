@@ -25,6 +25,7 @@ import { PREDEFINED_LABEL } from "../../../model/node-local-networks.js";
 import { failedPrecondition, invalidArgument, permissionDenied, unimplemented } from "../../../rpc/status-error.js";
 import { AllocationError } from "../../allocator/allocation-error.js";
 import { readVni } from "../../allocator/network-record.js";
+import { orInvalid } from "../../refusals.js";
 import { checkName } from "./name.js";
 import { checkLabels } from "./service-labels.js";
 
@@ -105,12 +106,7 @@ function checkOptions(options: Readonly<Record<string, string>>, ipv6Enabled: bo
   if (mtu !== undefined && ipv6Enabled && Number(mtu) < least) {
     throw invalidArgument(`${MTU_OPTION}: ${mtu} is too small for IPv6, which needs ${least} on an overlay`);
   }
-  try {
-    readVni(options);
-  } catch (error) {
-    if (!(error instanceof AllocationError)) throw error;
-    throw invalidArgument(error.message);
-  }
+  orInvalid(AllocationError, () => readVni(options));
 }
 
 /**

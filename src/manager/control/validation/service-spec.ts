@@ -9,6 +9,7 @@ import { asWritten } from "../../../model/service-images.js";
 import { isSameEndpoint, meaningOf } from "../../../model/task-meaning.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { withoutPull } from "../../orchestrator/dirty.js";
+import { orInvalid } from "../../refusals.js";
 import { checkRestart, checkUpdate } from "./change-policy.js";
 import { type ClusterPort, checkEndpoint } from "./endpoint-spec.js";
 import { checkName } from "./name.js";
@@ -85,12 +86,7 @@ function checkTask(task: TaskSpec): void {
   checkResources(task.resources?.limits);
   checkResources(task.resources?.reservations);
   checkRestart(task.restart);
-  try {
-    parseConstraints(task.placement?.constraints ?? []);
-  } catch (error) {
-    if (!(error instanceof ConstraintError)) throw error;
-    throw invalidArgument(error.message);
-  }
+  orInvalid(ConstraintError, () => parseConstraints(task.placement?.constraints ?? []));
 }
 
 function checkResources(resources: Resources | undefined): void {

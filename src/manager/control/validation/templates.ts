@@ -3,15 +3,17 @@ import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../../api/generated
 import { checkPayload, checkPayloadsOf } from "../../../model/payload-template.js";
 import { checkTemplates } from "../../../model/task-template.js";
 import { TemplateError } from "../../../model/template/syntax.js";
-import { invalidArgument } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
+import { orInvalid } from "../../refusals.js";
+
+const INVALID = "invalid template: ";
 
 /**
  * Validates the templates in a service specification.
  * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkServiceTemplates(spec: ServiceSpec): void {
-  orInvalid(() => checkTemplates(spec));
+  orInvalid(TemplateError, () => checkTemplates(spec), INVALID);
 }
 
 /**
@@ -19,24 +21,12 @@ export function checkServiceTemplates(spec: ServiceSpec): void {
  * @throws StatusError (INVALID_ARGUMENT)
  */
 export function checkPayloadTemplate(what: "secret" | "config", spec: SecretSpec | ConfigSpec): void {
-  orInvalid(() => checkPayload(spec), `${what} `);
+  orInvalid(TemplateError, () => checkPayload(spec), `${INVALID}${what} `);
 }
 
 /** Checks the templates of the secrets and configs that the service names. @throws StatusError (INVALID_ARGUMENT) */
 export function checkNamedTemplates(spec: ServiceSpec, read: StoreReader): void {
-  orInvalid(() =>
-    checkPayloadsOf(spec, {
-      secret: (id) => read.get("secret", id)?.spec,
-      config: (id) => read.get("config", id)?.spec,
-    }),
-  );
-}
-
-function orInvalid(check: () => void, what = ""): void {
-  try {
-    check();
-  } catch (error) {
-    if (!(error instanceof TemplateError)) throw error;
-    throw invalidArgument(`invalid template: ${what}${error.message}`);
-  }
+  const secret = (id: string) => read.get("secret", id)?.spec;
+  const config = (id: string) => read.get("config", id)?.spec;
+  orInvalid(TemplateError, () => checkPayloadsOf(spec, { secret, config }), INVALID);
 }

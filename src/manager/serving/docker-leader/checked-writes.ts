@@ -13,7 +13,7 @@ import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.
 import type { ClusterSpec, ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { callUnary, type UnaryMethod } from "../../../rpc/client-call.js";
 import type { ProxyTarget } from "../../../rpc/proxy/call-proxy.js";
-import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../../rpc/status-error.js";
+import { failedPrecondition, StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { checkWrite, prepareWrite, resolveWrite, verifyWrite } from "../../control/admission.js";
 import { checkClusterUpdate } from "../../control/clusters.js";
@@ -22,6 +22,7 @@ import type { ServiceWrite, WriteContext } from "../../control/hooks.js";
 import { checkNewNetwork } from "../../control/networks.js";
 import { writtenSpec } from "../../control/services.js";
 import { checkConfigSpec, checkSecretSpec } from "../../control/validation/payload.js";
+import { givenSpec } from "../../refusals.js";
 import { redactService } from "../../registry-credentials.js";
 
 export interface ForwardingContext {
@@ -55,7 +56,7 @@ export function checkedWrites(context: ForwardingContext): Methods {
   const checking =
     <Spec>(what: string, check: (spec: Spec, read: StoreReader) => void) =>
     <Request extends { readonly spec: Spec | undefined }>(request: Request): Request => {
-      store.view((read) => check(present(what, request.spec), read));
+      store.view((read) => check(givenSpec(what, request.spec), read));
       return request;
     };
   return {
@@ -120,11 +121,6 @@ export async function admittedSpec(context: WriteContext, serviceId: string, spe
     verifyWrite(write, read);
     return write.spec;
   });
-}
-
-function present<Spec>(what: string, spec: Spec | undefined): Spec {
-  if (!spec) throw invalidArgument(`invalid argument: ${what} spec is missing`);
-  return spec;
 }
 
 function redacted({ service }: { readonly service: Service | undefined }): { readonly service: Service | undefined } {
