@@ -11,6 +11,7 @@ import type { NodeCertificate } from "../security/node-certificate/node-certific
 import { makeCsr } from "../security/pki/csr.js";
 import { issueCertificate } from "../security/pki/issue.js";
 import { makeRootCa } from "../security/pki/root-ca.js";
+import { BACKDATE_MS } from "../security/pki/sign-certificate.js";
 import { newObjectId, type RandomBytes } from "../store/object-id.js";
 import { withNewUnlockKey } from "./autolock/cluster-key.js";
 import { DEFAULT_NODE_CERTIFICATE_EXPIRY_MS, freshRoot, nodeCertificateExpiryMs } from "./ca/cluster-root.js";
@@ -45,8 +46,6 @@ export interface NewClusterOptions {
 const SUBNET_LENGTH = 24;
 /** SwarmKit's default for the number of tasks that a slot keeps. */
 const HISTORY_LIMIT = 5;
-/** Certificates are backdated by an hour, as in SwarmKit, to allow for clock skew between nodes. */
-const BACKDATE_MS = 3_600_000;
 
 /**
  * Creates the cluster object, with its root CA and join tokens.

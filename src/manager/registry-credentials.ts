@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { getOrAdd } from "../async/get-or-add.js";
 import { parseImage } from "../model/image-reference.js";
 import { asWritten } from "../model/service-images.js";
 import { containerOf } from "../model/workload.js";
@@ -66,11 +67,7 @@ export function withoutCredentials(spec: ServiceSpec): ServiceSpec {
 function redactTaskSpec(spec: TaskSpec): TaskSpec {
   const container = containerOf(spec);
   if (!container?.pullOptions) return spec;
-  const known = redactedSpecs.get(spec);
-  if (known) return known;
-  const redacted: TaskSpec = { ...spec, ...withPullOptions(container, undefined) };
-  redactedSpecs.set(spec, redacted);
-  return redacted;
+  return getOrAdd(redactedSpecs, spec, () => ({ ...spec, ...withPullOptions(container, undefined) }));
 }
 
 function withPullOptions(

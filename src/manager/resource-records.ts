@@ -3,6 +3,7 @@ import type { Resource } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../async/get-or-add.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Transaction } from "../store/transaction.js";
+import type { Selector } from "../store/watch-hub.js";
 
 /** The part of a transaction that records need, so that a plan can be tried out on an overlay. */
 export type RecordWriter = StoreReader & Pick<Transaction, "create" | "update" | "remove">;
@@ -12,9 +13,18 @@ export interface Codec<Value> {
   decode(bytes: Uint8Array): Value;
 }
 
+export function jsonCodec<Value>(): Codec<Value> {
+  return {
+    encode: (value) => ({ finish: () => Buffer.from(JSON.stringify(value)) }),
+    decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as Value,
+  };
+}
+
 /** The records of one kind, by their keys. */
 export class Records<Value> {
   readonly kind: string;
+  /** Selects the changes of these records. */
+  readonly selector: Selector;
   readonly #typeUrl: string;
   readonly #codec: Codec<Value>;
   readonly #keyOf: (value: Value) => string;
@@ -22,6 +32,7 @@ export class Records<Value> {
 
   constructor(kind: string, typeName: string, codec: Codec<Value>, keyOf: (value: Value) => string) {
     this.kind = kind;
+    this.selector = { kind: "resource", index: "kind", key: kind };
     this.#typeUrl = `type.googleapis.com/${typeName}`;
     this.#codec = codec;
     this.#keyOf = keyOf;

@@ -12,6 +12,7 @@ import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import type { UnaryMethod } from "../../rpc/client-call.js";
 import type { Method } from "../../rpc/proxy/raw-service.js";
 import { contextOf, statusOf } from "../../rpc/server-call.js";
 import {
@@ -28,7 +29,7 @@ import type { Dependencies } from "../dependencies.js";
 import type { LinkService } from "../link/link-service.js";
 import { existing } from "../refusals.js";
 import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
-import { type NodeCaller, ownCall, type UnaryMethod } from "./own-call.js";
+import { type NodeCaller, ownCall } from "./own-call.js";
 import { type NodeStream, PipedCall } from "./piped-call.js";
 
 /** The services whose calls go to nodes. Each first message names the node in its field `nodeId`. */

@@ -3,17 +3,11 @@
 import { EventEmitter } from "node:events";
 import { status } from "@grpc/grpc-js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { UnaryMethod } from "../../rpc/client-call.js";
 import type { Method } from "../../rpc/proxy/raw-service.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Clock } from "../../store/clock.js";
 import { type Call, IncomingCall } from "./incoming-call.js";
-
-/** A method with one request and one response, of a generated service definition. */
-export interface UnaryMethod<Request, Response> {
-  readonly path: string;
-  readonly requestSerialize: (request: Request) => Buffer;
-  readonly responseDeserialize: (bytes: Buffer) => Response;
-}
 
 export interface NodeCaller {
   /** Calls the node that the request names. @throws StatusError */

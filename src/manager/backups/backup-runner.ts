@@ -4,8 +4,8 @@ import { type ResticProgress, ResticService } from "../../api/generated/tswarm/v
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { scrubbed } from "../events/wording.js";
-import type { Operation } from "../volumes/operation-driver.js";
-import { CALL_TIMEOUT_MS, isPassing, nodeError, notEndedText, type Step, type StepDependencies } from "./node-steps.js";
+import { CALL_RETRY_MS, CALL_TIMEOUT_MS, isPassing, nodeError, type Operation } from "../volumes/operation-driver.js";
+import { notEndedText, type Step, type StepDependencies } from "./node-steps.js";
 import { isRunning, RUNS, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 import { advanced, failed, planRun, type RunAction } from "./run-plan.js";
@@ -13,7 +13,6 @@ import { writePlanned, writeRun } from "./run-writes.js";
 
 /** How long a node may be out of reach before the run fails. It covers a change of leader, and a restart of the agent. */
 const SILENCE_LIMIT_MS = 30_000;
-const CALL_RETRY_MS = 250;
 
 export class BackupRunner implements Operation {
   readonly #id: string;

@@ -21,10 +21,7 @@ const MAX_CHANGES = 50;
 
 export class BackupScheduler implements Reconciler {
   readonly name = "backup schedules";
-  readonly selectors: readonly Selector[] = [
-    { kind: "service" },
-    ...[TARGETS, RUNS, PINS].map(({ kind }): Selector => ({ kind: "resource", index: "kind", key: kind })),
-  ];
+  readonly selectors: readonly Selector[] = [{ kind: "service" }, TARGETS.selector, RUNS.selector, PINS.selector];
   readonly #deps: Omit<StepDependencies, "caller">;
   /** The services with labels of backups. Most clusters have few, and the others cost nothing. */
   readonly #labelled = new Set<string>();

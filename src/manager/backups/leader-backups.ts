@@ -13,8 +13,7 @@ import {
   type RemoveTargetRequest,
   type StartBackupRequest,
 } from "../../api/generated/tswarm/v1/backups.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
-import { invalidArgument, notFound } from "../../rpc/status-error.js";
+import { notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -26,6 +25,7 @@ import { OperationDriver } from "../volumes/operation-driver.js";
 import { planPin } from "../volumes/pin-plan.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
+import { checkVolumeName } from "../volumes/volume-pins-service.js";
 import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
@@ -96,14 +96,14 @@ export class LeaderBackups {
   }
 
   async listSnapshots({ volume, target: asked }: ListSnapshotsRequest): Promise<ListSnapshotsResponse> {
-    checkName(volume);
+    if (volume !== "") checkVolumeName(volume);
     const target = this.#options.store.view((read) => targetFor(read, volume, asked));
     return { target: target.name, snapshots: await listSnapshots(this.#options, target, volume) };
   }
 
   async startBackup({ volume, target: asked }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
     const { store, caller, random, nodeId: selfId } = this.#options;
-    checkName(volume);
+    if (volume !== "") checkVolumeName(volume);
     const before = store.view((read) => PINS.get(read, volume));
     // A volume that no service has used yet, or that has one copy left, gets its holder now.
     const isUnheld = volume !== "" && !before?.nodeId && !before?.moveId;
@@ -141,9 +141,4 @@ function findRun(read: StoreReader, id: string): BackupRun {
   const run = RUNS.get(read, id);
   if (!run) throw notFound(`backup run ${id} not found`);
   return run;
-}
-
-function checkName(volume: string): void {
-  const problem = volume === "" ? undefined : volumeNameProblem(volume);
-  if (problem !== undefined) throw invalidArgument(problem);
 }

@@ -1,7 +1,7 @@
 /** Asks nodes for restic's steps. */
 import { status } from "@grpc/grpc-js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
 import {
   type Repository,
@@ -16,22 +16,17 @@ import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
-import { isPassing, type MoveDependencies } from "../volumes/move-run.js";
+import type { MoveDependencies } from "../volumes/move-run.js";
+import { CALL_TIMEOUT_MS, nodeError } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { repositoryOf } from "./repositories.js";
-
-export { isPassing };
 
 export type Step = NonNullable<ResticStepRequest["step"]>;
 
 export type StepDependencies = MoveDependencies & Dependencies<"nodeId">;
 
-/** A node answers a step within a second, once its link is up, for which a call waits eight. */
-export const CALL_TIMEOUT_MS = 10_000;
 /** How long the steps take at most for which a client waits. restic tries an unreachable server for about a minute. */
 const ERRAND_LIMIT_MS = 120_000;
-/** The limit on what a node's error adds to the log. */
-const MAX_ERROR_LENGTH = 1000;
 
 /** Says why a node cannot run restic for the leader; undefined when it can. */
 export function backupNodeProblem(node: Node): string | undefined {
@@ -49,16 +44,6 @@ export function backupAgentProblem(node: Node): string | undefined {
 export function checkBackupNode(node: Node): void {
   const problem = backupNodeProblem(node);
   if (problem !== undefined) throw failedPrecondition(problem);
-}
-
-export function isManagerNode(node: Node | undefined): boolean {
-  return node?.role === NodeRole.MANAGER && node.spec?.desiredRole === NodeRole.MANAGER;
-}
-
-/** Returns a step's error as one line that names the node. */
-export function nodeError(nodeName: string, { message }: Error): string {
-  const text = message.slice(0, MAX_ERROR_LENGTH);
-  return text.startsWith(`node ${nodeName} `) ? text : `node ${nodeName}: ${text}`;
 }
 
 /**

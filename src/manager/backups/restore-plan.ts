@@ -17,7 +17,7 @@ import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
-import { PINS } from "../volumes/records.js";
+import { oldCopyNameOf, PINS } from "../volumes/records.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
@@ -26,8 +26,6 @@ import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_RESTORES = 16;
-/** NAME_MAX, which limits the name of a volume. */
-const MAX_NAME = 255;
 
 export interface RestoreWish {
   /** The volume whose backup it is. */
@@ -72,11 +70,10 @@ export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
   const problem = whyNoSwitch(read, volume, node, current);
   if (problem !== undefined) throw failedPrecondition(problem);
   const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
-  const suffix = `${BEFORE_RESTORE}${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
   const restore = VolumeRestore.fromPartial({
     ...{ volume, source, target, snapshot, fromNodeId, lostNodeIds, nodeId: node.id, nodeName: hostnameOf(node) },
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
-    oldCopyName: volume.slice(0, MAX_NAME - suffix.length) + suffix,
+    oldCopyName: oldCopyNameOf(volume, BEFORE_RESTORE, nowMs),
     since: timestampOf(nowMs),
     serviceIds: [...new Set(slots.map(({ service }) => service.id))],
   });

@@ -18,22 +18,22 @@ import type { NodeCaller } from "../access/own-call.js";
 import { nodeNameOf } from "../names.js";
 import { isWanted } from "../task-life.js";
 import type { MoveDependencies } from "../volumes/move-run.js";
+import {
+  CALL_RETRY_MS,
+  CALL_TIMEOUT_MS,
+  CLEAN_UP_RETRY_MS,
+  isPassing,
+  nodeError,
+  SILENCE_LIMIT_MS,
+} from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
-import { lateUser } from "../volumes/users.js";
-import { CALL_TIMEOUT_MS, isPassing, nodeError } from "./node-steps.js";
+import { lateUser, STOP_POLL_MS } from "../volumes/users.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 import { isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
 
 type Step = NonNullable<RestoreStepRequest["step"]>;
 
-/** How long the node may be out of reach before the restore fails. It covers a change of leader, and bounds the outage of a stopped service. */
-const SILENCE_LIMIT_MS = 20_000;
-const CALL_RETRY_MS = 250;
-/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
-const STOP_POLL_MS = 25;
-/** The pause before a clean-up is tried again, as while its node is down. */
-const CLEAN_UP_RETRY_MS = 5000;
 /** How long the record of an ended restore stays, for clients that follow it. The history keeps its outcome. */
 const RECORD_KEPT_MS = 60 * 60_000;
 

@@ -11,18 +11,18 @@ import {
   type VolumeRestore,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs } from "../../api/time.js";
-import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
 import { unaryService } from "../unary-service.js";
-import { OperationDriver } from "../volumes/operation-driver.js";
+import { nodeError, OperationDriver } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
+import { checkVolumeName } from "../volumes/volume-pins-service.js";
 import type { LeaderBackupsOptions } from "./leader-backups.js";
-import { listSnapshots, nodeError } from "./node-steps.js";
+import { listSnapshots } from "./node-steps.js";
 import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
 import { chooseBackup } from "./restore-choice.js";
@@ -99,8 +99,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     const { store, caller } = this.#options;
     const { volume: source, newName, nodeId } = request;
     const volume = newName || source;
-    const problem = volumeNameProblem(source) ?? volumeNameProblem(volume);
-    if (problem !== undefined) throw invalidArgument(problem);
+    for (const name of [source, volume]) checkVolumeName(name);
     if (newName === source) throw invalidArgument(`--as needs another name than ${source}`);
     const target = store.view((read) => {
       checkManagers(read, this.#options.nodeId, "backups", "restoring a volume");

@@ -12,7 +12,7 @@ import { nodeNameOf } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
-import { followsVolumes, lateUser, liveUsers } from "../volumes/users.js";
+import { followsVolumes, lateUser, liveUsers, STOP_POLL_MS } from "../volumes/users.js";
 import { backupNodeProblem, type Step } from "./node-steps.js";
 import { RUNS, recordOf, TARGETS } from "./records.js";
 
@@ -30,8 +30,6 @@ const JOB_LIMIT_MS = HOUR_MS;
 /** How long it waits for another replica to start. */
 const START_LIMIT_MS = 5 * MINUTE_MS;
 const WAIT_POLL_MS = 500;
-/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
-const STOP_POLL_MS = 25;
 
 export type RunAction =
   | { readonly kind: "ask"; readonly step: Step }

@@ -3,6 +3,7 @@ import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { RootCA } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { issueCertificate, issueClientCertificate } from "../../security/pki/issue.js";
 import type { CertificateAuthority } from "../../security/pki/private-key.js";
+import { BACKDATE_MS } from "../../security/pki/sign-certificate.js";
 import type { Clock } from "../../store/clock.js";
 import { nodeCertificateExpiryMs, type SigningRequest, type SigningResult, signingRoot } from "./cluster-root.js";
 import type { CertificateSigner } from "./issue-queue.js";
@@ -14,8 +15,6 @@ export interface ExternalSigner {
 
 /** Signing yields to the event loop after this time, so that a large batch does not delay heartbeats. */
 const SLICE_MS = 2;
-/** Certificates are backdated by an hour, as in SwarmKit, to allow for clock skew between nodes. */
-const BACKDATE_MS = 3_600_000;
 
 export class ClusterSigner implements CertificateSigner {
   readonly #clock: Clock;

@@ -40,11 +40,7 @@ export const NODES = lane("nodes", 512 * KIB, 32 * KIB, 16 * KIB);
 export const TASKS = lane("tasks", 1024 * KIB, 64 * KIB, 32 * KIB);
 export const LANES: readonly Lane[] = [CHANGES, CLUSTER, NODES, TASKS];
 
-export const PAGE_SELECTORS: readonly Selector[] = LANES.map(({ pages }) => ({
-  kind: "resource",
-  index: "kind",
-  key: pages.kind,
-}));
+export const PAGE_SELECTORS: readonly Selector[] = LANES.map(({ pages }) => pages.selector);
 
 export function laneOf({ author, type, attributes }: HistoryEvent): Lane {
   if (author) return CHANGES;

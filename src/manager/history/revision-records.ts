@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { type Author, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
 import { CREDENTIALS_FIELD } from "../../model/spec-changes.js";
 import type { StoreReader } from "../../store/tables.js";
+import { specVersionOf } from "../orchestrator/new-task.js";
 import { withoutCredentials } from "../registry-credentials.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
 import { CHANGES, HISTORY_KINDS } from "./lanes.js";
@@ -14,7 +15,6 @@ import {
   MAX_REVISIONS,
   nextRevision,
   type RevisionFacts,
-  versionOf,
   withUnrecorded,
 } from "./revisions.js";
 
@@ -67,7 +67,7 @@ export function recordRevision(tx: RecordWriter, before: Service, service: Servi
     save(tx, service.id, [...known, nextRevision(last, service, { ...facts, changes })]);
     return;
   }
-  if (versionOf(last) === versionOf(service)) return;
+  if (specVersionOf(last) === specVersionOf(service)) return;
   // The same specification was sent again. Its new version is the one by which its pre-start steps are known.
   const revision = { ...last.revision, spec: withoutCredentials(service.spec!) };
   const renewed = { revision, specVersion: service.specVersion };

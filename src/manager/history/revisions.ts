@@ -4,6 +4,7 @@ import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js
 import type { Author, FieldChange, Revision, StoredRevision } from "../../api/generated/tswarm/v1/history.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceChanges } from "../events/service-events.js";
+import { specVersionOf } from "../orchestrator/new-task.js";
 import { withoutCredentials } from "../registry-credentials.js";
 
 export const MAX_REVISIONS = 20;
@@ -49,13 +50,13 @@ export function withUnrecorded(
   const changesTo = ({ spec, specVersion }: Pick<Service, "spec" | "specVersion">) => {
     const last = revisions.at(-1);
     if (!last) return [];
-    if (versionOf(last) === versionOf({ specVersion })) return undefined;
+    if (specVersionOf(last) === specVersionOf({ specVersion })) return undefined;
     const changes = serviceChanges(last.revision, { spec: spec && withoutCredentials(spec) }, read);
     return changes.length > 0 ? changes : undefined;
   };
   const append = (version: Pick<Service, "spec" | "specVersion">, time: Timestamp | undefined) => {
     const changes = changesTo(version);
-    const isFirst = revisions.length === 0 && versionOf(version) === 0;
+    const isFirst = revisions.length === 0 && specVersionOf(version) === 0;
     const origin = isFirst ? { time: meta?.createdAt, author: creator } : { time };
     if (changes) revisions.push(nextRevision(revisions.at(-1), version, { ...origin, changes }));
   };
@@ -74,8 +75,4 @@ export function leastNeeded(revisions: readonly KeptRevision[]): KeptRevision {
   const isRoutine = ({ revision: { changes } }: KeptRevision) =>
     changes.length > 0 && changes.every(({ field }) => field === "replicas" || field === "force");
   return revisions.slice(0, -ALWAYS_KEPT).find(isRoutine) ?? revisions[0]!;
-}
-
-export function versionOf({ specVersion }: Pick<Service, "specVersion">): number {
-  return specVersion?.index ?? 0;
 }

@@ -7,6 +7,7 @@ import {
   type ListNamedImagesRequest,
   type NamedImage,
 } from "../../api/generated/tswarm/v1/images.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import type { Log } from "../../log/log.js";
 import { imageKey } from "../../model/image-key.js";
 import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
@@ -31,8 +32,7 @@ export function namedImages(services: Iterable<Service>, keys: ReadonlySet<strin
     ] as const) {
       for (const key of keysOf(one)) {
         if (!keys.has(key)) continue;
-        const image = found.get(key) ?? { key, current: [], previous: [] };
-        found.set(key, image);
+        const image = getOrAdd(found, key, () => ({ key, current: [], previous: [] }));
         image[role].push(spec?.annotations?.name || id);
       }
     }
@@ -45,9 +45,7 @@ const KEYS = new WeakMap<ServiceSpec, ReadonlySet<string>>();
 
 function keysOf(spec: ServiceSpec | undefined): ReadonlySet<string> {
   if (!spec) return new Set();
-  const keys = KEYS.get(spec) ?? new Set([...taskImages(spec.task), ...stepImages(spec)].map(imageKey));
-  KEYS.set(spec, keys);
-  return keys;
+  return getOrAdd(KEYS, spec, () => new Set([...taskImages(spec.task), ...stepImages(spec)].map(imageKey)));
 }
 
 function stepImages(spec: ServiceSpec): readonly string[] {

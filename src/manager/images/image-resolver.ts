@@ -5,8 +5,10 @@ import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objec
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole, NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ImageReport } from "../../api/generated/tswarm/v1/service_images.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { type ImageRecord, type ImageRecords, recordText } from "../../model/service-images.js";
 import { containerOf } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
@@ -37,7 +39,6 @@ interface Outcome {
 
 type Share = <Result>(key: readonly string[], lookUp: () => Promise<Result>) => Promise<Result>;
 
-const STACK_LABEL = "com.docker.stack.namespace";
 /** The number of services of a preview that are resolved at once, which keeps the calls to a node below their limit. */
 const PREVIEWS_AT_ONCE = 16;
 
@@ -70,11 +71,8 @@ export class ImageResolver {
   /** Resolves the tags of several writes, each tag once. */
   async preview(writes: readonly ImageWrite[]): Promise<readonly ImageReport[]> {
     const results = new Map<string, Promise<unknown>>();
-    const share: Share = <Result>(parts: readonly string[], lookUp: () => Promise<Result>) => {
-      const key = JSON.stringify(parts);
-      if (!results.has(key)) results.set(key, lookUp());
-      return results.get(key) as Promise<Result>;
-    };
+    const share: Share = <Result>(parts: readonly string[], lookUp: () => Promise<Result>) =>
+      getOrAdd(results, JSON.stringify(parts), lookUp) as Promise<Result>;
     const reports: ImageReport[] = [];
     const waiting = writes.entries();
     const work = async () => {

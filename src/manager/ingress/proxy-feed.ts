@@ -48,12 +48,9 @@ export class ProxyFeed implements Proxies {
   start(certificates: CertificateFeed): void {
     this.#certificates = certificates;
     certificates.onChange(() => this.#contentChanged());
-    this.#endWatch = this.#store.watch(
-      [{ kind: "service" }, { kind: "node" }, { kind: "resource", index: "kind", key: SETTINGS.kind }],
-      (events) => {
-        for (const event of events) this.#handleEvent(event);
-      },
-    );
+    this.#endWatch = this.#store.watch([{ kind: "service" }, { kind: "node" }, SETTINGS.selector], (events) => {
+      for (const event of events) this.#handleEvent(event);
+    });
     this.#chooseAll();
     this.#feedAll();
   }

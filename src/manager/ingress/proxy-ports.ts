@@ -3,7 +3,7 @@
  * the kernel forwards them before any socket sees them. The module is pure.
  */
 
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type PortConfig,
   PortConfig_Protocol as Protocol,
@@ -12,6 +12,7 @@ import {
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";
+import { portsOf } from "../control/validation/endpoint-spec.js";
 import { demandOf } from "../scheduler/demand.js";
 import { PROXY_PORTS } from "../scheduler/filters.js";
 import { isNodeLost, isOnNode, isWanted } from "../task-life.js";
@@ -62,8 +63,4 @@ export function checkProxyPorts({ spec: { endpoint }, stored }: ServiceWrite, re
 
 function isInMesh(port: number, ports: readonly PortConfig[] = []): boolean {
   return ports.some((one) => one.publishMode === PublishMode.INGRESS && portKey(one) === keyOf(port));
-}
-
-function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
-  return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])];
 }

@@ -12,7 +12,7 @@ import {
 } from "../../model/http-routes.js";
 import { isSameTarget } from "../../model/http-targets.js";
 import type { StoreReader } from "../../store/tables.js";
-import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
+import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";
 
 interface LaterClaims {
   readonly serviceId: string;
@@ -21,12 +21,12 @@ interface LaterClaims {
   readonly isRetargeted: boolean;
 }
 
-const AS_JSON: Codec<LaterClaims> = {
-  encode: (value) => ({ finish: () => Buffer.from(JSON.stringify(value)) }),
-  decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as LaterClaims,
-};
-
-const LATER_CLAIMS = new Records("tswarm.route-claims", "tswarm.v1.LaterClaims", AS_JSON, (one) => one.serviceId);
+const LATER_CLAIMS = new Records(
+  "tswarm.route-claims",
+  "tswarm.v1.LaterClaims",
+  jsonCodec<LaterClaims>(),
+  (one) => one.serviceId,
+);
 
 export interface RoutedService {
   readonly service: Service;

@@ -8,6 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL, engineVersionOf, isDockerNode } from "../../model/labels/node-labels.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { isJob } from "../../model/service-spec.js";
@@ -16,7 +17,6 @@ import { serviceStatus } from "../control/service-status.js";
 import { isWanted, stateOf } from "../task-life.js";
 import type { TaskCounts } from "./task-counts.js";
 
-const STACK_LABEL = "com.docker.stack.namespace";
 const MODES = {
   replicated: "replicated",
   global: "global",

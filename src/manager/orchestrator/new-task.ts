@@ -112,3 +112,7 @@ function logDriverOf(own: Driver | undefined, ofCluster: Driver | undefined): Dr
   if (!own || !ofCluster || own.name !== "") return own ?? ofCluster;
   return { name: ofCluster.name, options: { ...ofCluster.options, ...own.options } };
 }
+
+export function specVersionOf({ specVersion }: Pick<Service, "specVersion">): number {
+  return specVersion?.index ?? 0;
+}

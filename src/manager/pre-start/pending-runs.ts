@@ -11,8 +11,8 @@ import { PRE_START_MESSAGE, type PreStartStep, stepsOf } from "../../model/pre-s
 import { meaningOf } from "../../model/task-meaning.js";
 import type { StoreReader } from "../../store/tables.js";
 import { withoutPull } from "../orchestrator/dirty.js";
-import { specOf } from "../orchestrator/new-task.js";
-import { addExtension, type Codec, Records, type RecordWriter } from "../resource-records.js";
+import { specOf, specVersionOf } from "../orchestrator/new-task.js";
+import { addExtension, jsonCodec, Records, type RecordWriter } from "../resource-records.js";
 
 /** The steps of one version. */
 export interface PendingRun {
@@ -32,22 +32,22 @@ interface PendingRuns {
 /** More than a service has revisions in the history. */
 const MAX_ABANDONED_RUNS = 50;
 
-const AS_JSON: Codec<PendingRuns> = {
-  encode: (value) => ({ finish: () => Buffer.from(JSON.stringify(value)) }),
-  decode: (bytes) => JSON.parse(Buffer.from(bytes).toString()) as PendingRuns,
-};
-
-export const PENDING_RUNS = new Records("tswarm.pre-start", "tswarm.v1.PendingRuns", AS_JSON, (one) => one.serviceId);
+export const PENDING_RUNS = new Records(
+  "tswarm.pre-start",
+  "tswarm.v1.PendingRuns",
+  jsonCodec<PendingRuns>(),
+  (one) => one.serviceId,
+);
 
 /** Returns the run that holds back the service's present version, if there is one. */
 export function pendingRun(read: StoreReader, service: Service): PendingRun | undefined {
-  const run = runsOf(read, service).find(({ version }) => version === versionOf(service));
+  const run = runsOf(read, service).find(({ version }) => version === specVersionOf(service));
   return run && stepsOf(service.spec).length > 0 ? run : undefined;
 }
 
 /** Replaces the run of the service's present version. @param run undefined when all steps have passed */
 export function saveRun(tx: RecordWriter, service: Service, run: PendingRun | undefined): void {
-  const others = runsOf(tx, service).filter(({ version }) => version !== versionOf(service));
+  const others = runsOf(tx, service).filter(({ version }) => version !== specVersionOf(service));
   save(tx, service, run ? [...others, run] : others);
 }
 
@@ -57,7 +57,7 @@ export function saveRun(tx: RecordWriter, service: Service, run: PendingRun | un
  * @returns the service to store
  */
 export function holdForSteps(tx: RecordWriter, sent: Service, before: Service | undefined, nowMs: number): Service {
-  if (before && versionOf(before) === versionOf(sent)) return sent;
+  if (before && specVersionOf(before) === specVersionOf(sent)) return sent;
   const earlier = before && pendingRun(tx, before);
   // A rollback should lead to the version that runs, not to one that never did.
   const service = earlier
@@ -70,7 +70,7 @@ export function holdForSteps(tx: RecordWriter, sent: Service, before: Service | 
     save(tx, service, runsOf(tx, service));
     return service;
   }
-  const run = { passed: 0, ...(earlier && isLike(before) ? earlier : {}), version: versionOf(service) };
+  const run = { passed: 0, ...(earlier && isLike(before) ? earlier : {}), version: specVersionOf(service) };
   saveRun(tx, service, run);
   const message = `${PRE_START_MESSAGE} ${run.passed + 1} of ${steps.length} is next`;
   const startedAt = timestampOf(nowMs);
@@ -90,7 +90,7 @@ function subjectOf(service: Service): readonly [readonly PreStartStep[], TaskSpe
 
 /** Stores the runs of the present and the previous specification, and the latest others, to whose revisions the service may return. */
 function save(tx: RecordWriter, service: Service, runs: readonly PendingRun[]): void {
-  const reachable = [service, ...previousOf(service)].map(versionOf);
+  const reachable = [service, ...previousOf(service)].map(specVersionOf);
   const kept = runs.filter(({ version }, at) => reachable.includes(version) || at >= runs.length - MAX_ABANDONED_RUNS);
   if (kept.length === 0) {
     PENDING_RUNS.remove(tx, service.id);
@@ -102,8 +102,4 @@ function save(tx: RecordWriter, service: Service, runs: readonly PendingRun[]): 
 
 function runsOf(read: StoreReader, { id }: Service): readonly PendingRun[] {
   return PENDING_RUNS.get(read, id)?.runs ?? [];
-}
-
-function versionOf({ specVersion }: Service): number {
-  return specVersion?.index ?? 0;
 }

@@ -6,9 +6,9 @@ import {
   NodeStatus_State as NodeState,
   TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { timestampMs } from "../../api/time.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
+import { createdMs } from "../orchestrator/slot.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { startsAfter } from "../task-succession.js";
 import { demandOf } from "./demand.js";
@@ -116,8 +116,4 @@ function meets(node: Node, expression: string): boolean {
     if (error instanceof ConstraintError) return true;
     throw error;
   }
-}
-
-function createdMs(task: Task): number {
-  return timestampMs(task.meta?.createdAt);
 }

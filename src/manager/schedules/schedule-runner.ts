@@ -38,7 +38,7 @@ class ScheduleRunner implements Reconciler {
     { kind: "service" },
     { kind: "task" },
     { kind: "node" },
-    { kind: "resource", index: "kind", key: SCHEDULE_SETTINGS.kind },
+    SCHEDULE_SETTINGS.selector,
   ];
   readonly #options: RunnerOptions;
   readonly #steady: Clock;

@@ -12,7 +12,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { dockerManagers } from "../docker-support.js";
 import { outdatedManagers } from "../manager-support.js";
 import { removeTask } from "../orchestrator/action-applier.js";
-import { isJob, iterationOf } from "../orchestrator/new-task.js";
+import { isJob, iterationOf, specVersionOf } from "../orchestrator/new-task.js";
 import { addExtension } from "../resource-records.js";
 import { isOver } from "../task-life.js";
 import { SCHEDULES, scheduleSettings } from "./records.js";
@@ -128,8 +128,4 @@ function release(tx: Transaction, service: Service): Service {
   // The slot of a service would count as done for ever with a job's task that has completed.
   for (const task of tx.find("task", "service", service.id)) if (task.jobIteration) removeTask(tx, task.id);
   return { ...released, jobStatus: undefined };
-}
-
-function specVersionOf({ specVersion }: Service): number {
-  return specVersion?.index ?? 0;
 }

@@ -18,28 +18,25 @@ import type { Dependencies } from "../dependencies.js";
 import { plannedTasks, volumeGroup } from "./move-start.js";
 import { advanced, failed, isUnderWay, stepsOf } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
+import {
+  CALL_RETRY_MS,
+  CALL_TIMEOUT_MS,
+  CLEAN_UP_RETRY_MS,
+  isPassing,
+  nodeError,
+  SILENCE_LIMIT_MS,
+} from "./operation-driver.js";
 import { MOVES, PINS } from "./records.js";
-import { lateUser, liveUsers } from "./users.js";
+import { lateUser, liveUsers, STOP_POLL_MS } from "./users.js";
 
 export interface MoveDependencies extends Dependencies<"store" | "random" | "log"> {
   readonly caller: NodeCaller;
 }
 
-/** A node answers a step within a second, once its link is up, for which a call waits eight. */
-const CALL_TIMEOUT_MS = 10_000;
-/** How long a node may be out of reach before the move fails. It covers a change of leader, and bounds the outage of a stopped service. */
-const SILENCE_LIMIT_MS = 20_000;
-const CALL_RETRY_MS = 250;
-/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
-const STOP_POLL_MS = 25;
-/** The pause before a clean-up is tried again, as while its node is down. */
-const CLEAN_UP_RETRY_MS = 5000;
 /** How long the record of a failed move stays, so that people can read why it failed. */
 const FAILURE_KEPT_MS = 60 * 60_000;
 /** The pause before an old copy that could not be removed, or is still needed, is looked at again. */
 const EXPIRY_RETRY_MS = 10 * 60_000;
-/** The limit on what a node's error adds to the log. */
-const MAX_ERROR_LENGTH = 1000;
 
 export class MoveRun {
   readonly #id: string;
@@ -97,7 +94,7 @@ export class MoveRun {
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return CALL_RETRY_MS;
-      return this.#fail(move, nodeError(move, request, error));
+      return this.#fail(move, stepError(move, request, error));
     }
   }
 
@@ -125,7 +122,7 @@ export class MoveRun {
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         // The target forgets the transfer by itself when it restarts, so the old copy's day does not wait for it.
-        if (request.step?.$case !== "finish") problem ??= nodeError(move, request, error);
+        if (request.step?.$case !== "finish") problem ??= stepError(move, request, error);
       }
     }
     if (problem === undefined) return isDone ? this.#write(move, advanced(move, [], store.clock.now())) : 0;
@@ -198,15 +195,8 @@ function lostNode(move: VolumeMove, read: StoreReader): string | undefined {
   return undefined;
 }
 
-/** Whether a call to a node may succeed when it is made again. */
-export function isPassing({ code }: StatusError): boolean {
-  return [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.RESOURCE_EXHAUSTED].includes(code);
-}
-
-function nodeError(move: VolumeMove, { nodeId }: TransferStepRequest, { message }: StatusError): string {
-  const name = nodeId === move.fromNodeId ? move.fromNodeName : move.toNodeName;
-  const text = message.slice(0, MAX_ERROR_LENGTH);
-  return text.startsWith(`node ${name} `) ? text : `node ${name}: ${text}`;
+function stepError(move: VolumeMove, { nodeId }: TransferStepRequest, error: StatusError): string {
+  return nodeError(nodeId === move.fromNodeId ? move.fromNodeName : move.toNodeName, error);
 }
 
 /** Whether a step of a clean-up is still to be taken. A copy that has become the volume meanwhile must stay as it is. */

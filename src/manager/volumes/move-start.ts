@@ -15,7 +15,7 @@ import { plannedTask } from "../scheduler/plan-placement.js";
 import { isWanted } from "../task-life.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
-import { MOVES, PINS } from "./records.js";
+import { MOVES, oldCopyNameOf, PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
 import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
@@ -26,8 +26,6 @@ import { trialPlacement } from "./volume-placement.js";
 const MAX_MOVES = 16;
 /** The limit on volumes that move together, which keeps a move within one entry of the log. */
 const MAX_VOLUMES = 64;
-/** NAME_MAX, which limits the name of a volume. */
-const MAX_NAME = 255;
 
 /** The volumes that have to be on one node, and the slots that use them. */
 export interface VolumeGroup {
@@ -91,10 +89,9 @@ export function startMove(tx: RecordWriter, request: MoveRequest): VolumeMove | 
   const group = volumeGroup(tx, name);
   const from = checkSource(pin, group, tx);
   const to = chooseTarget(request, from, group, tx);
-  const suffix = `.moved-${new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14)}`;
   const move = VolumeMove.fromPartial({
     id,
-    volumes: group.names.map((one) => ({ name: one, oldCopyName: one.slice(0, MAX_NAME - suffix.length) + suffix })),
+    volumes: group.names.map((one) => ({ name: one, oldCopyName: oldCopyNameOf(one, ".moved-", nowMs) })),
     fromNodeId: from.id,
     fromNodeName: hostnameOf(from),
     toNodeId: to.id,

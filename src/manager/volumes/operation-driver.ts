@@ -1,11 +1,22 @@
 /** Runs all recorded operations of one kind while this manager leads, each at its own pace. */
 
+import { status } from "@grpc/grpc-js";
+import type { StatusError } from "../../rpc/status-error.js";
 import type { Dependencies } from "../dependencies.js";
 import type { Records } from "../resource-records.js";
 import { isTermOver } from "../write-error.js";
 
 /** The pause after an unexpected error: short, because a service may be stopped, and long enough not to flood the log. */
 const RETRY_MS = 1000;
+/** A node answers a step within a second, once its link is up, for which a call waits eight. */
+export const CALL_TIMEOUT_MS = 10_000;
+export const CALL_RETRY_MS = 250;
+/** How long a node may be out of reach before a move or a restore fails. It covers a change of leader, and bounds the outage of a stopped service. */
+export const SILENCE_LIMIT_MS = 20_000;
+/** The pause before a clean-up is tried again, as while its node is down. */
+export const CLEAN_UP_RETRY_MS = 5000;
+/** The limit on what a node's error adds to the log. */
+const MAX_ERROR_LENGTH = 1000;
 
 export interface Operation {
   /**
@@ -48,7 +59,7 @@ export class OperationDriver<Value extends { readonly id: string }, Run extends 
     const records = this.#records;
     const { seen, end } = this.#deps.store.viewAndWatch(
       (read) => records.all(read),
-      [{ kind: "resource", index: "kind", key: records.kind }],
+      [records.selector],
       (events) => {
         for (const event of events) {
           if (event.kind !== "resource") continue;
@@ -108,4 +119,15 @@ export class OperationDriver<Value extends { readonly id: string }, Run extends 
       });
     }
   }
+}
+
+/** Whether a call to a node may succeed when it is made again. */
+export function isPassing({ code }: StatusError): boolean {
+  return [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.RESOURCE_EXHAUSTED].includes(code);
+}
+
+/** Returns a step's error as one line that names the node. */
+export function nodeError(nodeName: string, { message }: Error): string {
+  const text = message.slice(0, MAX_ERROR_LENGTH);
+  return text.startsWith(`node ${nodeName} `) ? text : `node ${nodeName}: ${text}`;
 }

@@ -36,12 +36,7 @@ interface Inquiry {
 
 export class PinKeeper implements Reconciler {
   readonly name = "volume pins";
-  readonly selectors: readonly Selector[] = [
-    { kind: "task" },
-    { kind: "service" },
-    { kind: "node" },
-    { kind: "resource", index: "kind", key: PINS.kind },
-  ];
+  readonly selectors: readonly Selector[] = [{ kind: "task" }, { kind: "service" }, { kind: "node" }, PINS.selector];
   readonly #store: Store;
   readonly #surveyor: Pick<Surveyor, "survey">;
   readonly #changedTasks = new Set<string>();

@@ -8,7 +8,7 @@ import {
   type VolumeCopy,
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { timestampMs } from "../../api/time.js";
+import { timestampMs, utcText } from "../../api/time.js";
 import { formatBytes } from "../../model/text/format.js";
 import { hostnameOf } from "../names.js";
 
@@ -63,8 +63,7 @@ export function copiesText(copies: readonly VolumeCopy[]): string {
 function copyText({ nodeName, kind, usage }: VolumeCopy): string {
   if (kind === CopyKind.UNKNOWN) return `${nodeName} (no response)`;
   if (!usage) return nodeName;
-  const changed = new Date(timestampMs(usage.changedAt)).toISOString().replace(/\.\d+Z$/, "Z");
-  return `${nodeName} (${formatBytes(usage.sizeBytes)}, last changed ${changed})`;
+  return `${nodeName} (${formatBytes(usage.sizeBytes)}, last changed ${utcText(timestampMs(usage.changedAt))})`;
 }
 
 export function remoteReason({ name, copies }: VolumePin): string {

@@ -29,3 +29,9 @@ export function heldBy(pin: VolumePin, read: StoreReader, nodeId: string): Volum
 export function including(list: readonly string[], item: string): readonly string[] {
   return list.includes(item) ? list : [...list, item];
 }
+
+/** Returns the name under which a volume's old copy is put aside. It stays within NAME_MAX. */
+export function oldCopyNameOf(name: string, marker: string, nowMs: number): string {
+  const suffix = marker + new Date(nowMs).toISOString().replace(/\D/g, "").slice(0, 14);
+  return name.slice(0, 255 - suffix.length) + suffix;
+}

@@ -30,6 +30,8 @@ export interface SlotUses {
 const MAX_SLOTS = 20_000;
 /** The time that a node gets beyond a task's drain timeout and grace period to report its end. */
 const STOP_REPORT_MS = 30_000;
+/** The service is down while its tasks stop, so their end is looked for often. That reads only memory. */
+export const STOP_POLL_MS = 25;
 
 export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[] {
   const { id, spec } = service;

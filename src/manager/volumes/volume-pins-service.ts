@@ -123,7 +123,7 @@ export class VolumePins {
 
   async startMove({ name, toNodeId }: StartMoveRequest, cause?: Cause): Promise<StartMoveResponse> {
     const { store, random, surveyor, nodeId } = this.#options;
-    checkName(name);
+    checkVolumeName(name);
     store.view((read) => checkManagers(read, nodeId, "volume-pins", "moving a volume"));
     const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));
     const id = newObjectId(random);
@@ -156,7 +156,7 @@ export class VolumePins {
 
   async #change(name: string, body: (tx: Transaction, change: PinChange) => readonly string[], cause?: Cause) {
     const { store, surveyor, random } = this.#options;
-    checkName(name);
+    checkVolumeName(name);
     for (let attempt = 0; attempt < MAX_SURVEYS; attempt++) {
       const before = store.view((read) => whereabouts(read, name));
       const survey = (await surveyor.survey([name]))(name);
@@ -172,7 +172,8 @@ export class VolumePins {
   }
 }
 
-function checkName(name: string): void {
+/** @throws StatusError (INVALID_ARGUMENT) */
+export function checkVolumeName(name: string): void {
   const problem = volumeNameProblem(name);
   if (problem !== undefined) throw invalidArgument(problem);
 }

@@ -1,6 +1,8 @@
 /** Finds nodes for tasks that name volumes: the node that holds them, or else that of the task's predecessor. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { compareTimes } from "../../api/time.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { TARGETS } from "../backups/records.js";
@@ -121,7 +123,8 @@ export class VolumePlacement {
   #predecessor(task: Task): Task | undefined {
     let newest: Task | undefined;
     for (const other of this.#slot(task)) {
-      if (other.nodeId !== "" && (!newest || isNewer(other, newest))) newest = other;
+      if (other.nodeId !== "" && (!newest || compareTimes(other.meta?.createdAt, newest.meta?.createdAt) > 0))
+        newest = other;
     }
     return newest;
   }
@@ -131,20 +134,11 @@ export class VolumePlacement {
   }
 
   #factsOf(task: Task): GroupFacts {
-    const key = groupKey(task);
-    let facts = this.#groups.get(key);
-    if (!facts) {
+    return getOrAdd(this.#groups, groupKey(task), () => {
       const wanted = requirementsOf(task, this.#strategy);
-      facts = { wanted, filters: new FilterSet(wanted), rules: rulesOf(task) };
-      this.#groups.set(key, facts);
-    }
-    return facts;
+      return { wanted, filters: new FilterSet(wanted), rules: rulesOf(task) };
+    });
   }
-}
-
-function isNewer({ meta: a }: Task, { meta: b }: Task): boolean {
-  const seconds = (a?.createdAt?.seconds ?? 0) - (b?.createdAt?.seconds ?? 0);
-  return (seconds || (a?.createdAt?.nanos ?? 0) - (b?.createdAt?.nanos ?? 0)) > 0;
 }
 
 /** Prepares to try out placements on the cluster as it is stored. */

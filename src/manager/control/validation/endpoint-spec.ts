@@ -128,7 +128,7 @@ export function checkRemoteLogin(
   );
 }
 
-function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
+export function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
   return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])];
 }
 

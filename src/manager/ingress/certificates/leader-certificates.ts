@@ -83,14 +83,9 @@ export class LeaderCertificates implements Certificates {
   }
 
   start(): void {
-    const kinds = [SETTINGS, CERTIFICATES, ACCOUNTS].map(({ kind }) => kind);
     this.#sources = undefined;
     this.#endWatch = this.#options.store.watch(
-      [
-        { kind: "service" },
-        { kind: "secret" },
-        ...kinds.map((key) => ({ kind: "resource", index: "kind", key }) as const),
-      ],
+      [{ kind: "service" }, { kind: "secret" }, SETTINGS.selector, CERTIFICATES.selector, ACCOUNTS.selector],
       (events) => {
         if (events.filter((event) => this.#notice(event)).length === 0) return;
         this.#notify();
