@@ -1,9 +1,10 @@
 /** Upgrades a cluster of the release 87e7ad40 host by host, as docs/install.md says, while clients call a published port and a route. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { taskProcess } from "../../scripts/demo/task-process.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
+import { isSlow, SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
 import { release } from "../deployments/registry-bed.js";
 import { BACKEND, CLIENT, HttpsBed } from "../https/bed.js";
 import { KeepAliveLoad } from "../https/keep-alive-load.js";
@@ -79,6 +80,11 @@ test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (
   const leader = await cluster.untilLeader();
   for (const host of new Set([leader, ...HOSTS])) {
     await cluster.install(host);
+    // The managers have not missed the node, so only its log shows that its agent is back.
+    await cluster.until(`the agent of ${host} has a session`, () => {
+      const starts = readFileSync(join(cluster.directory, `${host}.log`), "utf8").split(`(${host}) runs`);
+      return starts.length === 3 && /session \w+ with the dispatcher is established/.test(starts[2]!);
+    });
     await cluster.untilLeader();
     await cluster.untilReady();
     await untilMoreRequests();
@@ -94,6 +100,7 @@ test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (
   await published.stop();
   const report = await routed.stop();
   t.log(`${published.results.length} requests by the published port, and ${report.requests} by the route`);
+  t.log(`${published.results.filter(isSlow).length} needed a second SYN`);
   t.deepEqual(
     published.results.filter(({ answer }) => answer !== "1"),
     [],
