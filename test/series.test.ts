@@ -56,11 +56,11 @@ test("without ../shared and the history, the tests that need them are left out, 
   const { names, leftOut } = select("promises", project);
   t.deepEqual(
     leftOut.map(({ reason }) => reason),
-    [
-      ...Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
-      "this clone lacks the commit 87e7ad40",
-    ],
+    Object.keys(NEED_SHARED).map((folder) => `../shared/${folder} is absent`),
   );
+  t.deepEqual(select("timed", project).leftOut, [
+    { names: ["cluster/upgrade-under-load"], reason: "this clone lacks the commit 87e7ad40" },
+  ]);
   t.deepEqual(
     [...names, ...leftOut.flatMap((one) => one.names)].sort(),
     NAMES.filter((name) => runsIn("promises", name)).sort(),

@@ -12,7 +12,6 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "backups/disaster",
     "cluster/manager-life",
     "cluster/network-faults",
-    "cluster/upgrade-under-load",
     "daemon/recorded-import",
     "daemon/released-stack",
     "daemon/released-state",
@@ -23,8 +22,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation/planted",
     "simulation-cluster/planted",
   ],
-  /** The first part of `npm run test:promises`: these check a time, so nothing runs beside them. */
-  timed: ["cluster/failover-time"],
+  /** The first part of `npm run test:promises`: these depend on a time, so nothing runs beside them. */
+  timed: ["cluster/failover-time", "cluster/upgrade-under-load"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
     "backups/*",
@@ -115,7 +114,6 @@ export const FIRST: readonly string[] = [
   "stacks/deploy/cluster",
   "interop/migration",
   "backups/disaster",
-  "cluster/upgrade-under-load",
   "https/first-application",
   "cluster/network-faults",
 ];

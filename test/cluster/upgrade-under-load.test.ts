@@ -1,4 +1,7 @@
-/** Upgrades a cluster of the release 87e7ad40 host by host, as docs/install.md says, while clients call a published port and a route. */
+/**
+ * Upgrades a cluster of the release 87e7ad40 host by host, while clients call a published port and a route. It needs a quiet machine: a new leader waits
+ * 15 s for the endpoints of an agent that restarts, and then the other nodes forget them.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
