@@ -6,7 +6,7 @@
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { NodeDescription } from "../api/generated/docker/swarmkit/v1/types.js";
-import { chosenSocket, isSocketMount, READ_ONLY_SOCKET_LABEL } from "./docker-socket.js";
+import { READ_ONLY_SOCKET_LABEL, readsSocketOnly } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
 import { HTTP_HOST_LABEL } from "./http-routes.js";
@@ -114,7 +114,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
   for (const right of wantedPrivileges(readHostPrivileges(labels))) {
     yield harmful("node", RIGHTS[right], "Docker's nodes start the container without it");
   }
-  if (chosenSocket(labels) === "read-only" && mounts.some(isSocketMount)) yield READ_ONLY_SOCKET;
+  if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (mounts.some(({ volumeOptions }) => volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER)) {
     yield harmful("node", "mounting an image", "Docker's nodes reject such tasks");
   }

@@ -5,7 +5,7 @@
 
 import { posix } from "node:path";
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
-import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { containerLabel, internalLabel, type Label, oneOf } from "./labels/label.js";
 import { isMadeByDocker } from "./labels/task-label.js";
@@ -95,4 +95,11 @@ export function* socketProblems(spec: ServiceSpec): Iterable<string> {
 
 function mountsSocket(spec: ServiceSpec | undefined): boolean {
   return containerOf(spec?.task)?.mounts.some(isSocketMount) ?? false;
+}
+
+export function readsSocketOnly(task: TaskSpec | undefined): boolean {
+  const container = containerOf(task);
+  return (
+    container !== undefined && chosenSocket(container.labels) === "read-only" && container.mounts.some(isSocketMount)
+  );
 }

@@ -41,6 +41,15 @@ export class Overlay implements StoreReader {
     layer.table.put(object);
   }
 
+  /** With this method and the next, code that writes to a transaction can be tried out here. */
+  create<K extends Kind>(kind: K, object: ObjectTypes[K]): void {
+    this.put(kind, object);
+  }
+
+  update<K extends Kind>(kind: K, object: ObjectTypes[K]): void {
+    this.put(kind, object);
+  }
+
   remove(kind: Kind, id: string): void {
     const layer = this.#layerFor(kind);
     layer.table.remove(id);

@@ -10,7 +10,6 @@ import { unary } from "../../rpc/server-call.js";
 import { invalidArgument, StatusError } from "../../rpc/status-error.js";
 import { Overlay } from "../../store/overlay.js";
 import type { ObjectTypes, StoreReader } from "../../store/tables.js";
-import type { RecordWriter } from "../resource-records.js";
 import { checkWrite, resolveWrite, verifyWrite } from "./admission.js";
 import type { ControlContext, Methods } from "./context.js";
 import type { DryRun, ServiceWrite, WriteContext } from "./hooks.js";
@@ -64,7 +63,7 @@ export function checkChanges(
   for (const id of removed?.serviceIds ?? []) read.remove("service", id);
   for (const [service, write] of isRollback ? [] : tried) attempt("service", service, () => verifyWrite(write, read));
   const run: DryRun = {
-    ...{ read: writerOf(read), writes, secrets, isRollback, nowMs: context.clock.now() },
+    ...{ read, writes, secrets, isRollback, nowMs: context.clock.now() },
     attempt: (service, check) => attempt("service", service, check),
   };
   return {
@@ -83,10 +82,4 @@ export function checkMethods(context: ControlContext): Methods {
       log,
     ),
   };
-}
-
-function writerOf(read: Overlay): RecordWriter {
-  const write = read.put.bind(read);
-  const [get, all, find] = [read.get.bind(read), read.all.bind(read), read.find.bind(read)];
-  return { get, all, find, create: write, update: write, remove: read.remove.bind(read) };
 }

@@ -17,15 +17,16 @@ import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
-import { failedPrecondition, invalidArgument, unimplemented } from "../../rpc/status-error.js";
+import { failedPrecondition, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../names.js";
 import { isJob } from "../orchestrator/new-task.js";
+import { givenSpec } from "../refusals.js";
 import { differInCredentialsOnly, redactService, withCredentialsOf } from "../registry-credentials.js";
 import { writeService } from "./admission.js";
-import { type ControlContext, control, controlWrite, findService, type Methods } from "./context.js";
-import { anyOf, fitsFilters } from "./filter.js";
+import { type ControlContext, controlMethods, findService, type Methods } from "./context.js";
+import { anyOf, fitsFilters, namedBySpec } from "./filter.js";
 import type { ServiceWrite } from "./hooks.js";
 import { refreshed, rolledBack, updated } from "./service-revision.js";
 import { serviceStatus } from "./service-status.js";
@@ -33,14 +34,11 @@ import { serviceStatus } from "./service-status.js";
 type WriteOptions = Pick<ServiceWrite, "resolve" | "restoredSpecVersion" | "takesOverRoutes">;
 
 export function serviceMethods(context: ControlContext): Methods {
-  return {
-    getService: control(context, (request: GetServiceRequest) => getService(context, request)),
-    listServices: control(context, (request: ListServicesRequest) => listServices(context, request)),
-    createService: controlWrite(context, createService),
-    updateService: controlWrite(context, updateService),
-    removeService: controlWrite(context, removeService),
-    listServiceStatuses: control(context, (request: ListServiceStatusesRequest) => listStatuses(context, request)),
-  };
+  return controlMethods(
+    context,
+    { getService, listServices, listServiceStatuses },
+    { createService, updateService, removeService },
+  );
 }
 
 function getService({ store }: ControlContext, { serviceId, insertDefaults }: GetServiceRequest): GetServiceResponse {
@@ -51,9 +49,9 @@ function getService({ store }: ControlContext, { serviceId, insertDefaults }: Ge
 function listServices({ store }: ControlContext, { filters }: ListServicesRequest): ListServicesResponse {
   const services = store.view((read) => read.all("service"));
   const found = services.filter(
-    ({ id, spec }) =>
-      fitsFilters(filters, { id, name: spec?.annotations?.name ?? "", labels: spec?.annotations?.labels ?? {} }) &&
-      anyOf(filters?.runtimes, (runtime) => runtimeName(spec?.task) === runtime),
+    (service) =>
+      fitsFilters(filters, namedBySpec(service)) &&
+      anyOf(filters?.runtimes, (runtime) => runtimeName(service.spec?.task) === runtime),
   );
   return { services: found.map(redactService) };
 }
@@ -63,15 +61,11 @@ export async function createService(
   request: CreateServiceRequest,
   options: WriteOptions = {},
 ): Promise<ServiceWriteResponse> {
-  const asked = writtenSpec(request);
-  const serviceId = newObjectId(context.random);
-  return writeService(
-    { ...options, context, path: "create", serviceId, spec: asked, stored: undefined },
-    ({ spec }) => {
-      const service = { ...Service.fromPartial({ id: serviceId, specVersion: { index: 0 } }), spec };
-      return { ...service, endpoint: endpointWithoutChoice(service) };
-    },
-  );
+  const asked = { spec: writtenSpec(request), serviceId: newObjectId(context.random), stored: undefined };
+  return writeService({ ...options, ...asked, context, path: "create" }, ({ spec }) => {
+    const service = { ...Service.fromPartial({ id: asked.serviceId, specVersion: { index: 0 } }), spec };
+    return { ...service, endpoint: endpointWithoutChoice(service) };
+  });
 }
 
 export async function updateService(
@@ -100,8 +94,7 @@ export async function updateService(
 
 /** Returns the specification of a request without what managers add to it. @throws StatusError (INVALID_ARGUMENT) */
 export function writtenSpec({ spec }: { readonly spec: ServiceSpec | undefined }): ServiceSpec {
-  if (!spec) throw invalidArgument("invalid argument: service spec is missing");
-  return asWritten(spec);
+  return asWritten(givenSpec("service", spec));
 }
 
 /** Removes a service at once; its tasks are removed afterwards. */
@@ -117,7 +110,7 @@ async function removeService(
   return {};
 }
 
-function listStatuses(
+function listServiceStatuses(
   { store }: ControlContext,
   { services }: ListServiceStatusesRequest,
 ): ListServiceStatusesResponse {

@@ -1,7 +1,6 @@
 /** Containers that mount Docker's socket get tswarm's, or one that only reads. */
 import { READ_ONLY_SOCKET } from "../../model/docker-limits.js";
-import { chosenSocket, SOCKET_LABELS, withSocketMark } from "../../model/docker-socket.js";
-import { containerOf } from "../../model/workload.js";
+import { readsSocketOnly, SOCKET_LABELS, withSocketMark } from "../../model/docker-socket.js";
 import { WRITTEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { markDockerServices } from "./docker-sockets.js";
@@ -10,7 +9,7 @@ export const SOCKETS: Feature = {
   labels: SOCKET_LABELS,
   use: {
     capability: "task-sockets",
-    byService: ({ spec }) => chosenSocket(containerOf(spec?.task)?.labels ?? {}) === "read-only" && READ_ONLY_SOCKET,
+    byService: ({ spec }) => readsSocketOnly(spec?.task) && READ_ONLY_SOCKET,
   },
   admission: [{ paths: WRITTEN, prepare: async ({ spec, stored }) => ({ spec: withSocketMark(spec, stored?.spec) }) }],
   leader: ({ store }) => ({ adopt: () => markDockerServices(store) }),

@@ -47,7 +47,7 @@ export interface Proposal {
 
 export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly string[] {
   const { service, stored } = proposal;
-  const trial = trialStore(read);
+  const trial = new Overlay(read);
   trial.update("service", service);
   const slots = slotsOf(service, read);
   const warnings = new Set<string>();
@@ -69,18 +69,6 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
   }
   const more = warnings.size > MAX_WARNINGS ? [`${warnings.size - MAX_WARNINGS} more warnings about volumes`] : [];
   return [...[...warnings].slice(0, MAX_WARNINGS), ...more];
-}
-
-function trialStore(read: StoreReader): RecordWriter {
-  const overlay = new Overlay(read);
-  return {
-    get: (kind, id) => overlay.get(kind, id),
-    all: (kind) => overlay.all(kind),
-    find: (kind, index, key) => overlay.find(kind, index, key),
-    create: (kind, object) => overlay.put(kind, object),
-    update: (kind, object) => overlay.put(kind, object),
-    remove: (kind, id) => overlay.remove(kind, id),
-  };
 }
 
 /** A volume of the proposed service, with its pin as it would be. */

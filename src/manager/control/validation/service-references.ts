@@ -28,7 +28,7 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
   checkNamedTemplates(spec, read);
   checkPortConflicts(serviceId, spec.endpoint, read);
   checkWireguardPort(spec.endpoint, read);
-  checkEffect(spec, read.get("service", serviceId), read);
+  checkEffect(spec, read.get("service", serviceId));
   const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);
   if (needsIngress && !read.all("network").some((network) => network.spec?.ingress)) {
     throw failedPrecondition("service needs ingress network, but no ingress network is present");

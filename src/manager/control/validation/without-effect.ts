@@ -8,14 +8,13 @@ import { Privileges_SeccompOpts_SeccompMode as SeccompMode } from "../../../api/
 import { socketProblems } from "../../../model/docker-socket.js";
 import { containerOf } from "../../../model/workload.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
-import type { StoreReader } from "../../../store/tables.js";
 
 /**
  * Validates that every restriction takes effect.
  * @param stored the service as it is, which may keep what it has and be rolled back; undefined for a new one
  * @throws StatusError (INVALID_ARGUMENT)
  */
-export function checkEffect(spec: ServiceSpec, stored: Service | undefined, _read: StoreReader): void {
+export function checkEffect(spec: ServiceSpec, stored: Service | undefined): void {
   const known = [stored?.spec, stored?.previousSpec].flatMap((one) => (one ? problemsOf(one) : []));
   const fresh = problemsOf(spec).find((problem) => !known.includes(problem));
   if (fresh !== undefined) throw invalidArgument(fresh);
