@@ -8,14 +8,6 @@ import {
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
 import type { ContainerMount } from "../../engine/engine-types.js";
 
-const TYPES: Readonly<Record<number, ContainerMount["Type"]>> = {
-  [MountType.BIND]: "bind",
-  [MountType.VOLUME]: "volume",
-  [MountType.TMPFS]: "tmpfs",
-  [MountType.NPIPE]: "npipe",
-  [MountType.CLUSTER]: "cluster",
-};
-
 /**
  * Returns the mounts of a HostConfig. Older engines skip the options that let a tmpfs run programs and that create the source of a bind mount, so such
  * mounts take the form of `docker run --tmpfs` and `--volume`, which all engines have.
@@ -82,7 +74,7 @@ export function engineMount(mount: Mount): ContainerMount {
     return { Type: "image", Source: source, Target: target, ...(subpath && { ImageOptions: { Subpath: subpath } }) };
   }
   return {
-    Type: TYPES[type] ?? "bind",
+    Type: (MountType[type]?.toLowerCase() ?? "bind") as ContainerMount["Type"],
     ...(source === "" ? {} : { Source: source }),
     Target: target,
     ReadOnly: readonly,

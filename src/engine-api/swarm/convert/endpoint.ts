@@ -12,26 +12,14 @@ import { isEveryAddress } from "../../../model/host-address.js";
 import { PUBLISH_LABEL } from "../../../model/publish-label.js";
 import { ApiError } from "../../route.js";
 import { asObject, type Codec, listOf, objectCodec, pathOf, valueAt } from "./codec.js";
-import { enumCodec, text, uint32 } from "./values.js";
+import { namedEnum, text, uint32 } from "./values.js";
 
 const portFields = objectCodec<PortConfig>(() => PortConfig.fromPartial({}), {
   Name: ["name", text],
-  Protocol: [
-    "protocol",
-    enumCodec<Protocol>(
-      { [Protocol.TCP]: "tcp", [Protocol.UDP]: "udp", [Protocol.SCTP]: "sctp" },
-      (word) => `invalid protocol: "${word}"`,
-    ),
-  ],
+  Protocol: ["protocol", namedEnum(Protocol, "protocol")],
   TargetPort: ["targetPort", uint32],
   PublishedPort: ["publishedPort", uint32],
-  PublishMode: [
-    "publishMode",
-    enumCodec<PublishMode>(
-      { [PublishMode.INGRESS]: "ingress", [PublishMode.HOST]: "host" },
-      (word) => `invalid publish mode: "${word}"`,
-    ),
-  ],
+  PublishMode: ["publishMode", namedEnum(PublishMode, "publish mode")],
 });
 
 /** The codec of a port. Docker skips the `HostIp` that the ports of containers have, and opens the port on every address. */
@@ -49,13 +37,7 @@ export const port: Codec<PortConfig> = {
 };
 
 export const endpointSpec = objectCodec<EndpointSpec>(() => EndpointSpec.fromPartial({}), {
-  Mode: [
-    "mode",
-    enumCodec<ResolutionMode>(
-      { [ResolutionMode.VIP]: "vip", [ResolutionMode.DNSRR]: "dnsrr" },
-      (word) => `invalid resolution mode: "${word}"`,
-    ),
-  ],
+  Mode: ["mode", namedEnum(ResolutionMode, "resolution mode")],
   Ports: ["ports", listOf(port)],
 });
 

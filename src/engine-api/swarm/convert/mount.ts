@@ -9,7 +9,7 @@ import {
   Mount_VolumeOptions as VolumeOptions,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { asObject, type Codec, group, listOf, objectCodec, valueAt } from "./codec.js";
-import { bool, enumCodec, int64, text, textMap, uint32 } from "./values.js";
+import { bool, int64, namedEnum, text, textMap, uint32 } from "./values.js";
 
 export const driver = objectCodec<Driver>(() => Driver.fromPartial({}), {
   Name: ["name", text],
@@ -17,20 +17,7 @@ export const driver = objectCodec<Driver>(() => Driver.fromPartial({}), {
 });
 
 const bindOptions = objectCodec<BindOptions>(() => BindOptions.fromPartial({}), {
-  Propagation: [
-    "propagation",
-    enumCodec<Propagation>(
-      {
-        [Propagation.RPRIVATE]: "rprivate",
-        [Propagation.PRIVATE]: "private",
-        [Propagation.RSHARED]: "rshared",
-        [Propagation.SHARED]: "shared",
-        [Propagation.RSLAVE]: "rslave",
-        [Propagation.SLAVE]: "slave",
-      },
-      (word) => `invalid MountPropagation: "${word}"`,
-    ),
-  ],
+  Propagation: ["propagation", namedEnum(Propagation, "MountPropagation")],
   NonRecursive: ["nonrecursive", bool, 40],
   CreateMountpoint: ["createmountpoint", bool, 42],
   ReadOnlyNonRecursive: ["readonlynonrecursive", bool, 44],
@@ -67,36 +54,13 @@ const tmpfsOptions = objectCodec<TmpfsOptions>(() => TmpfsOptions.fromPartial({}
 });
 
 const fields = objectCodec<Mount>(() => Mount.fromPartial({}), {
-  Type: [
-    "type",
-    enumCodec<MountType>(
-      {
-        [MountType.BIND]: "bind",
-        [MountType.VOLUME]: "volume",
-        [MountType.TMPFS]: "tmpfs",
-        [MountType.NPIPE]: "npipe",
-        [MountType.CLUSTER]: "cluster",
-      },
-      (word) => `invalid MountType: "${word}"`,
-    ),
-  ],
+  Type: ["type", namedEnum(MountType, "MountType")],
   Source: ["source", text],
   Target: ["target", text],
   ReadOnly: ["readonly", bool],
   Consistency: [
     "consistency",
-    {
-      ...enumCodec<Consistency>(
-        {
-          [Consistency.DEFAULT]: "default",
-          [Consistency.CONSISTENT]: "consistent",
-          [Consistency.CACHED]: "cached",
-          [Consistency.DELEGATED]: "delegated",
-        },
-        (word) => `invalid Consistency: "${word}"`,
-      ),
-      isNone: (value: Consistency) => value === Consistency.DEFAULT,
-    },
+    { ...namedEnum(Consistency, "Consistency"), isNone: (value: Consistency) => value === Consistency.DEFAULT },
   ],
   BindOptions: ["bindOptions", group(bindOptions)],
   VolumeOptions: ["volumeOptions", group(volumeOptions)],

@@ -20,17 +20,11 @@ import { engineVersionOf } from "../../../model/labels/node-labels.js";
 import { asObject, listOf, objectCodec, valueAt } from "./codec.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
 import { resources } from "./resources.js";
-import { base64Bytes, bool, enumCodec, text, textBytes, textMap } from "./values.js";
+import { base64Bytes, bool, namedEnum, text, textBytes, textMap } from "./values.js";
 
-export const availability = enumCodec<Availability>(
-  { [Availability.ACTIVE]: "active", [Availability.PAUSE]: "pause", [Availability.DRAIN]: "drain" },
-  (word) => `invalid Availability: "${word}"`,
-);
+export const availability = namedEnum(Availability, "Availability");
 
-export const role = enumCodec<NodeRole>(
-  { [NodeRole.WORKER]: "worker", [NodeRole.MANAGER]: "manager" },
-  (word) => `invalid Role: "${word}"`,
-);
+export const role = namedEnum(NodeRole, "Role");
 
 /** The API cannot express a pending membership, so a node that is updated through it is an accepted one. */
 export const nodeSpec = withAnnotations(
@@ -77,38 +71,15 @@ const description = objectCodec<NodeDescription>(() => NodeDescription.fromParti
   TLSInfo: ["tlsInfo", tlsInfo],
 });
 
-const invalidState = (word: string): string => `invalid state: "${word}"`;
-
 const status = objectCodec<NodeStatus>(() => NodeStatus.fromPartial({}), {
-  State: [
-    "state",
-    enumCodec<NodeState>(
-      {
-        [NodeState.UNKNOWN]: "unknown",
-        [NodeState.DOWN]: "down",
-        [NodeState.READY]: "ready",
-        [NodeState.DISCONNECTED]: "disconnected",
-      },
-      invalidState,
-    ),
-  ],
+  State: ["state", namedEnum(NodeState, "state")],
   Message: ["message", text],
   Addr: ["addr", text],
 });
 
 const managerStatus = objectCodec<ManagerStatus>(() => ManagerStatus.fromPartial({}), {
   Leader: ["leader", bool],
-  Reachability: [
-    "reachability",
-    enumCodec<Reachability>(
-      {
-        [Reachability.UNKNOWN]: "unknown",
-        [Reachability.UNREACHABLE]: "unreachable",
-        [Reachability.REACHABLE]: "reachable",
-      },
-      invalidState,
-    ),
-  ],
+  Reachability: ["reachability", namedEnum(Reachability, "state")],
   Addr: ["addr", text],
 });
 

@@ -9,7 +9,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { ApiError } from "../../route.js";
 import { always, asObject, type Codec, objectCodec, pathOf, valueAt } from "./codec.js";
-import { base64Bytes, bool, enumCodec, text } from "./values.js";
+import { base64Bytes, bool, namedEnum, text } from "./values.js";
 
 const SOURCES = { config: "Config", file: "File", registry: "Registry" } as const;
 
@@ -45,28 +45,12 @@ const seLinuxContext = objectCodec<SELinuxContext>(() => SELinuxContext.fromPart
 });
 
 const seccomp = objectCodec<SeccompOpts>(() => SeccompOpts.fromPartial({}), {
-  Mode: [
-    "mode",
-    enumCodec<SeccompMode>(
-      {
-        [SeccompMode.DEFAULT]: "default",
-        [SeccompMode.UNCONFINED]: "unconfined",
-        [SeccompMode.CUSTOM]: "custom",
-      },
-      (word) => `invalid SeccompMode: "${word}"`,
-    ),
-  ],
+  Mode: ["mode", namedEnum(SeccompMode, "SeccompMode")],
   Profile: ["profile", base64Bytes],
 });
 
 const appArmor = objectCodec<AppArmorOpts>(() => AppArmorOpts.fromPartial({}), {
-  Mode: [
-    "mode",
-    enumCodec<AppArmorMode>(
-      { [AppArmorMode.DEFAULT]: "default", [AppArmorMode.DISABLED]: "disabled" },
-      (word) => `invalid AppArmorMode: "${word}"`,
-    ),
-  ],
+  Mode: ["mode", namedEnum(AppArmorMode, "AppArmorMode")],
 });
 
 const fields = objectCodec<Privileges>(() => Privileges.fromPartial({}), {

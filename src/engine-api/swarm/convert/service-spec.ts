@@ -9,7 +9,7 @@ import { always, asObject, type Codec, listOf, objectCodec, pathOf, valueAt } fr
 import { endpointSpec } from "./endpoint.js";
 import { withAnnotations } from "./object-meta.js";
 import { networkAttachment, taskTemplate } from "./task-template.js";
-import { duration, enumCodec, ratio, uint64 } from "./values.js";
+import { duration, enumCodec, ratio, uint64, wordsOf } from "./values.js";
 import { withWideIntegers } from "./wide-integers.js";
 
 const updateConfig = objectCodec<UpdateConfig>(() => UpdateConfig.fromPartial({}), {
@@ -17,25 +17,11 @@ const updateConfig = objectCodec<UpdateConfig>(() => UpdateConfig.fromPartial({}
   Delay: ["delay", duration],
   FailureAction: [
     "failureAction",
-    enumCodec<FailureAction>(
-      {
-        [FailureAction.PAUSE]: "pause",
-        [FailureAction.CONTINUE]: "continue",
-        [FailureAction.ROLLBACK]: "rollback",
-      },
-      (word) => `unrecognized update failure action ${word}`,
-    ),
+    enumCodec(wordsOf(FailureAction), (word) => `unrecognized update failure action ${word}`),
   ],
   Monitor: ["monitor", duration, 25],
   MaxFailureRatio: ["maxFailureRatio", ratio, 25],
-  Order: [
-    "order",
-    enumCodec<UpdateOrder>(
-      { [UpdateOrder.STOP_FIRST]: "stop-first", [UpdateOrder.START_FIRST]: "start-first" },
-      (word) => `unrecognized update order ${word}`,
-    ),
-    29,
-  ],
+  Order: ["order", enumCodec(wordsOf(UpdateOrder), (word) => `unrecognized update order ${word}`), 29],
 });
 
 type Mode = NonNullable<ServiceSpec["mode"]>;

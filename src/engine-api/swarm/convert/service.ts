@@ -17,16 +17,6 @@ import { metaToJson } from "./object-meta.js";
 import { serviceSpec } from "./service-spec.js";
 import { timeText } from "./values.js";
 
-const UPDATE_STATES: Readonly<Record<UpdateState, string | undefined>> = {
-  [UpdateState.UNKNOWN]: undefined,
-  [UpdateState.UPDATING]: "updating",
-  [UpdateState.PAUSED]: "paused",
-  [UpdateState.COMPLETED]: "completed",
-  [UpdateState.ROLLBACK_STARTED]: "rollback_started",
-  [UpdateState.ROLLBACK_PAUSED]: "rollback_paused",
-  [UpdateState.ROLLBACK_COMPLETED]: "rollback_completed",
-};
-
 export function serviceToJson(service: Service, version: number): object {
   const { spec, previousSpec, endpoint, updateStatus, jobStatus } = service;
   return {
@@ -82,7 +72,7 @@ export function statusToJson({ runningTasks, desiredTasks, completedTasks }: Ser
 function updateToJson({ state, startedAt, completedAt, message }: UpdateStatus): object {
   const time = (given: Timestamp | undefined) => (given && given.seconds !== 0 ? timeText(given) : undefined);
   return {
-    State: UPDATE_STATES[state],
+    State: state === UpdateState.UNKNOWN ? undefined : UpdateState[state]?.toLowerCase(),
     StartedAt: time(startedAt),
     CompletedAt: time(completedAt),
     Message: message || undefined,

@@ -15,7 +15,7 @@ import { always, asObject, listOf, objectCodec, valueAt } from "./codec.js";
 import { issuerOf } from "./issuer.js";
 import { driver } from "./mount.js";
 import { metaToJson, withAnnotations } from "./object-meta.js";
-import { bool, counter, duration, enumCodec, int64, text, textBytes, textMap, uint32, uint64 } from "./values.js";
+import { bool, counter, duration, int64, namedEnum, text, textBytes, textMap, uint32, uint64 } from "./values.js";
 import { withWideIntegers } from "./wide-integers.js";
 
 /** The defaults of fields that a client omits. An update replaces the whole specification, so previous values are not kept. */
@@ -49,7 +49,7 @@ const dispatcher = objectCodec<DispatcherConfig>(() => DispatcherConfig.fromPart
 });
 
 const externalCa = objectCodec<ExternalCA>(() => ExternalCA.fromPartial({}), {
-  Protocol: ["protocol", enumCodec<Protocol>({ [Protocol.CFSSL]: "cfssl" }, (word) => `invalid protocol: "${word}"`)],
+  Protocol: ["protocol", namedEnum(Protocol, "protocol")],
   URL: ["url", always(text)],
   Options: ["options", textMap],
   CACert: ["caCert", always(textBytes)],

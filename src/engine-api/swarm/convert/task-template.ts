@@ -16,7 +16,7 @@ import { containerSpec } from "./container.js";
 import { driver } from "./mount.js";
 import { platform } from "./node.js";
 import { resources } from "./resources.js";
-import { counter, enumCodec, int64, optionalDuration, text, textMap, uint64 } from "./values.js";
+import { counter, int64, namedEnum, optionalDuration, text, textMap, uint64 } from "./values.js";
 
 export const networkAttachment = objectCodec<NetworkAttachmentConfig>(() => NetworkAttachmentConfig.fromPartial({}), {
   Target: ["target", text],
@@ -25,17 +25,7 @@ export const networkAttachment = objectCodec<NetworkAttachmentConfig>(() => Netw
 });
 
 const restartPolicy = objectCodec<RestartPolicy>(() => RestartPolicy.fromPartial({ condition: RestartCondition.ANY }), {
-  Condition: [
-    "condition",
-    enumCodec<RestartCondition>(
-      {
-        [RestartCondition.NONE]: "none",
-        [RestartCondition.ON_FAILURE]: "on-failure",
-        [RestartCondition.ANY]: "any",
-      },
-      (word) => `invalid RestartCondition: "${word}"`,
-    ),
-  ],
+  Condition: ["condition", namedEnum(RestartCondition, "RestartCondition")],
   Delay: ["delay", optionalDuration],
   MaxAttempts: ["maxAttempts", always(uint64)],
   Window: ["window", optionalDuration],

@@ -125,6 +125,18 @@ export function enumCodec<T extends number>(
   };
 }
 
+/** Returns the API's word for each value of a generated enum: "on-failure" for `ON_FAILURE`. */
+export function wordsOf<T extends number>(values: Readonly<Record<string, T | string>>): Readonly<Record<T, string>> {
+  const members = Object.entries(values).filter(([, value]) => typeof value === "number");
+  const words = members.map(([name, value]) => [value, name.toLowerCase().replaceAll("_", "-")]);
+  return Object.fromEntries(words);
+}
+
+/** Returns the codec of a generated enum. @param noun what Docker calls it when it refuses a word */
+export function namedEnum<T extends number>(values: Readonly<Record<string, T | string>>, noun: string): Codec<T> {
+  return enumCodec(wordsOf(values), (word) => `invalid ${noun}: "${word}"`);
+}
+
 /** An unset time, as Go writes it. */
 const NO_TIME = "0001-01-01T00:00:00Z";
 
