@@ -5,6 +5,7 @@ import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { moveToMountNamespace } from "../../native-bindings/thread-namespace.js";
 import { mountState } from "../../netns/mount-point.js";
 import { NAMESPACE_FOLDER } from "../../netns/namespace.js";
+import { SETUP_PATH } from "./shell.js";
 
 /** This folder exists only when systemd is process 1, see sd_booted(3). */
 const SYSTEMD_FOLDER = "/run/systemd/system";
@@ -22,7 +23,6 @@ export function isUnitProcess(
   return environment.SYSTEMD_EXEC_PID === String(pid) && exists(SYSTEMD_FOLDER);
 }
 
-const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 /** The lifetime of the helper process if the daemon dies before stopping it. It exceeds the command timeout, so that the helper outlives a slow systemctl. */
 const LIFETIME_SECONDS = 60;
 /** The timeout of systemd-run and systemctl. It is generous, because systemd may be busy during boot and a failure keeps the data plane from starting. */

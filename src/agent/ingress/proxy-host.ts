@@ -4,6 +4,7 @@ import { readFileSync, realpathSync, statSync } from "node:fs";
 import { promisify } from "node:util";
 import { readIfExists } from "../../host/missing-file.js";
 import { findAccount } from "../runtime/process/accounts.js";
+import { DEFAULT_PATH } from "../runtime/process/environment.js";
 import { findProgram } from "../runtime/process/host-check.js";
 import { haproxyVersion } from "./haproxy/command-line.js";
 import type { ProxyLaunch } from "./proxy-folder.js";
@@ -14,11 +15,10 @@ const SPARE_IDS = [65_529, 65_528, 65_527, 65_526, 65_525, 65_524, 65_523, 65_52
 /** Two for each connection. HAProxy sizes its tables by this number, so it is not the agent's million. */
 const MAX_DESCRIPTORS = 200_000;
 const VERSION_TIMEOUT_MS = 10_000;
-const SYSTEM_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** Returns the folders in which HAProxy is looked for. */
 export function haproxyPath(): string {
-  return [...(process.env.PATH ?? "").split(":").filter((folder) => folder.startsWith("/")), SYSTEM_PATH].join(":");
+  return [...(process.env.PATH ?? "").split(":").filter((folder) => folder.startsWith("/")), DEFAULT_PATH].join(":");
 }
 
 /** @returns the program, without symbolic links @throws Error that says what to install */

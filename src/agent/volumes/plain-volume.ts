@@ -3,6 +3,7 @@ import { lstatSync, readFileSync, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { LOCAL_DRIVER, type Volume, type VolumeReference } from "./contract.js";
@@ -35,7 +36,6 @@ export function notPlainReason({ driver, options, mountpoint }: Volume): string 
 
 /** The kernel writes blanks and backslashes in octal; see proc_pid_mountinfo(5). */
 function mountPoints(): readonly string[] {
-  const decode = (_text: string, octal: string) => String.fromCharCode(Number.parseInt(octal, 8));
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
-  return lines.map((line) => (line.split(" ")[4] ?? "").replace(/\\([0-7]{3})/g, decode));
+  return lines.map((line) => unescapeMountPath(line.split(" ")[4] ?? ""));
 }

@@ -3,7 +3,13 @@ import { isIPv4 } from "node:net";
 import { scopeOf } from "../../model/address.js";
 import { withoutAbsent } from "../options.js";
 import type { NodeSettings } from "../state/membership.js";
-import { type AddressInterfaces, formatHostPort, parseHostPort, type RequestedAddresses } from "./choose.js";
+import {
+  type AddressInterfaces,
+  formatHostPort,
+  type NodeAddresses,
+  parseHostPort,
+  type RequestedAddresses,
+} from "./choose.js";
 import type { HostInterface } from "./interfaces.js";
 
 export type AddressSettings = Pick<
@@ -46,4 +52,14 @@ function followed(
   const [fresh] = link.addresses.filter((one) => isIPv4(one) === isIPv4(known.host) && scopeOf(one) === "global");
   if (fresh === undefined) return address;
   return known.port === undefined ? fresh : formatHostPort(fresh, known.port);
+}
+
+/** Returns chosen addresses as they are stored. */
+export function addressSettings({ listen, advertise, dataPath, interfaces }: NodeAddresses): AddressSettings {
+  return withoutAbsent<AddressSettings>({
+    listenAddress: listen,
+    advertiseAddress: advertise,
+    dataPathAddress: dataPath,
+    interfaces,
+  });
 }

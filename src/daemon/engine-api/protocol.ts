@@ -1,14 +1,11 @@
 /** The messages and socket descriptors that the daemon's main thread exchanges with the thread of the Engine API. */
 import type { ServerKey } from "../../engine-api/server/client-authenticator.js";
+import type { EngineApiOptions } from "../../engine-api/server/engine-api.js";
 
 /** How many connections may wait to be accepted: a thousand clients may come at once, and Node's default is 511. */
 export const BACKLOG = 2048;
 
-export interface ApiThreadData {
-  readonly controlSocket: string;
-  readonly nodeSocket: string;
-  /** The socket of the Docker Engine; undefined when the node runs no containers. */
-  readonly engineSocket: string | undefined;
+export interface ApiThreadData extends Omit<EngineApiOptions, "log"> {
   /** The user of the manager's process, which must not get at the engine; undefined when the manager runs as the daemon's own user. */
   readonly managerUid: number | undefined;
   /** The listening sockets, whose descriptors the thread owns from now on. */

@@ -13,10 +13,9 @@ import {
   type SetNetworksRequest,
 } from "../../api/generated/tswarm/v1/attachment.js";
 import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
-import type { LocalService } from "./local-server.js";
+import { type LocalService, localService } from "./local-server.js";
 
 /**
  * Returns the gRPC service that lists standalone containers and sets their networks.
@@ -42,7 +41,7 @@ export function localContainersService(attachments: () => ContainerAttachments |
     ),
     list: unary(async () => ({ containers: (attachments()?.list() ?? []).map(toMessage) }), log),
   };
-  return { definition: LocalContainersService, implementation: partialService(LocalContainersService, handlers, log) };
+  return localService(LocalContainersService, handlers, log);
 }
 
 function toMessage({ container, attachments }: ListedContainer): AttachedContainer {

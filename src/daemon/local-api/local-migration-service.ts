@@ -7,7 +7,6 @@ import {
   type WorkerIdentity,
 } from "../../api/generated/tswarm/v1/migration.js";
 import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
@@ -19,6 +18,7 @@ import { NOT_MEMBER } from "../node/leave-refusal.js";
 import type { ClusterNode } from "../node/node.js";
 import type { Membership } from "../state/membership.js";
 import { withStatusErrors } from "./local-node-service.js";
+import { localService } from "./local-server.js";
 
 export interface MigratingHost {
   /** The node; undefined while it is in no cluster. */
@@ -34,16 +34,12 @@ const START_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 
 export function localMigrationService(host: MigratingHost, log: Log) {
-  const implementation = partialService(
-    LocalMigrationService,
-    {
-      takeOver: unary((request: TakeOverRequest) => withStatusErrors(takeOver(host, request)), log),
-      readIdentity: unary(() => identityOf(host), log),
-      import: unary((request: ImportRequest) => withStatusErrors(importState(host, request)), log),
-    },
-    log,
-  );
-  return { definition: LocalMigrationService, implementation };
+  const handlers = {
+    takeOver: unary((request: TakeOverRequest) => withStatusErrors(takeOver(host, request)), log),
+    readIdentity: unary(() => identityOf(host), log),
+    import: unary((request: ImportRequest) => withStatusErrors(importState(host, request)), log),
+  };
+  return localService(LocalMigrationService, handlers, log);
 }
 
 async function takeOver(host: MigratingHost, { identity, managers, dataPathPort }: TakeOverRequest): Promise<object> {

@@ -16,7 +16,6 @@ import {
 } from "../../api/generated/tswarm/v1/node.js";
 import { bundlePath } from "../../host/installation.js";
 import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError, unavailable } from "../../rpc/status-error.js";
 import { JoinTokenError } from "../../security/pki/join-token.js";
@@ -24,6 +23,7 @@ import { AddressError } from "../addresses/choose.js";
 import { HostFactsError } from "../addresses/host-addresses.js";
 import { ForeignClusterError } from "../identity/fetch-root.js";
 import { StartRefusedError } from "../node/start-plan.js";
+import { localService } from "./local-server.js";
 
 /** The node behind the service. It handles requests that change it one after the other. */
 export interface LocalNodeHost {
@@ -37,32 +37,27 @@ export interface LocalNodeHost {
 }
 
 export function localNodeService(host: LocalNodeHost, log: Log) {
-  const implementation = partialService(
-    LocalNodeService,
-    {
-      info: unary(() => host.info(), log),
-      probeHost: unary(async () => ({ checks: await probeHost() }), log),
-      init: unary((request: InitClusterRequest) => withStatusErrors(host.init(request)), log),
-      join: unary((request: JoinRequest) => withStatusErrors(host.join(request)), log),
-      leave: unary(async ({ force }: LeaveClusterRequest) => {
-        await withStatusErrors(host.leave(force));
-        return {};
-      }, log),
-      stopTask: unary(async ({ taskId, kill }: StopTaskRequest) => {
-        if (!host.tasks) throw notFound(`task ${taskId} is not on this node`);
-        await withStatusErrors(host.tasks.stop(taskId, kill));
-        return {};
-      }, log),
-    },
-    log,
-  );
-  return { definition: LocalNodeService, implementation };
+  const handlers = {
+    info: unary(() => host.info(), log),
+    probeHost: unary(async () => ({ checks: await probeHost() }), log),
+    init: unary((request: InitClusterRequest) => withStatusErrors(host.init(request)), log),
+    join: unary((request: JoinRequest) => withStatusErrors(host.join(request)), log),
+    leave: unary(async ({ force }: LeaveClusterRequest) => {
+      await withStatusErrors(host.leave(force));
+      return {};
+    }, log),
+    stopTask: unary(async ({ taskId, kill }: StopTaskRequest) => {
+      if (!host.tasks) throw notFound(`task ${taskId} is not on this node`);
+      await withStatusErrors(host.tasks.stop(taskId, kill));
+      return {};
+    }, log),
+  };
+  return localService(LocalNodeService, handlers, log);
 }
 
 /** The part of the service for callers that may read the node's state but not change it. */
 export function localInfoService(host: Pick<LocalNodeHost, "info">, log: Log) {
-  const implementation = partialService(LocalNodeService, { info: unary(() => host.info(), log) }, log);
-  return { definition: LocalNodeService, implementation };
+  return localService(LocalNodeService, { info: unary(() => host.info(), log) }, log);
 }
 
 /** Converts any error to a gRPC status that keeps its message. */

@@ -6,6 +6,7 @@ import { dirname } from "node:path";
 import { Server, type ServiceDefinition, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { Log } from "../../log/log.js";
 import { localAdmission } from "../../rpc/admission.js";
+import { partialService } from "../../rpc/partial-service.js";
 import { SERVER_OPTIONS } from "../../rpc/transport-options.js";
 import { selfSignedCertificate } from "../../security/pki/self-signed.js";
 import { serverCredentials } from "../../security/transport.js";
@@ -30,6 +31,11 @@ export interface LocalServer {
 export interface LocalService {
   readonly definition: ServiceDefinition;
   readonly implementation: UntypedServiceImplementation;
+}
+
+/** Returns a service whose methods without a handler answer UNIMPLEMENTED. */
+export function localService(...[definition, handlers, log]: Parameters<typeof partialService>): LocalService {
+  return { definition, implementation: partialService(definition, handlers, log) };
 }
 
 /**

@@ -12,10 +12,9 @@ import {
 import { type MembersRequest, NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { LOG_SERVICES } from "../../api/log-codec.js";
 import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { type ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
-import type { LocalService } from "./local-server.js";
+import { type LocalService, localService } from "./local-server.js";
 
 type Tasks = () => LocalTasks | undefined;
 
@@ -51,10 +50,10 @@ export function localTasksServices(tasks: Tasks, log: Log): readonly LocalServic
     return membersResponse(peers, request);
   }, log);
   return [
-    { definition: NodeMembersService, implementation: partialService(NodeMembersService, { view }, log) },
-    { definition: LocalNetworksService, implementation: partialService(LocalNetworksService, networks, log) },
-    { definition: ControlService, implementation: partialService(ControlService, control, log) },
-    { definition: LOG_SERVICES.reader, implementation: partialService(LOG_SERVICES.reader, { subscribeLogs }, log) },
+    localService(NodeMembersService, { view }, log),
+    localService(LocalNetworksService, networks, log),
+    localService(ControlService, control, log),
+    localService(LOG_SERVICES.reader, { subscribeLogs }, log),
   ];
 }
 

@@ -4,10 +4,9 @@ import { LocalNodeState } from "../../api/generated/tswarm/v1/node.js";
 import { LocalVolumeNeedsService, VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import type { Log } from "../../log/log.js";
 import { callUnary, type UnaryMethod } from "../../rpc/client-call.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { StatusError, unavailable } from "../../rpc/status-error.js";
-import type { LocalService } from "./local-server.js";
+import { type LocalService, localService } from "./local-server.js";
 
 /** The time limit of a call. It covers an election, because a manager waits for a leader before it answers. */
 const TIMEOUT_MS = 15_000;
@@ -42,8 +41,5 @@ export function localVolumeNeedsService(node: AskingNode, log: Log): LocalServic
     listNeeded: relay(VolumeNeedsService.listNeeded, { reasons: {} }),
     forgetCopies: relay(VolumeNeedsService.forgetCopies, {}),
   };
-  return {
-    definition: LocalVolumeNeedsService,
-    implementation: partialService(LocalVolumeNeedsService, handlers, log),
-  };
+  return localService(LocalVolumeNeedsService, handlers, log);
 }

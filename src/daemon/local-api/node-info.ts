@@ -58,7 +58,7 @@ export async function nodeInfo(
     hostname: node.hostname,
     dataPathPort: node.dataPathPort,
     networkProblems: [...node.networkProblems],
-    knowsPeers: node.knowsPeers,
+    knowsPeers: node.agent?.knowsPeers ?? false,
     proxy: node.agent?.proxy.state,
     encryptions: [...node.encryptions],
     engine: node.engineLabels[ENGINE_LABEL] ?? "",

@@ -9,10 +9,10 @@ import {
   ManagerSupportService,
 } from "../../api/generated/tswarm/v1/node.js";
 import type { Log } from "../../log/log.js";
-import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { CsrError, readCsr } from "../../security/pki/csr.js";
+import { localService } from "../local-api/local-server.js";
 
 /**
  * Returns the gRPC service through which the local manager obtains its certificate.
@@ -23,10 +23,7 @@ export function managerSupportService(issue: (csr: Buffer) => Promise<IssueManag
     checkCsr(csr);
     return issue(csr);
   }, log);
-  return {
-    definition: ManagerSupportService,
-    implementation: partialService(ManagerSupportService, { issueManagerCertificate }, log),
-  };
+  return localService(ManagerSupportService, { issueManagerCertificate }, log);
 }
 
 function checkCsr(csr: Buffer): void {

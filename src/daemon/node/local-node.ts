@@ -19,14 +19,15 @@ import { within } from "../../async/timeout.js";
 import { DEFAULT_ADDRESS_POOL } from "../../model/address.js";
 import { failedPrecondition, invalidArgument, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
-import { addressesToInit, addressesToJoin, type NodeAddresses, type RequestedAddresses } from "../addresses/choose.js";
-import { interfacesAfter } from "../addresses/follow.js";
+import { addressesToInit, addressesToJoin, type RequestedAddresses } from "../addresses/choose.js";
+import { addressSettings, interfacesAfter } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { checkAddressPools, checkDataPathPort, freePool } from "../addresses/pools.js";
 import { managerAddress } from "../flag-values.js";
 import { joinCluster } from "../identity/join-cluster.js";
 import type { MigratingHost } from "../local-api/local-migration-service.js";
 import type { LocalNodeHost } from "../local-api/local-node-service.js";
+import type { AskingNode } from "../local-api/local-volume-needs-service.js";
 import { nodeInfo } from "../local-api/node-info.js";
 import { isSwarmdSocket, waitForSwarmctl } from "../local-api/swarmctl-wait.js";
 import type { NodeContext } from "../manager/node-manager.js";
@@ -94,8 +95,8 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     return this.#node?.attachments;
   }
 
-  connectManager(): ReturnType<ClusterNode["connectManager"]> {
-    return this.#node?.connectManager();
+  connectManager(): ReturnType<AskingNode["connectManager"]> {
+    return this.#node?.agent?.connectManager();
   }
 
   get tasks(): LocalTasks | undefined {
@@ -417,15 +418,6 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
 
 function newMembership(nodeId: string, role: Membership["role"], settings: NodeSettings): Membership {
   return { nodeId, role, isExpelled: false, joinAddresses: [], managers: [], settings };
-}
-
-function addressSettings({ listen, advertise, dataPath, interfaces }: NodeAddresses): NodeSettings {
-  return withoutAbsent<NodeSettings>({
-    listenAddress: listen,
-    advertiseAddress: advertise,
-    dataPathAddress: dataPath,
-    interfaces,
-  });
 }
 
 /** Reads the join token from a file. @throws Error whose message quotes nothing from the file */

@@ -258,18 +258,9 @@ export class ClusterNode {
     return this.#agent?.attachments;
   }
 
-  /** Connects to the manager of the agent's session; undefined until the agent has started. @throws Error before the first session */
-  connectManager(): ReturnType<Agent["connectManager"]> | undefined {
-    return this.#agent?.connectManager();
-  }
-
   /** The labels with which the node describes its Docker Engine; empty until the agent has started. */
   get engineLabels(): Readonly<Record<string, string>> {
     return this.#agent?.engineLabels ?? {};
-  }
-
-  get knowsPeers(): boolean {
-    return this.#agent?.knowsPeers ?? false;
   }
 
   /** What this node's networks are encrypted with. */

@@ -7,6 +7,7 @@ import { type Finding, isRefusal } from "../../migrate/check/findings.js";
 import { objectFindings } from "../../migrate/check/objects.js";
 import type { Takeover } from "../../migrate/docker-state/takeover.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { counted } from "../../model/text/format.js";
 import type { ImportedAddresses } from "./import-addresses.js";
 
 export interface Imported extends Takeover {
@@ -23,24 +24,14 @@ export function describeImport(imported: Imported): string {
   const changedMs = Object.values(objects)
     .flat()
     .reduce((latest, { meta }) => Math.max(latest, timestampMs(meta?.updatedAt)), 0);
-  const {
-    node: nodes,
-    service: services,
-    network: networks,
-    secret: secrets,
-    config: configs,
-    volume: volumes,
-  } = objects;
-  const findings = objectFindings({ cluster, nodes, services, networks, secrets, configs, volumes });
+  const { node: nodes, service: services, network: networks, secret: secrets, config: configs } = objects;
+  const findings = objectFindings({ cluster, nodes, services, networks, secrets, configs, volumes: objects.volume });
   const contents = [
-    counted(nodes, "node"),
-    counted(services, "service"),
-    counted(
-      networks.filter((network) => !predefinedNetwork(network)),
-      "network",
-    ),
-    counted(secrets, "secret"),
-    counted(configs, "config"),
+    counted(nodes.length, "node"),
+    counted(services.length, "service"),
+    counted(networks.filter((network) => !predefinedNetwork(network)).length, "network"),
+    counted(secrets.length, "secret"),
+    counted(configs.length, "config"),
   ];
   return paragraphs([
     `Imported swarm ${cluster.id} as of its last change at ${utcText(changedMs)}: ${contents.join(", ")}. Node ${nameOf(node)} (${node.id}) is its only manager, at ${addresses.advertise}.`,
@@ -91,10 +82,6 @@ function listed(heading: string, findings: readonly Finding[]): readonly string[
 
 function nameOf({ id, description }: Node): string {
   return description?.hostname || id;
-}
-
-function counted({ length }: readonly unknown[], noun: string): string {
-  return `${length} ${noun}${length === 1 ? "" : "s"}`;
 }
 
 function paragraphs(texts: readonly string[]): string {

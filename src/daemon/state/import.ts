@@ -7,11 +7,11 @@ import { checkDockerState } from "../../migrate/docker-state/takeover.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
+import { addressSettings } from "../addresses/follow.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
-import { withoutAbsent } from "../options.js";
 import { importedAddresses } from "./import-addresses.js";
 import { describeImport, type Imported } from "./import-report.js";
-import { isMarkedJoining, type NodeSettings, writeMembership } from "./membership.js";
+import { isMarkedJoining, writeMembership } from "./membership.js";
 import { checkUnused, stageNode } from "./staging.js";
 import { CERTIFICATES_FOLDER, MANAGER_FOLDER } from "./state-directory.js";
 
@@ -63,13 +63,7 @@ export async function writeImport(stateDir: string, imported: Imported): Promise
     writeMembership(folder, {
       ...{ nodeId: store.nodeId, role: "manager", isExpelled: false, joinAddresses: [] },
       managers: [{ nodeId: store.nodeId, address: addresses.advertise }],
-      settings: withoutAbsent<NodeSettings>({
-        listenAddress: addresses.listen,
-        advertiseAddress: addresses.advertise,
-        dataPathAddress: addresses.dataPath,
-        interfaces: addresses.interfaces,
-        dataPathPort: cluster.VXLANUDPPort || DEFAULT_DATA_PATH_PORT,
-      }),
+      settings: { ...addressSettings(addresses), dataPathPort: cluster.VXLANUDPPort || DEFAULT_DATA_PATH_PORT },
     });
   });
 }

@@ -59,7 +59,7 @@ export function detailsOf(task: Task) {
   const { settings } = readWorkload(task.spec);
   const state = stateOf(task);
   const since = timeOf(task.status?.timestamp);
-  const container = task.status?.runtimeStatus?.$case === "container" ? task.status.runtimeStatus.value : undefined;
+  const container = task.status?.runtimeStatus?.value;
   return {
     Id: task.id,
     Created: timeOf(task.meta?.createdAt),
@@ -109,7 +109,7 @@ function statusOf(task: Task, state: ReturnType<typeof stateOf>): string {
   const span = humanDuration(Math.max(0, Date.now() - timestampMs(task.status?.timestamp)));
   if (state === "created") return "Created";
   if (state === "running") return `Up ${span}`;
-  const container = task.status?.runtimeStatus?.$case === "container" ? task.status.runtimeStatus.value : undefined;
+  const container = task.status?.runtimeStatus?.value;
   return `Exited (${container?.exitCode ?? 0}) ${span} ago`;
 }
 

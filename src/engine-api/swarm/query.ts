@@ -22,18 +22,10 @@ export function booleanOf(call: ApiCall, name: string): boolean {
 /** Reads the version that a change is based on. @param kind the word for the object in the message @throws ApiError */
 export function versionOf(call: ApiCall, kind: string): { readonly index: number } {
   const given = call.query.get("version") ?? "";
-  if (!/^\d+$/.test(given)) {
-    throw new ApiError(
-      400,
-      `invalid ${kind} version '${given}': strconv.ParseUint: parsing "${given}": invalid syntax`,
-    );
-  }
-  if (BigInt(given) >= 2n ** 64n) {
-    throw new ApiError(
-      400,
-      `invalid ${kind} version '${given}': strconv.ParseUint: parsing "${given}": value out of range`,
-    );
-  }
+  const refuse = (reason: string) =>
+    new ApiError(400, `invalid ${kind} version '${given}': strconv.ParseUint: parsing "${given}": ${reason}`);
+  if (!/^\d+$/.test(given)) throw refuse("invalid syntax");
+  if (BigInt(given) >= 2n ** 64n) throw refuse("value out of range");
   // No object reaches such a version, so the nearest that a message holds is just as wrong.
   return { index: Math.min(Number(given), Number.MAX_SAFE_INTEGER) };
 }

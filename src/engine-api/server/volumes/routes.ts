@@ -52,10 +52,7 @@ class GuardedVolumes {
     if (others.length > 0 || !/^(?:true|1|false|0)$/.test(dangling ?? "")) return TO_ENGINE;
     const given = Object.fromEntries(LIST_FILTERS.slice(1).map((key) => [key, filters.get(key)]));
     const unused = await this.#list(call, { ...given, dangling: ["true"] });
-    const needed = await this.#needed(
-      unused.volumes.map(({ Name }) => Name),
-      "dangling volumes cannot be listed",
-    );
+    const needed = await this.#needed(unused.volumes, "dangling volumes cannot be listed");
     const free = unused.volumes.filter(({ Name }) => !needed.has(Name));
     if (dangling === "true" || dangling === "1") return { status: 200, body: { ...unused.body, Volumes: free } };
     const names = new Set(free.map(({ Name }) => Name));
@@ -68,7 +65,7 @@ class GuardedVolumes {
     if (!isOn(call, "force")) {
       // A volume that does not exist is reported as that, whoever names it.
       bodyOf(await this.engine.request({ method: "GET", url: this.#urlOf(call, name), signal: call.signal }));
-      const reason = (await this.#needed([name], `remove ${name}: not removed without --force`)).get(name);
+      const reason = (await this.#needed([{ Name: name }], `remove ${name}: not removed without --force`)).get(name);
       if (reason !== undefined) {
         throw new ApiError(409, `remove ${name}: volume is in use - ${reason}; --force removes it with its data`);
       }
@@ -81,10 +78,7 @@ class GuardedVolumes {
   /** Prunes volumes. Those in use count as needed too, because their tasks may end before the engine gets to them. */
   async prune(call: ServerCall): Promise<ApiReply> {
     const { volumes, version } = await this.#list(call, {});
-    const needed = await this.#needed(
-      volumes.map(({ Name }) => Name),
-      "no volume was pruned",
-    );
+    const needed = await this.#needed(volumes, "no volume was pruned");
     const report =
       needed.size === 0
         ? bodyOf<PruneReport>(
@@ -106,10 +100,7 @@ class GuardedVolumes {
     const doomed = volumes.filter((volume) => names.has(volume.Name) && isPruned(volume));
     const sizes = doomed.length === 0 ? undefined : await this.#sizes(call);
     // Measuring takes long, and a service may have come to name a volume meanwhile.
-    const needed = await this.#needed(
-      doomed.map(({ Name }) => Name),
-      "no volume was pruned",
-    );
+    const needed = await this.#needed(doomed, "no volume was pruned");
     const deleted: string[] = [];
     for (const { Name: name } of doomed) {
       if (needed.has(name) || call.signal.aborted) continue;
@@ -143,7 +134,8 @@ class GuardedVolumes {
    * @param refusal begins the error message
    * @throws ApiError when the cluster does not answer: any of the volumes may be needed then
    */
-  async #needed(names: readonly string[], refusal: string): Promise<ReadonlyMap<string, string>> {
+  async #needed(volumes: readonly { readonly Name: string }[], refusal: string): Promise<ReadonlyMap<string, string>> {
+    const names = volumes.map(({ Name }) => Name);
     if (names.length === 0) return new Map();
     try {
       return new Map(Object.entries((await this.node().call(LocalVolumeNeedsService.listNeeded, { names })).reasons));
