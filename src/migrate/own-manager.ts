@@ -4,7 +4,7 @@ import { type Connection, openConnection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { readDockerIdentity } from "./docker-state/identity.js";
 import { ManagerPool, tlsOf } from "./manager-pool.js";
-import { isManager, knownManagers, swarmFolderOf, type ThisHost } from "./this-host.js";
+import { askEngine, isManager, knownManagers, swarmFolderOf, type ThisHost } from "./this-host.js";
 
 const CALL_TIMEOUT_MS = 30_000;
 
@@ -41,10 +41,5 @@ export function checkUnlocked({ engineInfo, daemon }: ThisHost): void {
 
 /** Asks Docker's manager on this host for the unlock key. @returns undefined without autolock */
 export async function dockerUnlockKey({ engine }: ThisHost): Promise<string | undefined> {
-  const answer = await engine
-    .json<{ readonly UnlockKey: string }>({ path: "/swarm/unlockkey" })
-    .catch((error: Error) => {
-      throw new ClientError(error.message);
-    });
-  return answer.UnlockKey || undefined;
+  return (await askEngine<{ readonly UnlockKey: string }>(engine, "/swarm/unlockkey")).UnlockKey || undefined;
 }

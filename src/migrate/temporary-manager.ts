@@ -7,6 +7,7 @@ import { ControlService } from "../api/generated/docker/swarmkit/v1/control.js";
 import type { Node } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../async/attempt.js";
 import type { Connection } from "../client/connection.js";
 import { ClientError } from "../client/failure.js";
 import { listNodes } from "../client/objects.js";
@@ -23,13 +24,8 @@ const ISSUE_TIMEOUT_MS = 30_000;
 /** @returns the id of the node whose move this node serves; undefined for an ordinary node */
 export function movedBy({ description, certificate }: Node): string | undefined {
   if (description?.engine || !certificate?.csr.length) return undefined;
-  try {
-    const { commonName = "" } = readCsr(certificate.csr).subject;
-    return commonName.startsWith(NAME_PREFIX) ? commonName.slice(NAME_PREFIX.length) : undefined;
-  } catch (error) {
-    if (error instanceof CsrError) return undefined;
-    throw error;
-  }
+  const { commonName = "" } = attempt(() => readCsr(certificate.csr).subject, CsrError) ?? {};
+  return commonName.startsWith(NAME_PREFIX) ? commonName.slice(NAME_PREFIX.length) : undefined;
 }
 
 export function isManagerCertificate(pem: string): boolean {

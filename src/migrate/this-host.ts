@@ -56,9 +56,7 @@ export function openHost(engineSocket: string, daemon: NodeInfoResponse | undefi
 
 /** @throws ClientError when the engine does not answer */
 export async function observeHost(engine: EngineClient, daemon: NodeInfoResponse | undefined): Promise<ThisHost> {
-  const engineInfo = await engine.json<EngineInfo>({ path: "/info" }).catch((error: Error) => {
-    throw new ClientError(error.message);
-  });
+  const engineInfo = await askEngine<EngineInfo>(engine, "/info");
   const record = daemon && new MoveFolder(daemon.stateDir).record();
   const facts = { engine, engineInfo, daemon, record };
   const { LocalNodeState: state, NodeID: nodeId } = engineInfo.Swarm;
@@ -88,4 +86,11 @@ export function isManager({ side, engineInfo, daemon }: ThisHost): boolean {
 export function knownManagers({ side, engineInfo, daemon }: ThisHost): readonly string[] {
   if (side === "docker") return (engineInfo.Swarm.RemoteManagers ?? []).map(({ Addr }) => Addr);
   return daemon?.managers.map(({ addr }) => addr) ?? [];
+}
+
+/** Reads a path of the engine's API. @throws ClientError */
+export function askEngine<Answer>(engine: EngineClient, path: string): Promise<Answer> {
+  return engine.json<Answer>({ path }).catch((error: Error) => {
+    throw new ClientError(error.message);
+  });
 }

@@ -3,6 +3,7 @@
 import { isIP } from "node:net";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
+import { attempt } from "../async/attempt.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { labelFaults, labelsAt, quoted } from "./labels/label-faults.js";
 import { isJob } from "./service-spec.js";
@@ -87,7 +88,10 @@ const ROUTINGS = new WeakMap<Labels, HttpRouting | undefined>();
 /** Returns the routing that a service's labels ask for. Labels that cannot be read, which an earlier release may have stored, route nothing. */
 export function httpRoutingOf(labels: Labels | undefined): HttpRouting | undefined {
   if (labels?.[HTTP_HOST_LABEL] === undefined) return undefined;
-  if (!ROUTINGS.has(labels)) ROUTINGS.set(labels, parseOrIgnore(labels));
+  if (!ROUTINGS.has(labels)) {
+    const routing = attempt(() => parseHttpRouting(labels), HttpLabelError);
+    ROUTINGS.set(labels, routing);
+  }
   return ROUTINGS.get(labels);
 }
 
@@ -108,15 +112,6 @@ export function isWildcard(host: string): boolean {
 /** Returns the source as the label writes it. */
 export function formatCertificateSource(source: CertificateSource): string {
   return source.kind === "secret" ? `secret:${source.name}` : source.kind;
-}
-
-function parseOrIgnore(labels: Labels): HttpRouting | undefined {
-  try {
-    return parseHttpRouting(labels);
-  } catch (error) {
-    if (error instanceof HttpLabelError) return undefined;
-    throw error;
-  }
 }
 
 function required(labels: Labels, label: string, example: string): string {

@@ -3,6 +3,7 @@
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { UpdateStatus_UpdateState as UpdateState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../async/attempt.js";
 import { imageProblem, parseImage } from "./image-reference.js";
 import { internalLabel, type Label, serviceLabel } from "./labels/label.js";
 import { isJob } from "./service-spec.js";
@@ -45,12 +46,7 @@ export function preStartLabel(spec: ServiceSpec | undefined): string | undefined
 export function stepsOf(spec: ServiceSpec | undefined): readonly PreStartStep[] {
   const text = preStartLabel(spec);
   if (text === undefined || isJob(spec)) return [];
-  try {
-    return readPreStart(text);
-  } catch (error) {
-    if (error instanceof PreStartError) return [];
-    throw error;
-  }
+  return attempt(() => readPreStart(text), PreStartError) ?? [];
 }
 
 /** Returns why {@link stepsOf} skips what a service's label says; undefined when it does not. */

@@ -5,6 +5,7 @@
  */
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../async/attempt.js";
 import { withoutSocketMark } from "./docker-socket.js";
 import { containerLabel, internalLabel, type Label } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER, PULL_LABEL } from "./labels/spec-labels.js";
@@ -136,12 +137,8 @@ function withMap(labels: Labels, label: string, entries: Entries): Labels {
 /** Reads a JSON object of strings. Anything else has no entries. */
 function readMap(text: string | undefined): ReadonlyMap<string, string> {
   if (text === undefined) return new Map();
-  try {
-    const entries = Object.entries(JSON.parse(text) as object);
-    return new Map(entries.filter((entry): entry is [string, string] => typeof entry[1] === "string"));
-  } catch {
-    return new Map();
-  }
+  const entries = attempt(() => Object.entries(JSON.parse(text) as object)) ?? [];
+  return new Map(entries.filter((entry): entry is [string, string] => typeof entry[1] === "string"));
 }
 
 export function isImageMount({ volumeOptions }: Mount): boolean {

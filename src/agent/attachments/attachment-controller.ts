@@ -8,7 +8,7 @@ import type { Clock } from "../clock.js";
 import { SingleFlight } from "../concurrency.js";
 import type { ContainerFiles } from "../engine/container-files.js";
 import type { EngineContainers } from "../engine/engine-containers.js";
-import { isStatus } from "../engine/engine-error.js";
+import { ignoreGone, isStatus } from "../engine/engine-error.js";
 import type { ContainerDetails } from "../engine/engine-types.js";
 import {
   type StartedTask,
@@ -83,12 +83,7 @@ export class AttachmentController implements TaskController {
   }
 
   async isRunning(): Promise<boolean> {
-    try {
-      return isUp(await this.#deps.containers.inspect(this.containerId));
-    } catch (error) {
-      if (isStatus(error, 404)) return false;
-      throw error;
-    }
+    return (await this.#deps.containers.inspect(this.containerId).then(isUp, ignoreGone)) ?? false;
   }
 
   wait(): Promise<TaskExit> {

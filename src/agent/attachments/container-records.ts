@@ -7,6 +7,7 @@
  */
 import { existsSync, type FSWatcher, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, watch } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
 import type { AttachedContainer } from "./attached-container.js";
 
@@ -80,12 +81,8 @@ export class ContainerRecords {
 
   /** Whether the OCI runtime still waits for this container's network. */
   isAwaited(id: string): boolean {
-    try {
-      const pid = Number.parseInt(readFileSync(this.#path(id, WANTED), "utf8"), 10);
-      return pid > 0 && existsSync(`/proc/${pid}`);
-    } catch {
-      return false;
-    }
+    const pid = Number.parseInt(attempt(() => readFileSync(this.#path(id, WANTED), "utf8")) ?? "", 10);
+    return pid > 0 && existsSync(`/proc/${pid}`);
   }
 
   /** Reads what the OCI runtime asks for. @throws Error when it has given up */

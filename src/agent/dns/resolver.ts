@@ -1,4 +1,6 @@
 /** Takes one query from its bytes to a decision: answer it, forward it, or ignore it. Pure but for the injected randomness. */
+
+import { attempt } from "../../async/attempt.js";
 import { MAX_MESSAGE_BYTES, RCODE } from "./constants.js";
 import { DnsFormatError } from "./format-error.js";
 import { isBadQuery, type Query, readQuery } from "./query.js";
@@ -46,10 +48,5 @@ export function decide(
 
 /** Answers a reverse lookup. A task's name may be too long for the DNS; its address then has no name. */
 function pointerOrNothing(query: Query, name: string, ttlSeconds: number): Buffer {
-  try {
-    return pointerResponse(query, name, ttlSeconds);
-  } catch (error) {
-    if (!(error instanceof DnsFormatError)) throw error;
-    return emptyResponse(query, RCODE.NOERROR);
-  }
+  return attempt(() => pointerResponse(query, name, ttlSeconds), DnsFormatError) ?? emptyResponse(query, RCODE.NOERROR);
 }

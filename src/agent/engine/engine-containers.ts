@@ -2,7 +2,7 @@
 import { NODE_LABEL, TASK_LABEL } from "../../model/labels/spec-labels.js";
 import type { Clock } from "../clock.js";
 import type { EngineClient } from "./engine-client.js";
-import { EngineError, isStatus, NO_ANSWER } from "./engine-error.js";
+import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "./engine-error.js";
 import type { ContainerDetails, ContainerSummary } from "./engine-types.js";
 import type { EngineWatch } from "./engine-watch.js";
 import { findTerminationCause, type TerminationCause } from "./termination-cause.js";
@@ -164,13 +164,9 @@ export class EngineContainers {
    * @throws a temporary EngineError when the name is taken but the container does not exist yet, as while it is being created
    */
   async #owner(name: string): Promise<{ readonly id: string; readonly taskId: string | undefined }> {
-    try {
-      const { Id: id, Config: config } = await this.inspect(name);
-      return { id, taskId: config.Labels?.[TASK_LABEL] };
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-      throw new EngineError(`a container named ${name} is already being created`, NO_ANSWER);
-    }
+    const found = await this.inspect(name).catch(ignoreGone);
+    if (!found) throw new EngineError(`a container named ${name} is already being created`, NO_ANSWER);
+    return { id: found.Id, taskId: found.Config.Labels?.[TASK_LABEL] };
   }
 
   /**

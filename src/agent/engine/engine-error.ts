@@ -25,6 +25,11 @@ export function isStatus(error: unknown, ...statuses: readonly number[]): boolea
   return error instanceof EngineError && statuses.includes(error.status);
 }
 
+/** Handles the failure of a request. @returns undefined if the engine does not have the object @throws any other error */
+export function ignoreGone(error: unknown): undefined {
+  if (!isStatus(error, 404)) throw error;
+}
+
 /** No engine has ever answered at the socket. This need not be a fault: a node that runs only processes needs no engine. */
 export class EngineAbsentError extends EngineError {
   constructor(socketPath: string) {

@@ -4,6 +4,7 @@
  */
 import { sandboxNamespace } from "../../../overlay/names.js";
 import { GossipMessage } from "../../api/generated/tswarm/v1/gossip.js";
+import { attempt } from "../../async/attempt.js";
 import type { Log } from "../../log/log.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
@@ -104,7 +105,8 @@ export class Peers {
   }
 
   #received(payload: Uint8Array, from: string): void {
-    const message = decode(payload);
+    // A message may be malformed, or not tswarm's.
+    const message = attempt(() => GossipMessage.decode(payload).message);
     if (message?.$case === "suspectNodeId") this.#prober.monitor.rumour(message.value);
     else if (message?.$case === "receipt") this.#sender.confirmed(message.value, from);
     else if (message?.$case === "states") {
@@ -116,13 +118,4 @@ export class Peers {
 
 function encode(message: GossipMessage["message"]): Uint8Array {
   return GossipMessage.encode({ message }).finish();
-}
-
-/** Returns undefined for a message that is malformed, or not tswarm's. */
-function decode(payload: Uint8Array): GossipMessage["message"] {
-  try {
-    return GossipMessage.decode(payload).message;
-  } catch {
-    return undefined;
-  }
 }

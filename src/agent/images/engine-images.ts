@@ -1,7 +1,7 @@
 /** Reads and removes the images of a Docker Engine, with either of its image stores. */
 import { familiarText, parseImage } from "../../model/image-reference.js";
 import type { EngineClient } from "../engine/engine-client.js";
-import { isStatus } from "../engine/engine-error.js";
+import { ignoreGone } from "../engine/engine-error.js";
 
 export interface EngineImage {
   readonly id: string;
@@ -51,12 +51,7 @@ export class EngineImages {
 
   /** Finds an image by its id or a reference. */
   async find(image: string): Promise<EngineImage | undefined> {
-    try {
-      return read(await this.#client.image<ImageAnswer>(image));
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-      return undefined;
-    }
+    return this.#client.image<ImageAnswer>(image).then(read, ignoreGone);
   }
 
   /** Lists the images of all containers, also of those that belong to no task. */
@@ -87,11 +82,8 @@ export class EngineImages {
 
   async #delete(image: string): Promise<void> {
     const path = `/images/${encodeURI(image)}`;
-    try {
-      await this.#client.json({ method: "DELETE", path, query: { noprune: "1" }, timeoutMs: REMOVAL_TIMEOUT_MS });
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-    }
+    const request = { method: "DELETE", path, query: { noprune: "1" }, timeoutMs: REMOVAL_TIMEOUT_MS } as const;
+    await this.#client.json(request).catch(ignoreGone);
   }
 }
 

@@ -9,7 +9,7 @@ import { familiarText, parseImage, withDigest } from "../../model/image-referenc
 import { formatBytes } from "../../model/text/format.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../engine/engine-client.js";
-import { EngineError, isStatus, NO_ANSWER } from "../engine/engine-error.js";
+import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../engine/engine-error.js";
 import { PINNED_IMAGES, PinnedImages } from "./pinned-images.js";
 import { pullFailure } from "./pull-failure.js";
 import { PullProgress } from "./pull-progress.js";
@@ -125,13 +125,7 @@ export class ImageStore {
   }
 
   async #isPresent(image: string): Promise<boolean> {
-    try {
-      await this.#client.image(image);
-      return true;
-    } catch (error) {
-      if (isStatus(error, 404)) return false;
-      throw error;
-    }
+    return (await this.#client.image(image).then(() => true, ignoreGone)) ?? false;
   }
 
   async #joinPull(request: PullRequest, signal: AbortSignal, progress: (text: string) => void): Promise<void> {

@@ -6,7 +6,7 @@ import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../engine/engine-client.js";
-import { EngineError, isStatus } from "../engine/engine-error.js";
+import { EngineError, ignoreGone, isStatus } from "../engine/engine-error.js";
 import {
   type MoveFolder,
   noSuchVolume,
@@ -166,12 +166,9 @@ export class EngineVolumes implements VolumeStore {
   }
 
   async #one(name: string): Promise<readonly EngineVolume[]> {
-    try {
-      return [await this.#client.json<EngineVolume>({ path: `/volumes/${encodeURIComponent(name)}` })];
-    } catch (error) {
-      if (isStatus(error, 404)) return [];
-      throw error;
-    }
+    const request = { path: `/volumes/${encodeURIComponent(name)}` };
+    const volume = await this.#client.json<EngineVolume>(request).catch(ignoreGone);
+    return volume ? [volume] : [];
   }
 
   /** Returns the users of each volume. Containers that have ended use their volumes too. */

@@ -6,10 +6,11 @@
  * follows from it.
  */
 import { randomBytes } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { unlessMissing } from "../../host/missing-file.js";
+import { readIfExists, unlessMissing } from "../../host/missing-file.js";
+import { jsonOf } from "../../model/text/decode.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
@@ -172,10 +173,5 @@ function namesIn(folder: string): readonly string[] {
  * @returns undefined when the file is missing, or damaged by a crash or a person: only the volume's data matters
  */
 function readJson<Value>(path: string): Value | undefined {
-  try {
-    return JSON.parse(readFileSync(path, "utf8")) as Value;
-  } catch (error) {
-    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return jsonOf(readIfExists(path) ?? "") as Value | undefined;
 }

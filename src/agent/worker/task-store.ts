@@ -10,6 +10,7 @@
 import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { attempt } from "../../async/attempt.js";
 import type { Log } from "../../log/log.js";
 import { replaceStateFile } from "../state-file.js";
 
@@ -111,10 +112,6 @@ export class TaskStore implements TaskRecords {
 }
 
 function decode(bytes: Uint8Array): Task | undefined {
-  try {
-    return Task.decode(bytes);
-  } catch {
-    // The caller reports the failure, with the file's path.
-    return undefined;
-  }
+  // The caller reports the failure, with the file's path.
+  return attempt(() => Task.decode(bytes));
 }

@@ -3,6 +3,7 @@ import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
 import { NetlinkError, RouteSocket } from "../../../native-bindings/index.js";
 import { underlayPath } from "../../../overlay/underlay.js";
+import { attempt } from "../../async/attempt.js";
 import { scopeOf } from "../../model/address.js";
 import { hostPathMtu } from "../../model/network-mtu.js";
 import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort, systemAddress } from "./choose.js";
@@ -112,25 +113,16 @@ function sample(peers: Iterable<string> = []): readonly string[] {
 }
 
 function pathMtu(peer: string): number | undefined {
-  return ifReachable(() => underlayPath(peer).mtu);
+  // The kernel refuses the look-up when no route leads to the address at present.
+  return attempt(() => underlayPath(peer).mtu, NetlinkError);
 }
 
 /** Returns the source address that this host would use towards another address. */
 function outwardAddress(peer: string): string | undefined {
-  return ifReachable(() => {
+  return attempt(() => {
     using socket = RouteSocket.open();
     return socket.routeTo({ destination: peer }).preferredSource;
-  });
-}
-
-/** Returns undefined when no route leads to the address at present. */
-function ifReachable<T>(lookup: () => T): T | undefined {
-  try {
-    return lookup();
-  } catch (error) {
-    if (error instanceof NetlinkError) return undefined;
-    throw error;
-  }
+  }, NetlinkError);
 }
 
 function underlayAt(interfaces: readonly HostInterface[], address: string, others: readonly string[]): Underlay {

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hostListeningPorts } from "../../agent/network/kernel/listening-ports.js";
+import { attempt } from "../../async/attempt.js";
 
 const FOLDER = "/etc/ssh";
 const DEFAULT_PORT = 22;
@@ -22,19 +23,10 @@ export function configuredPorts(text: string): readonly number[] {
 
 function snippets(): readonly string[] {
   const folder = join(FOLDER, "sshd_config.d");
-  try {
-    return readdirSync(folder)
-      .filter((name) => name.endsWith(".conf"))
-      .map((name) => read(join(folder, name)));
-  } catch {
-    return [];
-  }
+  const names = attempt(() => readdirSync(folder)) ?? [];
+  return names.filter((name) => name.endsWith(".conf")).map((name) => read(join(folder, name)));
 }
 
 function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return "";
-  }
+  return attempt(() => readFileSync(path, "utf8")) ?? "";
 }

@@ -1,6 +1,7 @@
 /** Finds out whether this host's Docker Engine is in a swarm of its own. It reads the engine's files, because at a boot the engine may start later. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 
 const CONFIG = "/etc/docker/daemon.json";
 const DEFAULT_DATA_ROOT = "/var/lib/docker";
@@ -12,12 +13,7 @@ export function isInDockerSwarm(config = CONFIG): boolean {
 }
 
 function dataRootOf(config: string): string {
-  try {
-    // The engine accepts a byte order mark, which `trim` removes.
-    const root: unknown = JSON.parse(readFileSync(config, "utf8").trim())["data-root"];
-    return typeof root === "string" && root !== "" ? root : DEFAULT_DATA_ROOT;
-  } catch {
-    // Most hosts have no such file, and no engine starts with a malformed one.
-    return DEFAULT_DATA_ROOT;
-  }
+  // Most hosts have no such file, and no engine starts with a malformed one. The engine accepts a byte order mark, which `trim` removes.
+  const root: unknown = attempt(() => JSON.parse(readFileSync(config, "utf8").trim())["data-root"]);
+  return typeof root === "string" && root !== "" ? root : DEFAULT_DATA_ROOT;
 }

@@ -2,6 +2,7 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeTLSInfo } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../async/attempt.js";
 import { CERTIFICATE_FILE, ROOT_FILE } from "../../security/node-certificate/certificate-store.js";
 import { tlsInfoOf } from "../../security/node-certificate/node-certificate.js";
 import { checkChain, hasSigned } from "../../security/pki/chain.js";
@@ -71,21 +72,12 @@ function isBehind(one: PublicCertificate, other: PublicCertificate): boolean {
 
 /** Returns when the certificate expires, in milliseconds since 1970; undefined when it is not a valid certificate. */
 export function expiryOf(certificate: PublicCertificate | undefined): number | undefined {
-  if (!certificate) return undefined;
-  try {
-    return parseCertificatePem(certificate.certificatePem).notAfterMs;
-  } catch {
-    return undefined;
-  }
+  return certificate && attempt(() => parseCertificatePem(certificate.certificatePem).notAfterMs);
 }
 
 function readSmall(path: string): string | undefined {
-  let file: number;
-  try {
-    file = openSync(path, FLAGS);
-  } catch {
-    return undefined;
-  }
+  const file = attempt(() => openSync(path, FLAGS));
+  if (file === undefined) return undefined;
   try {
     const { size } = fstatSync(file);
     if (!fstatSync(file).isFile() || size > MAX_BYTES) return undefined;

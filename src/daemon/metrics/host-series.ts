@@ -1,5 +1,6 @@
 /** The series of the node's host: certificates, disks and tracked connections. */
 import type { StatsFs } from "node:fs";
+import { attempt } from "../../async/attempt.js";
 import { trackedConnections } from "../../host/tracked-connections.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
 import { CertificateError } from "../../security/pki/certificate-error.js";
@@ -19,12 +20,7 @@ export function addCertificates(page: Exposition, certificates: Certificates): v
 
 /** The manager writes its own certificate, so that file may hold anything. */
 function readIfValid(pem: string | undefined): ParsedCertificate[] {
-  try {
-    return pem === undefined ? [] : readCertificates(pem);
-  } catch (error) {
-    if (error instanceof CertificateError) return [];
-    throw error;
-  }
+  return pem === undefined ? [] : (attempt(() => readCertificates(pem), CertificateError) ?? []);
 }
 
 export function addDisk(page: Exposition, directory: string, { bsize, blocks, bavail, files, ffree }: StatsFs): void {

@@ -1,5 +1,5 @@
 /** `tswarmd import`: gets the unlock key, makes sure that dockerd is no longer the node, and imports. */
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { EngineClient } from "../../agent/engine/engine-client.js";
@@ -10,7 +10,7 @@ import { isInDockerSwarm } from "../agent/docker-swarm.js";
 import type { ImportFlags } from "../options.js";
 import { prepareImport, writeImport } from "./import.js";
 import { describeImport, describeNextSteps } from "./import-report.js";
-import { checkUnused, openStopped, STAGING_FOLDER } from "./staging.js";
+import { checkUnused, openStopped, readFlagFile, STAGING_FOLDER } from "./staging.js";
 import { CERTIFICATES_FOLDER, MANAGER_FOLDER } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
@@ -58,12 +58,7 @@ function realPathOf(path: string): string {
 
 async function unlockKeyOf({ dockerState, unlockKeyFile }: ImportFlags): Promise<string | undefined> {
   if (unlockKeyFile !== undefined) {
-    try {
-      return readFileSync(unlockKeyFile === "-" ? STANDARD_INPUT : unlockKeyFile, "utf8");
-    } catch (error) {
-      // The name is left out, since it may be the key itself.
-      throw new Error(`--unlock-key-file: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
-    }
+    return readFlagFile("--unlock-key-file", unlockKeyFile === "-" ? STANDARD_INPUT : unlockKeyFile).toString();
   }
   if (!readDockerKeyFile(dockerState).isLocked) return undefined;
   if (!process.stdin.isTTY) throw new Error(`${dockerState} is locked: give the unlock key with --unlock-key-file`);

@@ -1,7 +1,7 @@
 /** `tswarmd restore FILE` restores a manager's folder from a backup, into a state folder that holds no node. */
-import { readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { wrapText } from "../../host/wrapping-command.js";
 import { isLogLocked } from "../../manager/member/log-keys.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
@@ -10,7 +10,7 @@ import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
 import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
 import { type Membership, readMembership } from "./membership.js";
 import type { RestoreFlags } from "./restore-options.js";
-import { checkUnused, stageNode } from "./staging.js";
+import { checkUnused, readFlagFile, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
 const STANDARD_INPUT = 0;
@@ -57,13 +57,8 @@ export async function startCommands(stateDir: string): Promise<readonly string[]
 /** Reads the key of a backup from a file or from standard input. @throws Error whose message quotes nothing of what was read */
 function readKey(path: string): Buffer {
   if (path === "-" && process.stdin.isTTY) process.stderr.write("Enter the backup key, then press Ctrl-D:\n");
-  try {
-    const key = parseUnlockKey(readFileSync(path === "-" ? STANDARD_INPUT : path, "utf8").trim());
-    if (key.length === KEK_BYTES) return key;
-  } catch (error) {
-    // The name is left out, since it may be the key itself.
-    if (!(error instanceof UnlockKeyError))
-      throw new Error(`--key-file: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
-  }
+  const text = readFlagFile("--key-file", path === "-" ? STANDARD_INPUT : path).toString();
+  const key = attempt(() => parseUnlockKey(text.trim()), UnlockKeyError);
+  if (key?.length === KEK_BYTES) return key;
   throw new Error("--key-file: not a valid backup key, which is SWMKEY-1- followed by 43 characters");
 }

@@ -14,6 +14,7 @@ import {
   UMOUNT_NOFOLLOW,
   umount2,
 } from "../../../native-bindings/libc.js";
+import { attempt } from "../../async/attempt.js";
 import { isInMemory } from "../../host/in-memory.js";
 import type { Log } from "../../log/log.js";
 import { RUNTIME_FOLDER } from "../../model/local-sockets.js";
@@ -52,13 +53,9 @@ export function removeRunFolder(nodeId: string): void {
 
 /** Whether the mount exists in the host's mount namespace. Tasks outlive the daemon, but a mount that only the daemon sees does not. */
 function isSeenByHost(folder: string): boolean {
-  try {
-    const mounts = readFileSync("/proc/1/mountinfo", "utf8").split("\n");
-    return mounts.some((line) => line.split(" ")[4] === folder);
-  } catch {
-    // Under systemd the daemon may not read this file, but there /run is in memory.
-    return true;
-  }
+  const mounts = attempt(() => readFileSync("/proc/1/mountinfo", "utf8"))?.split("\n");
+  // Under systemd the daemon may not read this file, but there /run is in memory.
+  return mounts?.some((line) => line.split(" ")[4] === folder) ?? true;
 }
 
 function isMount(folder: string): boolean {

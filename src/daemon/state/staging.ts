@@ -1,5 +1,5 @@
 /** Fills a state folder that holds no node with the files of one, so that it gets all of them or none. */
-import { readdirSync, renameSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { markJoining, readMembership, unmarkJoining } from "./membership.js";
@@ -52,5 +52,15 @@ export async function stageNode<T>(stateDir: string, write: (folder: string) => 
     return result;
   } finally {
     rmSync(staging, { recursive: true, force: true });
+  }
+}
+
+/** Reads the file that a flag names. @param path 0 for standard input */
+export function readFlagFile(flag: string, path: string | number): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    // The name is left out, since it may be the key itself.
+    throw new Error(`${flag}: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
   }
 }

@@ -1,5 +1,5 @@
 /** `tswarmd restore --repository` makes this host the only manager of the cluster whose state is on a backup target. */
-import { createWriteStream, readFileSync } from "node:fs";
+import { createWriteStream } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { writeMembership } from "./membership.js";
 import { startCommands, unpackState } from "./restore.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
-import { checkUnused, openStopped, stageNode } from "./staging.js";
+import { checkUnused, openStopped, readFlagFile, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 import { TARGET_ARCHIVE_KEY } from "./target-backup.js";
 
@@ -78,15 +78,6 @@ function readRepository({ repository: location, keyFile, envFile, files, options
     },
     "",
   );
-}
-
-function readFlagFile(flag: string, path: string | number): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    // The name is left out, since it may be the key itself.
-    throw new Error(`${flag}: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
-  }
 }
 
 /** Rewords the errors whose usual remedy is a command of the cluster that is lost. */

@@ -3,6 +3,7 @@
 import { runInNewContext } from "node:vm";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { durationMs, timestampMs } from "../../api/time.js";
+import { attempt } from "../../async/attempt.js";
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { networkName } from "../../client/objects.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
@@ -81,11 +82,7 @@ function matching(
 
 function compile(pattern: string): readonly RegExp[] {
   const source = pattern.replace(/^\(\?i\)/, "");
-  try {
-    return [new RegExp(source, source === pattern ? "" : "i")];
-  } catch {
-    return [];
-  }
+  return attempt(() => [new RegExp(source, source === pattern ? "" : "i")]) ?? [];
 }
 
 /** Reads an age (`24h`), seconds since 1970, or a date with as much of RFC 3339 as is given; without a zone it is local time. */

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { LocalNodeService, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
+import { attempt } from "../../async/attempt.js";
 import { openConnection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { nodeName } from "../../client/objects.js";
@@ -14,7 +15,7 @@ import { readWorkload } from "../../model/workload.js";
 import { hostOrder, hostsOf } from "../order.js";
 import { dockerUnlockKey } from "../own-manager.js";
 import { type Side, type Survey, sideOf } from "../survey.js";
-import { swarmFolderOf, type ThisHost } from "../this-host.js";
+import { askEngine, swarmFolderOf, type ThisHost } from "../this-host.js";
 import { returnFindings } from "./back.js";
 import { type Finding, refusal, warning } from "./findings.js";
 import { hostFindings, type Surroundings } from "./host.js";
@@ -120,11 +121,7 @@ async function probe({ controlSocket }: NodeInfoResponse): Promise<readonly Chec
 
 /** The engine does not report its features. A configuration that cannot be read has none that are known. */
 function hasSwarmNftables(): boolean {
-  try {
-    return JSON.parse(readFileSync(ENGINE_CONFIG, "utf8")).features?.["swarm-nftables"] === true;
-  } catch {
-    return false;
-  }
+  return attempt(() => JSON.parse(readFileSync(ENGINE_CONFIG, "utf8")).features?.["swarm-nftables"]) === true;
 }
 
 interface ListedContainer {
@@ -139,9 +136,7 @@ const ANONYMOUS = /^[0-9a-f]{64}$/;
 const ENGINE_SOCKET = /^(?:\/var)?\/run\/docker\.sock$/;
 
 async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<HostContainers> {
-  const listed = await engine.json<readonly ListedContainer[]>({ path: "/containers/json" }).catch((error: Error) => {
-    throw new ClientError(error.message);
-  });
+  const listed = await askEngine<readonly ListedContainer[]>(engine, "/containers/json");
   const specs = new Map(tasks.map(({ id, spec }) => [id, spec]));
   const withImageVolumes = listed.flatMap(({ Labels, Mounts }) => {
     const taskId = Labels?.[TASK_LABEL] ?? "";

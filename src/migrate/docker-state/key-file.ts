@@ -4,6 +4,7 @@
  */
 import { createPrivateKey } from "node:crypto";
 import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { ClientError } from "../../client/failure.js";
 import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import { KEY_FILE } from "../../security/node-certificate/certificate-store.js";
@@ -62,12 +63,8 @@ export function readDockerKeyFile(swarmFolder: string): DockerKeyFile {
 export function kekFor(file: DockerKeyFile, unlockKey: string | undefined): Buffer | undefined {
   if (!file.isLocked) return undefined;
   if (unlockKey === undefined) throw new DockerLockedError(`${file.path} is locked: the swarm's unlock key is needed`);
-  try {
-    const kek = parseUnlockKey(unlockKey.trim());
-    if (kek.length === KEK_BYTES) return kek;
-  } catch (error) {
-    if (!(error instanceof UnlockKeyError)) throw error;
-  }
+  const kek = attempt(() => parseUnlockKey(unlockKey.trim()), UnlockKeyError);
+  if (kek?.length === KEK_BYTES) return kek;
   throw new DockerLockedError("invalid unlock key: an unlock key is SWMKEY-1- followed by 43 characters");
 }
 

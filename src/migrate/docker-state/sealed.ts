@@ -3,6 +3,7 @@ import {
   MaybeEncryptedRecord_Algorithm as Algorithm,
   MaybeEncryptedRecord,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../async/attempt.js";
 import { ClientError } from "../../client/failure.js";
 import { damaged } from "./files.js";
 import { type DockerKeyFile, kekFor, openPrivateKey, readDockerKeyFile } from "./key-file.js";
@@ -60,12 +61,4 @@ export async function unlockedKeyFile(swarmFolder: string, unlockKey: string | u
   });
   // dockerd takes the cluster's unlock key only if that has a higher version than the file.
   return [begin, "kek-version: 0", ...headers, "", ...rest].join("\n");
-}
-
-function attempt<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch {
-    return undefined;
-  }
 }

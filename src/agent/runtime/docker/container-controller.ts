@@ -9,7 +9,7 @@ import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
-import { EngineError, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
+import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { ContainerDetails, EngineInfo } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import type { ImageStore } from "../../images/image-store.js";
@@ -146,9 +146,7 @@ export class ContainerController implements TaskController {
   }
 
   async isRunning(): Promise<boolean> {
-    const id = await this.#find();
-    const found = id === undefined ? undefined : await this.#deps.containers.inspect(id).catch(ignoreGone);
-    return found?.State.Running ?? false;
+    return (await this.#details())?.State.Running ?? false;
   }
 
   wait(): Promise<TaskExit> {
@@ -157,8 +155,7 @@ export class ContainerController implements TaskController {
 
   async shutdown(): Promise<void> {
     const { containers, clock } = this.#deps;
-    const id = await this.#find();
-    const found = id === undefined ? undefined : await containers.inspect(id).catch(ignoreGone);
+    const found = await this.#details();
     if (!found) return;
     // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
     if (found.State.Status === "created") return containers.remove(found.Id);
@@ -293,9 +290,12 @@ export class ContainerController implements TaskController {
 
   /** Reads the container's state. @throws TaskError when there is no container */
   async #inspect(): Promise<ContainerDetails> {
+    return (await this.#details()) ?? this.#gone();
+  }
+
+  async #details(): Promise<ContainerDetails | undefined> {
     const id = await this.#find();
-    const found = id === undefined ? undefined : await this.#deps.containers.inspect(id).catch(ignoreGone);
-    return found ?? this.#gone();
+    return id === undefined ? undefined : this.#deps.containers.inspect(id).catch(ignoreGone);
   }
 
   async #awaitEnd(): Promise<TaskExit> {
@@ -347,8 +347,4 @@ export class ContainerController implements TaskController {
   #fail(reason: string): never {
     throw new TaskError(`${this.#task.label}: ${reason}`, true);
   }
-}
-
-function ignoreGone(error: unknown): undefined {
-  if (!isStatus(error, 404)) throw error;
 }

@@ -2,7 +2,7 @@
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import type { EngineClient } from "../../engine/engine-client.js";
-import { isStatus } from "../../engine/engine-error.js";
+import { ignoreGone } from "../../engine/engine-error.js";
 import type { ExecSession, ExecSpec, TerminalSize } from "../contract.js";
 import { OutputSplitter } from "./output-splitter.js";
 
@@ -105,14 +105,10 @@ function inputOf(connection: Duplex): Writable {
 
 async function exitCode(details: () => Promise<ExecDetails>, isClosed: () => boolean): Promise<number> {
   for (let pauseMs = INITIAL_POLL_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_POLL_MS)) {
-    try {
-      const { Running: isRunning, ExitCode: code } = await details();
-      if (!isRunning && code !== null) return code;
-    } catch (error) {
-      // The engine forgets the commands of a container that has ended.
-      if (isStatus(error, 404)) return KILLED;
-      throw error;
-    }
+    const found = await details().catch(ignoreGone);
+    // The engine forgets the commands of a container that has ended.
+    if (!found) return KILLED;
+    if (!found.Running && found.ExitCode !== null) return found.ExitCode;
     if (isClosed()) return KILLED;
     await pause(pauseMs);
   }

@@ -5,7 +5,7 @@ import type { MergeLane } from "../../../model/logs/ordered-merge.js";
 import { ResumePoint } from "../../../model/logs/resume-point.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { EngineContainers } from "../../engine/engine-containers.js";
-import { isStatus, NO_ANSWER } from "../../engine/engine-error.js";
+import { ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
 import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../task-logs.js";
 import { EngineLog } from "./engine-log.js";
@@ -158,10 +158,7 @@ class ContainerLogSource implements LogSource {
   async #container(): Promise<ContainerDetails | undefined> {
     const [id] = await this.#containers.of(this.taskId);
     if (id === undefined) return undefined;
-    return this.#containers.inspect(id).catch((error: unknown) => {
-      if (!isStatus(error, 404)) throw error;
-      return undefined;
-    });
+    return this.#containers.inspect(id).catch(ignoreGone);
   }
 
   async #open(): Promise<EngineLog | undefined> {

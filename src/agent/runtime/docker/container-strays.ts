@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
+import { unlessMissing } from "../../../host/missing-file.js";
 import { TaskError } from "../contract.js";
 import { readStat, signalProcess } from "../process/process-identity.js";
 
@@ -37,10 +38,5 @@ async function killMembers(containerId: string): Promise<readonly number[]> {
 }
 
 function cgroupsOf(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cgroup`, "latin1");
-  } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return "";
-    throw error;
-  }
+  return unlessMissing(() => readFileSync(`/proc/${pid}/cgroup`, "latin1"), "ESRCH") ?? "";
 }

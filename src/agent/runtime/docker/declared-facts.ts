@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { GenericResource } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../../async/attempt.js";
 import type { Log } from "../../../log/log.js";
 import type { EngineInfo } from "../../engine/engine-types.js";
 import { engineLabels } from "./engine-facts.js";
@@ -47,11 +48,7 @@ export class DeclaredFacts {
   }
 
   #read(): Facts {
-    try {
-      return { ...NONE, ...(JSON.parse(readFileSync(this.#file, "utf8")) as Facts) };
-    } catch {
-      // Most engines declare nothing, and have no file.
-      return NONE;
-    }
+    // Most engines declare nothing, and have no file.
+    return { ...NONE, ...attempt(() => JSON.parse(readFileSync(this.#file, "utf8")) as Facts) };
   }
 }

@@ -2,7 +2,7 @@
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { namedImages, recordedIds } from "../../../model/service-images.js";
 import type { EngineClient } from "../../engine/engine-client.js";
-import { isStatus } from "../../engine/engine-error.js";
+import { ignoreGone } from "../../engine/engine-error.js";
 
 export interface InspectedImage {
   readonly Id: string;
@@ -12,12 +12,7 @@ export interface InspectedImage {
 
 /** @returns undefined when the engine has no image of this name or id @throws EngineError */
 export async function inspectImage(client: EngineClient, name: string): Promise<InspectedImage | undefined> {
-  try {
-    return await client.image<InspectedImage>(name);
-  } catch (error) {
-    if (isStatus(error, 404)) return undefined;
-    throw error;
-  }
+  return client.image<InspectedImage>(name).catch(ignoreGone);
 }
 
 /**

@@ -25,7 +25,7 @@ export function mountTarget(path: string): string {
   if (real !== undefined) return real;
   let target = path;
   for (let count = 0; count < MAX_LINKS; count++) {
-    const next = linkTarget(target);
+    const next = unlessMissing(() => readlinkSync(target), "EINVAL");
     if (next === undefined) break;
     target = resolve(dirname(target), next);
   }
@@ -36,14 +36,4 @@ export function mountTarget(path: string): string {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   }
   return realpathSync.native(path);
-}
-
-function linkTarget(path: string): string | undefined {
-  try {
-    return readlinkSync(path);
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code === "ENOENT" || code === "EINVAL") return undefined;
-    throw error;
-  }
 }

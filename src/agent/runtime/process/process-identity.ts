@@ -1,5 +1,6 @@
 /** Identifies a process by its id and start time. The id alone may belong to another process by now, but both together cannot. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
+import { readIfExists } from "../../../host/missing-file.js";
 
 export interface ProcessIdentity {
   readonly pid: number;
@@ -29,12 +30,7 @@ export function parseStat(text: string): ProcessStat | undefined {
 }
 
 export function readStat(pid: number): ProcessStat | undefined {
-  try {
-    return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
-  } catch (error) {
-    if (isGone(error)) return undefined;
-    throw error;
-  }
+  return parseStat(readIfExists(`/proc/${pid}/stat`, "ESRCH") ?? "");
 }
 
 /** Whether exactly this process still exists and is not a zombie. */
@@ -68,12 +64,8 @@ export function findChild(parentPid: number, namespacePid: number): ProcessIdent
 
 /** Lists the children of a process. Kernels without CONFIG_PROC_CHILDREN have no such list, so the parent of every process is read there. */
 function childrenOf(parentPid: number): readonly number[] {
-  try {
-    const list = readFileSync(`/proc/${parentPid}/task/${parentPid}/children`, "utf8");
-    return list.split(" ").filter(Boolean).map(Number);
-  } catch (error) {
-    if (!isGone(error)) throw error;
-  }
+  const list = readIfExists(`/proc/${parentPid}/task/${parentPid}/children`, "ESRCH");
+  if (list !== undefined) return list.split(" ").filter(Boolean).map(Number);
   if (readStat(parentPid) === undefined) return [];
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
@@ -82,16 +74,6 @@ function childrenOf(parentPid: number): readonly number[] {
 }
 
 function innermostPid(pid: number): number | undefined {
-  try {
-    const line = /^NSpid:\s*(.*)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
-    return line === undefined ? undefined : Number(line.split(/\s+/).at(-1));
-  } catch (error) {
-    if (isGone(error)) return undefined;
-    throw error;
-  }
-}
-
-function isGone(error: unknown): boolean {
-  const code = (error as NodeJS.ErrnoException).code;
-  return code === "ENOENT" || code === "ESRCH";
+  const line = /^NSpid:\s*(.*)$/m.exec(readIfExists(`/proc/${pid}/status`, "ESRCH") ?? "")?.[1];
+  return line === undefined ? undefined : Number(line.split(/\s+/).at(-1));
 }

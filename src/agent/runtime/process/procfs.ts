@@ -1,5 +1,6 @@
 /** Reads what /proc says about one process, see proc(5). */
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
+import { readIfExists } from "../../../host/missing-file.js";
 import { type ProcessStat, parseStat } from "./process-identity.js";
 
 /** USER_HZ from the kernel's headers, which is the same on x86 and ARM. */
@@ -47,11 +48,5 @@ export function parseProcess(text: string, uid: number): ProcessFacts | undefine
  * @returns undefined when the process has ended, or when this agent may not read the file
  */
 export function readProcessFile(pid: number, name: string): string | undefined {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, "utf8");
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ESRCH" || code === "EACCES" || code === "EPERM") return undefined;
-    throw error;
-  }
+  return readIfExists(`/proc/${pid}/${name}`, "ESRCH", "EACCES", "EPERM");
 }

@@ -4,6 +4,7 @@ import { mkdir, readFile, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { type CgroupHierarchy, findHierarchies } from "../../../host/cgroup-hierarchies.js";
+import { readIfExists, unlessMissing } from "../../../host/missing-file.js";
 import { TaskError } from "../contract.js";
 import type { CgroupPlacement } from "./cgroup-placement.js";
 import { type CgroupPlan, outOfMemoryKills } from "./cgroup-plan.js";
@@ -133,13 +134,8 @@ export async function emptyCgroups(folders: readonly string[], label: string): P
 export function innerCgroups(folder: string): readonly string[] {
   // A folder has two links of its own and one for each subfolder. Most tasks' cgroups have no subfolder, and a long list of files.
   if ((statSync(folder, { throwIfNoEntry: false })?.nlink ?? 0) <= 2) return [];
-  try {
-    const entries = readdirSync(folder, { withFileTypes: true });
-    return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name));
-  } catch (error) {
-    if (isGone(error)) return [];
-    throw error;
-  }
+  const entries = unlessMissing(() => readdirSync(folder, { withFileTypes: true }), "ENODEV") ?? [];
+  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => join(folder, name));
 }
 
 /** Returns the ids of the task's processes in the agent's own PID namespace, including the supervisor's. */
@@ -222,12 +218,7 @@ function processesIn(folders: readonly string[]): ReadonlySet<number> {
  * going through another thread costs many times as much.
  */
 function readUnlessGone(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    if (isGone(error)) return undefined;
-    throw error;
-  }
+  return readIfExists(file, "ENODEV");
 }
 
 async function writeIfThere(file: string, value: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Reads the resources that a task uses from its cgroups. What those do not count is added up over the task's processes. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { readIfExists } from "../../../host/missing-file.js";
 import type { TaskUsage } from "../contract.js";
 import type { CgroupPlan } from "./cgroup-plan.js";
 import { readProcess, readProcessFile, TICKS_PER_SECOND } from "./procfs.js";
@@ -10,7 +10,7 @@ export function readUsage(plan: CgroupPlan, memoryLimitBytes: number): TaskUsage
   const folders = plan.folders.map(({ path }) => path);
   const find = <T>(name: string, parse: (text: string) => T | undefined): T | undefined => {
     for (const folder of folders) {
-      const text = readIfThere(join(folder, name));
+      const text = readIfExists(join(folder, name), "ENODEV", "EOPNOTSUPP");
       const value = text === undefined ? undefined : parse(text);
       if (value !== undefined) return value;
     }
@@ -52,16 +52,6 @@ export function ioBytes(text: string): Pick<TaskUsage, "readBytes" | "writtenByt
   const sum = (name: string) =>
     [...text.matchAll(new RegExp(` ${name}=(\\d+)`, "g"))].reduce((total, [, bytes]) => total + Number(bytes), 0);
   return { readBytes: sum("rbytes"), writtenBytes: sum("wbytes") };
-}
-
-function readIfThere(file: string): string | undefined {
-  try {
-    return readFileSync(file, "utf8");
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ENODEV" || code === "EOPNOTSUPP") return undefined;
-    throw error;
-  }
 }
 
 /** The resource usage of a set of processes according to /proc, for values that their cgroups do not count. */
