@@ -6,7 +6,7 @@ import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswar
 import { getOrAdd } from "../async/get-or-add.js";
 import { findBackups } from "./backups/calls.js";
 import type { Connection } from "./connection.js";
-import { ClientError } from "./failure.js";
+import { unlessFailed } from "./failure.js";
 import { getIngress } from "./ingress/status.js";
 import { findSchedules } from "./jobs/calls.js";
 import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
@@ -97,12 +97,8 @@ export async function askForPins(
   connection: Connection,
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<ListPinsResponse | undefined> {
-  try {
-    return (await unlessOutdated(connection.call(VolumePinsService.listPins, {}, timeoutMs))) ?? NO_PINS;
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  const call = unlessOutdated(connection.call(VolumePinsService.listPins, {}, timeoutMs));
+  return unlessFailed(call.then((pins) => pins ?? NO_PINS));
 }
 
 /** Reads the state of the ingress; undefined when no leader that knows it answers. */
@@ -110,12 +106,7 @@ export async function askForIngress(
   connection: Connection,
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<IngressStatus | undefined> {
-  try {
-    return await getIngress(connection, timeoutMs);
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  return unlessFailed(getIngress(connection, timeoutMs));
 }
 
 function byId<T extends { readonly id: string }>(objects: Iterable<T>): ReadonlyMap<string, T> {

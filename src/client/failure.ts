@@ -5,3 +5,11 @@ export class ClientError extends Error {
 
 /** No object matches an argument. */
 export class NotFoundError extends ClientError {}
+
+/** Waits for something that the caller can do without. @returns undefined after a {@link ClientError} */
+export function unlessFailed<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: unknown) => {
+    if (error instanceof ClientError) return undefined;
+    throw error;
+  });
+}

@@ -1,7 +1,7 @@
 /** Calls the leader's service for backups, which a leader of an earlier release does not have. */
 import { type BackupOverview, BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { Connection } from "../connection.js";
-import { ClientError } from "../failure.js";
+import { unlessFailed } from "../failure.js";
 import { requireSupport, unlessOutdated } from "../volumes/pins.js";
 
 /** What only adds backups to something else does not wait for the whole timeout of a call when there is no leader. */
@@ -22,10 +22,5 @@ export async function findBackups(
   connection: Connection,
   timeoutMs = OPTIONAL_TIMEOUT_MS,
 ): Promise<BackupOverview | undefined> {
-  try {
-    return await connection.call(BackupsService.getBackups, {}, timeoutMs);
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  return unlessFailed(connection.call(BackupsService.getBackups, {}, timeoutMs));
 }

@@ -1,5 +1,6 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { permanentFailure } from "./permanent-failure.js";
@@ -37,13 +38,8 @@ export function assessJob(view: ServiceView): Progress {
 
 /** Returns the slots. @param tasks the tasks of the present run */
 function slotsOf(tasks: readonly Task[]): SlotProgress[] {
-  const bySlot = new Map<string, Task[]>();
-  for (const task of tasks) {
-    if (task.desiredState >= TaskState.REMOVE) continue;
-    const key = slotKey(task);
-    bySlot.set(key, [...(bySlot.get(key) ?? []), task]);
-  }
-  return [...bySlot]
+  const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+  return [...groupBy(kept, slotKey)]
     .map(([key, inSlot]) => slotProgress(key, inSlot))
     .sort((a, b) => a.slot - b.slot || (a.key < b.key ? -1 : 1));
 }

@@ -1,5 +1,6 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
@@ -91,13 +92,8 @@ function convergenceFailure(view: ServiceView): string | undefined {
 }
 
 function slotsOf(tasks: readonly Task[], upToDate: ReadonlySet<string>): SlotProgress[] {
-  const bySlot = new Map<string, Task[]>();
-  for (const task of tasks) {
-    const key = slotKey(task);
-    bySlot.set(key, [...(bySlot.get(key) ?? []), task]);
-  }
   const slots: SlotProgress[] = [];
-  for (const [key, inSlot] of bySlot) {
+  for (const [key, inSlot] of groupBy(tasks, slotKey)) {
     const active = inSlot.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
     if (active.length === 0) continue;
     const current = active

@@ -4,6 +4,7 @@
  */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { createdMs, taskName } from "../objects.js";
 import { type ServiceView, slotKey } from "./view.js";
 
@@ -28,13 +29,8 @@ export function missingPrivilege({ tasks, upToDate }: Pick<ServiceView, "tasks" 
 
 /** Looks for a slot that cannot run. @returns why a slot will not run, or not complete; undefined while it may */
 export function permanentFailure({ tasks, upToDate }: Pick<ServiceView, "tasks" | "upToDate">): string | undefined {
-  const slots = new Map<string, Task[]>();
-  for (const task of tasks) {
-    if (!upToDate.has(task.id) || task.desiredState >= TaskState.REMOVE) continue;
-    const key = slotKey(task);
-    slots.set(key, [...(slots.get(key) ?? []), task]);
-  }
-  for (const inSlot of slots.values()) {
+  const current = tasks.filter(({ id, desiredState }) => upToDate.has(id) && desiredState < TaskState.REMOVE);
+  for (const inSlot of groupBy(current, slotKey).values()) {
     const reason = reasonOf(inSlot.sort((a, b) => createdMs(b) - createdMs(a)));
     if (reason !== undefined) return reason;
   }

@@ -9,7 +9,7 @@ import {
 } from "../../api/generated/tswarm/v1/schedules.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { type Connection, hasStatus, RpcError } from "../connection.js";
-import { ClientError } from "../failure.js";
+import { ClientError, unlessFailed } from "../failure.js";
 import { findService, serviceName } from "../objects.js";
 import { Status } from "../rpc/status.js";
 
@@ -47,12 +47,7 @@ export async function findSchedules(
   serviceIds: readonly string[] = [],
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<readonly ScheduleStatus[] | undefined> {
-  try {
-    return (await listSchedules(connection, serviceIds, timeoutMs)).schedules;
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  return (await unlessFailed(listSchedules(connection, serviceIds, timeoutMs)))?.schedules;
 }
 
 /** Refuses a schedule that a leader of an earlier release would store as any label, and run the job at once. @throws ClientError */

@@ -1,6 +1,6 @@
 /** The list of services, by stack. */
 
-import { getOrAdd } from "../../async/get-or-add.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { routesOf, siteName } from "../../client/diagnosis/routes.js";
 import { byName } from "../../client/objects.js";
 import type { Route } from "../protocol.js";
@@ -36,8 +36,7 @@ export interface ServicesData {
 
 /** Returns the stacks, those in trouble first. Otherwise names decide the order, so that rows stay in place during a rollout. */
 export function stacksOf(assessment: Assessment): readonly Stack[] {
-  const byStack = new Map<string, ServiceRow[]>();
-  for (const row of serviceRows(assessment).values()) getOrAdd(byStack, row.stack, () => []).push(row);
+  const byStack = groupBy(serviceRows(assessment).values(), ({ stack }) => stack);
   const stacks = [...byStack].map(([name, rows]): Stack => {
     const lasting = rows.filter(({ isJob }) => !isJob);
     return {

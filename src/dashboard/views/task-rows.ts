@@ -3,7 +3,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
-import { getOrAdd } from "../../async/get-or-add.js";
+import { groupBy } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isStopping, slotKey } from "../../client/convergence/view.js";
 import { shownTaskName } from "../../client/diagnosis/wording.js";
@@ -92,9 +92,7 @@ export interface Slot {
 
 /** Groups the tasks of a service into slots, without those that scaling has given up and emptied. */
 export function slotsOf(tasks: readonly Task[]): readonly Slot[] {
-  const bySlot = new Map<string, Task[]>();
-  for (const task of tasks) getOrAdd(bySlot, slotKey(task), () => []).push(task);
-  return [...bySlot].flatMap(([key, inSlot]) => {
+  return [...groupBy(tasks, slotKey)].flatMap(([key, inSlot]) => {
     inSlot.sort((a, b) => Number(isWanted(b)) - Number(isWanted(a)) || createdMs(b) - createdMs(a));
     const [current, ...earlier] = inSlot as [Task, ...Task[]];
     return current.desiredState === TaskState.REMOVE && hasEnded(current) ? [] : { key, current, earlier };

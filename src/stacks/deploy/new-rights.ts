@@ -8,6 +8,7 @@ import {
   Privileges_AppArmorOpts_AppArmorMode as AppArmor,
   Privileges_SeccompOpts_SeccompMode as Seccomp,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { readHostPrivileges } from "../../model/host-privileges.js";
 import { containerOf } from "../../model/workload.js";
 import type { RightsKey } from "../stack.js";
@@ -39,11 +40,9 @@ export function newRights({ stack, services }: Plan, live: Pick<LiveObjects, "se
 
 /** Describes the rights of each service: `service shop_web gains privileged: true, devices: /dev/fuse`. */
 export function rightsTexts(rights: readonly NewRight[]): readonly string[] {
-  const byService = new Map<string, string[]>();
-  for (const { service, key, value } of rights) {
-    byService.set(service, [...(byService.get(service) ?? []), `${key}: ${value}`]);
-  }
-  return [...byService].map(([service, texts]) => `service ${service} gains ${texts.join(", ")}`);
+  return [...groupBy(rights, ({ service }) => service)].map(
+    ([service, own]) => `service ${service} gains ${own.map(({ key, value }) => `${key}: ${value}`).join(", ")}`,
+  );
 }
 
 interface Right extends Omit<NewRight, "service"> {

@@ -1,7 +1,7 @@
 /** Traffic by service over the last minutes, for the cluster and for one service. */
 
 import type { ServiceTraffic, TrafficAmounts } from "../../../api/generated/tswarm/v1/link.js";
-import { getOrAdd } from "../../../async/get-or-add.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
 import { byName } from "../../../client/objects.js";
 import { addressesPrefix } from "../../../model/host-address.js";
@@ -59,8 +59,7 @@ export function trafficPart(serviceId?: string): ComputedPart {
 /** @param route searches and pages the services; without one the rows are networks */
 export function trafficData(snapshot: ClusterSnapshot, answer: TrafficAnswer, route: Route | undefined): TrafficData {
   const known = answer.services.filter(({ serviceId }) => snapshot.services.has(serviceId));
-  const groups = new Map<string, ServiceTraffic[]>();
-  for (const one of known) getOrAdd(groups, route ? one.serviceId : one.networkId, () => []).push(one);
+  const groups = groupBy(known, (one) => (route ? one.serviceId : one.networkId));
   const matches = searchOf(route ?? {});
   const rows = [...groups]
     .map(([id, parts]) => {
