@@ -1,10 +1,7 @@
 /** Says in sentences what an action does to tasks. This module is pure. */
 
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import {
-  NodeSpec_Availability as Availability,
-  type ServiceSpec,
-} from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   UpdateConfig_FailureAction as FailureAction,
   NodeStatus_State as NodeState,
@@ -15,11 +12,13 @@ import {
 import type { PlanUpdateResponse } from "../../api/generated/tswarm/v1/planner.js";
 import { durationMs, humanDuration } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
+import { isOpen } from "../../client/diagnosis/facts.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { counted } from "../../model/text/format.js";
 
 export interface Effects {
   readonly effects: readonly string[];
@@ -85,9 +84,7 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
   const moving = services.filter((one) => !isGlobal(one) && !waiting.includes(one));
   const sentence = (group: readonly Service[], one: string, many: string) => {
     const count = here.filter(({ serviceId }) => group.some(({ id }) => id === serviceId)).length;
-    return (
-      count > 0 && `${count === 1 ? "1 task" : `${count} tasks`} of ${namesOf(group)} ${count === 1 ? one : many}.`
-    );
+    return count > 0 && `${counted(count, "task")} of ${namesOf(group)} ${count === 1 ? one : many}.`;
   };
   const effects = [
     sentence(moving, "moves to another node", "move to other nodes"),
@@ -110,7 +107,7 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
   const interrupted = moving.filter(
     (one) => !isJob(one.spec) && one.spec?.update?.order !== Order.START_FIRST && !runsElsewhere(one),
   );
-  const hasRoom = [...cluster.nodes.values()].some((other) => other.id !== node.id && isAvailable(other));
+  const hasRoom = [...cluster.nodes.values()].some((other) => other.id !== node.id && isOpen(other));
   if (moving.length > 0 && !hasRoom) {
     return { effects, warnings: [`no other node is ready and active: ${namesOf(moving)} will stop and wait for one`] };
   }
@@ -130,10 +127,6 @@ export function activationEffects(node: Node): Effects {
 
 function isWanted({ desiredState, status }: Task): boolean {
   return desiredState <= TaskState.COMPLETE && (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
-}
-
-function isAvailable({ spec, status }: Node): boolean {
-  return status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE;
 }
 
 function tasks(count: number, one: string, many: string): string {

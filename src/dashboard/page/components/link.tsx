@@ -15,3 +15,12 @@ export function Link({ to, children, ...rest }: LinkProps) {
     </a>
   );
 }
+
+/** The name of an object, which leads to its screen. */
+export function NameLink({ view, id, name }: Readonly<Record<"view" | "id" | "name", string>>) {
+  return (
+    <Link class="name" to={{ view, id }}>
+      {name}
+    </Link>
+  );
+}

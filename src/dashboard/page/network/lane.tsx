@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { Box, HostBox, Lane } from "../../views/network/drawing.js";
 import { isTrouble } from "../../views/tone.js";
 import type { Rate } from "../../views/traffic/traffic-source.js";
-import { Link } from "../components/link.js";
+import { NameLink } from "../components/link.js";
 import { Badge, StatusIcon } from "../components/status.js";
 import { hrefOf } from "../route.js";
 import { formatByteRate, formatShort } from "../traffic/rates.js";
@@ -38,9 +38,7 @@ export function LaneDrawing({ lane }: { readonly lane: Lane }) {
     <section class="lane" aria-label={`Paths to ${lane.name}`}>
       <header>
         <h3>
-          <Link class="name" to={{ view: "service", id: lane.serviceId }}>
-            {lane.name}
-          </Link>
+          <NameLink view="service" id={lane.serviceId} name={lane.name} />
         </h3>
         <Badge tone={lane.status.tone}>{lane.status.text}</Badge>
         <span class="muted algorithm">{lane.algorithm}</span>

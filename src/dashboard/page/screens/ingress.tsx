@@ -3,7 +3,7 @@ import type { CertificateRow, IngressData, ProxyRow, RouteRow, ShareRow } from "
 import type { Page } from "../../views/paging.js";
 import { Command } from "../components/command.js";
 import { Card, Empty, Notice, PageHeader, Stat, Tabs } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { Link, NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { Problems } from "../components/problems.js";
@@ -102,14 +102,7 @@ const CERTIFICATE_COLUMNS: readonly Column<CertificateRow>[] = [
 ];
 
 const PROXY_COLUMNS: readonly Column<ProxyRow>[] = [
-  {
-    title: "Node",
-    cell: ({ id, name }) => (
-      <Link class="name" to={{ view: "node", id }}>
-        {name}
-      </Link>
-    ),
-  },
+  { title: "Node", cell: ({ id, name }) => <NameLink view="node" id={id} name={name} /> },
   { title: "Status", width: "30%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "HAProxy", width: "30%", cell: ({ version }) => version || "–" },
 ];

@@ -2,7 +2,7 @@ import type { NetworkRow } from "../../views/networks.js";
 import type { Page } from "../../views/paging.js";
 import { Command } from "../components/command.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { State } from "../components/status.js";
@@ -14,14 +14,7 @@ import { Tags } from "./services.js";
 const COLUMNS: readonly Column<NetworkRow>[] = [
   {
     title: "Network",
-    cell: ({ id, name, isOverlay }) =>
-      isOverlay ? (
-        <Link class="name" to={{ view: "network", id }}>
-          {name}
-        </Link>
-      ) : (
-        name
-      ),
+    cell: ({ id, name, isOverlay }) => (isOverlay ? <NameLink view="network" id={id} name={name} /> : name),
   },
   { title: "Status", width: "15%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "Kind", width: "20%", optional: true, cell: ({ traits }) => <Tags texts={traits} /> },

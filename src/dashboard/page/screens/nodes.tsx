@@ -1,6 +1,6 @@
 import type { NodeRow, NodesData, Reservation } from "../../views/nodes.js";
 import { Card, PageHeader } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { Meter, State } from "../components/status.js";
@@ -20,14 +20,7 @@ function gauge({ reserved, total }: Reservation, format: (amount: number) => str
 }
 
 const COLUMNS: readonly Column<NodeRow>[] = [
-  {
-    title: "Node",
-    cell: ({ id, name }) => (
-      <Link class="name" to={{ view: "node", id }}>
-        {name}
-      </Link>
-    ),
-  },
+  { title: "Node", cell: ({ id, name }) => <NameLink view="node" id={id} name={name} /> },
   { title: "Status", width: "13%", cell: ({ status }) => <State tone={status.tone}>{status.text}</State> },
   { title: "Role", width: "11%", cell: ({ role }) => role },
   { title: "Address", width: "13%", optional: true, cell: ({ address }) => <code class="muted">{address}</code> },

@@ -3,7 +3,7 @@ import type { Tone } from "../../views/tone.js";
 import { Command } from "../components/command.js";
 import { RecentEvents } from "../components/events.js";
 import { Card, Empty, Notice, PageHeader, Stat } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { Link, NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { Pager } from "../components/paging.js";
 import { Problems } from "../components/problems.js";
@@ -74,9 +74,7 @@ function Overview(data: OverviewData) {
                 {rollouts.map(({ id, name, rollout }) => (
                   <li key={id}>
                     <RolloutProgress {...rollout!}>
-                      <Link class="name" to={{ view: "service", id }}>
-                        {name}
-                      </Link>
+                      <NameLink view="service" id={id} name={name} />
                     </RolloutProgress>
                   </li>
                 ))}

@@ -1,7 +1,7 @@
 import type { ServiceRow } from "../../views/service-rows.js";
 import type { ServicesData, StackSummary } from "../../views/services.js";
 import { Card, Empty, PageHeader } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { Choice, NoMatch, Pager, Search } from "../components/paging.js";
 import { Meter, State } from "../components/status.js";
@@ -19,10 +19,7 @@ const COLUMNS: readonly Column<ServiceRow>[] = [
     width: "26%",
     cell: ({ id, name, mode }) => (
       <>
-        <Link class="name" to={{ view: "service", id }}>
-          {name}
-        </Link>{" "}
-        {mode !== "replicated" && <span class="tag">{mode}</span>}
+        <NameLink view="service" id={id} name={name} /> {mode !== "replicated" && <span class="tag">{mode}</span>}
       </>
     ),
   },

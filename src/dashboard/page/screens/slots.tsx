@@ -5,7 +5,7 @@ import type { SlotRow } from "../../views/service.js";
 import type { TaskRow } from "../../views/task-rows.js";
 import { Icon } from "../components/icon.js";
 import { Card, Empty } from "../components/layout.js";
-import { Link } from "../components/link.js";
+import { Link, NameLink } from "../components/link.js";
 import { Loaded } from "../components/loaded.js";
 import { NoMatch, Pager, Search } from "../components/paging.js";
 import { State } from "../components/status.js";
@@ -22,11 +22,7 @@ interface Row {
 }
 
 export function TaskLink({ id, name }: TaskRow) {
-  return (
-    <Link class="name" to={{ view: "task", id }}>
-      {name}
-    </Link>
-  );
+  return <NameLink view="task" id={id} name={name} />;
 }
 
 export function Slots({ wanted, isScheduled }: { readonly wanted: number; readonly isScheduled: boolean }) {
