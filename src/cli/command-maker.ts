@@ -9,8 +9,10 @@ export type Perform = (command: Command, action: Action) => Promise<void>;
 
 /** A command's flags and the action that reads them, which the command's own module exports. */
 export interface CommandDefinition {
-  /** Declares the flags, and any text that follows them in the help. */
+  /** Declares the flags. */
   readonly configure?: (command: Command) => void;
+  /** The text at the end of the command's help. */
+  readonly helpText?: string;
   readonly run: Action;
 }
 

@@ -151,7 +151,9 @@ export function addEntries(
       const leaf = maker.leaf(parent, entry.usage, entry.summary, async () => (await entry.load()).run);
       leaf.aliases(entry.aliases ?? []);
       if (entry.details) leaf.description(`${entry.summary}. ${entry.details}.`);
-      loaded.get(entry)?.configure?.(leaf);
+      const definition = loaded.get(entry);
+      definition?.configure?.(leaf);
+      if (definition?.helpText) leaf.addHelpText("after", definition.helpText);
       if (entry.groups) addEntries(leaf.enablePositionalOptions(), maker, entry.groups, loaded);
     }
   }

@@ -61,3 +61,8 @@ export function nonEmpty(text: string, flag: string): string {
   if (text === "") throw new UsageError(`${flag}: the value must not be empty`);
   return text;
 }
+
+/** Removes the fields that are undefined, so that spreading the rest over an object keeps the object's own values. */
+export function withoutUndefined<T extends object>(object: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
+  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as never;
+}

@@ -24,11 +24,14 @@ export function removeAction(
 ): Action {
   return async (invocation) => {
     const connection = await invocation.connect();
-    const removed: Removed[] = [];
-    const failed = await forEachArgument(invocation, async (argument) => {
-      removed.push(await remove(connection, argument, invocation.flags, invocation.terminal));
-    });
-    printChanged(invocation, removed, "name");
-    return failed ? ExitCode.failure : ExitCode.success;
+    return changeEach(invocation, (argument) => remove(connection, argument, invocation.flags, invocation.terminal));
   };
+}
+
+/** Changes the object of each argument, and prints those that it has changed. @returns the exit status */
+export async function changeEach(invocation: Invocation, change: (argument: string) => Promise<Removed>) {
+  const changed: Removed[] = [];
+  const failed = await forEachArgument(invocation, async (argument) => void changed.push(await change(argument)));
+  printChanged(invocation, changed, "name");
+  return failed ? ExitCode.failure : ExitCode.success;
 }

@@ -16,7 +16,7 @@ export const version: Action = async (invocation) => {
   const server = await serverVersion(connection);
   if (invocation.settings.format === "json") {
     printJson(invocation, { client, server });
-    return undefined;
+    return;
   }
   const serverSections: Section[] =
     "error" in server
@@ -38,7 +38,6 @@ export const version: Action = async (invocation) => {
   ];
   invocation.terminal.write(renderSections(sections));
   if ("error" in server) invocation.terminal.writeError(`tsctl: ${visible(server.error)}\n`);
-  return undefined;
 };
 
 /** Defines `tsctl version`. */

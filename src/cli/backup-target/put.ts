@@ -32,14 +32,12 @@ const createTarget: Action = async (invocation) => {
       : `the cluster's state is backed up at "${clusterSchedule}" (${timeZone || "UTC"})`;
   const key = `keep a copy of the recovery key (secret ${passwordSecret}) outside the cluster, or its backups are lost with it`;
   invocation.terminal.writeError(`${visible(`${key}; ${state}`)}\n`);
-  return undefined;
 };
 
 const updateTarget: Action = async (invocation) => {
   const change = readChange(new FlagReader(invocation.flags));
   const stored = targetNamed(await getBackups(await invocation.connect()), invocation.args[0] ?? "");
   await putTarget(invocation, change(stored), true);
-  return undefined;
 };
 
 async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
@@ -108,10 +106,8 @@ function addTargetFlags(command: Command): Command {
 
 /** Defines `tsctl backup-target create` and its flags. */
 export const TARGET_CREATE_COMMAND: CommandDefinition = {
-  configure(command) {
-    addTargetFlags(command).addHelpText(
-      "after",
-      `
+  configure: addTargetFlags,
+  helpText: `
 Each volume, and the cluster's state, gets a restic repository of its own below the location, with a password that is derived from the recovery key. Keep a copy of that key outside the cluster.
 
 Example:
@@ -121,8 +117,6 @@ Example:
   tsctl backup-target create offsite --repository s3:s3.example.com/shop \\
     --password-secret recovery-key --env-secret s3-keys \\
     --cluster-schedule '0 4 * * *'`,
-    );
-  },
   run: createTarget,
 };
 

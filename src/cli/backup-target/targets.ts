@@ -80,7 +80,6 @@ const listTargets: Action = async (invocation) => {
     json: rowJson,
   });
   printRemarks(invocation, troubleLines(rows.flatMap(({ cluster }) => cluster ?? [])), "tsctl backup-target ls");
-  return undefined;
 };
 
 /** Defines `tsctl backup-target ls` and its flags. */

@@ -46,7 +46,6 @@ const writeBackup: Action = async (invocation) => {
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
-  return undefined;
 };
 
 /** Leaves the backup to the leader when it goes to a target. */
@@ -69,16 +68,14 @@ export const BACKUP_COMMAND: CommandDefinition = {
     command
       .option("--key-file <path>", "File with the encryption key, created if missing (default: print a new key)")
       .option("--target <backup-target>", "Back up to a backup target instead of a file");
-    addRunFlags(command).addHelpText(
-      "after",
-      `
+    addRunFlags(command);
+  },
+  helpText: `
 The manager keeps running during the backup. To restore it, run "tswarmd restore" on a host that is not part of a swarm: see "Backup and restore" in docs/raft.md.
 
 Examples:
   tsctl backup --target offsite
   tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
-    );
-  },
   run: backUp,
 };
 

@@ -35,3 +35,13 @@ export async function changeCluster(
     reread: () => currentCluster(connection),
   });
 }
+
+type Labels = Readonly<Record<string, string>>;
+
+/** Changes the cluster's labels. */
+export async function changeLabels(connection: Connection, change: (labels: Labels) => Labels): Promise<void> {
+  await changeCluster(connection, (spec) => {
+    const annotations = { name: "", indices: [], labels: {}, ...spec.annotations };
+    return { ...spec, annotations: { ...annotations, labels: change(annotations.labels) } };
+  });
+}

@@ -18,7 +18,7 @@ import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { addListFlags, printJson, printList } from "../render/list.js";
 import { parseDuration } from "../values/duration.js";
-import { changeCluster } from "./change.js";
+import { changeLabels } from "./change.js";
 
 const clientCertificate: Action = async (invocation) => {
   const { args, flags } = invocation;
@@ -44,15 +44,12 @@ export const CLUSTER_CLIENT_CERTIFICATE_COMMAND: CommandDefinition = {
       .option("--read-only", "Allow read access only")
       .option("--expiry <duration>", "Validity period of the certificate (default: 90d)")
       .option("-o, --output <file>", "Write the key and the certificate to this file (default: NAME.pem)")
-      .option("--revoke", "Revoke the certificate")
-      .addHelpText(
-        "after",
-        `
+      .option("--revoke", "Revoke the certificate");
+  },
+  helpText: `
 Examples:
   tsctl cluster client-certificate --read-only --expiry 30d dashboard
   tsctl cluster client-certificate --revoke dashboard`,
-      );
-  },
   run: clientCertificate,
 };
 
@@ -79,7 +76,7 @@ async function issue(invocation: Invocation, name: string, flags: FlagReader) {
   }
   const address = await managerAddress(connection);
   if (settings.format === "json") printJson(invocation, { name, file, readOnly: isReadOnly, expires: expiresAt });
-  else terminal.write(advice({ name, file, expiresAt, address }));
+  else terminal.write(advice(name, file, expiresAt, address));
   return undefined;
 }
 
@@ -108,14 +105,7 @@ async function managerAddress(connection: Connection): Promise<string> {
   return managers[0] ?? "HOST:2377";
 }
 
-interface Issued {
-  readonly name: string;
-  readonly file: string;
-  readonly expiresAt: string;
-  readonly address: string;
-}
-
-function advice({ name, file, expiresAt, address }: Issued): string {
+function advice(name: string, file: string, expiresAt: string, address: string): string {
   return `${file} contains a key and a certificate for ${name}, valid until ${expiresAt}.
 Anyone who has this file can access the cluster. On the client machine, run:
 
@@ -131,10 +121,7 @@ async function revoke({ connect, terminal }: Invocation, name: string) {
   if (!(await known(connection)).some((one) => one.name === name)) {
     throw new CommandError(`${name} has no client certificate`);
   }
-  await changeCluster(connection, (spec) => {
-    const annotations = { name: "", indices: [], ...spec.annotations };
-    return { ...spec, annotations: { ...annotations, labels: withoutClient(annotations.labels ?? {}, name) } };
-  });
+  await changeLabels(connection, (labels) => withoutClient(labels, name));
   terminal.write(`${name}\n`);
   return undefined;
 }

@@ -1,10 +1,10 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Matchers } from "../../client/filters.js";
 import { byName, clusterName, listClusters } from "../../client/objects.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList, shortId } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList, shortId } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { readFilters } from "../values/filter.js";
 
@@ -34,14 +34,11 @@ export const listClustersCommand: Action = async (invocation) => {
       autolock: hasAutolock(cluster),
     }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl cluster ls` and its flags. */
 export const CLUSTER_LS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addListFlags(command).option("-f, --filter <key=value>", "Filter output by id or name (repeatable)", repeated);
-  },
+  configure: (command) => addFilterFlag(addListFlags(command), "id or name"),
   run: listClustersCommand,
 };
 

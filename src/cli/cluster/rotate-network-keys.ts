@@ -11,7 +11,6 @@ const rotateNetworkKeys: Action = async (invocation) => {
   const time = utcText(timestampMs(rotatedAt));
   if (invocation.settings.format === "json") printJson(invocation, { rotatedAt: time });
   else invocation.terminal.write("Network keys rotated. Nodes switch to the new key within seconds.\n");
-  return undefined;
 };
 
 /** Defines `tsctl cluster rotate-network-keys`. */

@@ -32,7 +32,6 @@ export const unlockKey: Action = async (invocation) => {
   const key = await fetchUnlockKey(connection, since);
   if (asJson) printJson(invocation, { unlockKey: key });
   else terminal.write(isQuiet ? `${key}\n` : unlockAdvice(key));
-  return undefined;
 };
 
 /** Defines `tsctl unlock-key` and its flags. */

@@ -12,7 +12,6 @@ export const unlock: Action = async (invocation) => {
   if (local && local.state !== ManagerState.MANAGER_LOCKED) throw new CommandError("swarm is not locked");
   const key = checkedUnlockKey(await invocation.terminal.readSecret("Enter unlock key: "));
   await connection.call(LocalManagerService.unlock, { unlockKey: key });
-  return undefined;
 };
 
 /** Defines `tsctl unlock`. */

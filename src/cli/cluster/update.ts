@@ -32,7 +32,6 @@ export const updateCluster: Action = async (invocation) => {
       invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
   }
   if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);
-  return undefined;
 };
 
 /** Defines `tsctl update` and its flags. */

@@ -44,7 +44,6 @@ export const printNames: Action = async (invocation) => {
   const names = [...new Set(await NAMES[kind](await invocation.connect()))].filter((name) => name !== "").sort();
   if (invocation.settings.format === "json") printJson(invocation, names);
   else invocation.terminal.write(names.map((name) => `${visible(name)}\n`).join(""));
-  return undefined;
 };
 
 /** Defines `tsctl completion names`. */

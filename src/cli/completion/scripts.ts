@@ -13,6 +13,5 @@ export function printCompletion(shell: keyof typeof SCRIPTS): Action {
   return async ({ terminal }) => {
     const program = buildCommandTree(async () => undefined, await loadCommands());
     terminal.write(SCRIPTS[shell](completionModel(program)));
-    return undefined;
   };
 }

@@ -14,7 +14,7 @@ const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
   const host = `unix://${path}`;
   if (name === undefined) {
     terminal.write(`export DOCKER_HOST=${host}\n`);
-    return undefined;
+    return;
   }
   const command = ["context", "create", name, "--description", "tswarm on this node", "--docker", `host=${host}`];
   try {
@@ -27,7 +27,6 @@ const dockerContext: Action = async ({ args: [name], settings, terminal }) => {
   }
   terminal.write(`${name}\n`);
   terminal.writeError(`Run "docker context use ${name}" to make it the current context.\n`);
-  return undefined;
 };
 
 /** Defines `tsctl docker-context`. */

@@ -40,7 +40,6 @@ const createContext: Action = async ({ args: [name = ""], settings: { given }, t
   writeContexts(terminal.env, { ...known, contexts: { ...known.contexts, [name]: context } });
   terminal.write(`${name}\n`);
   terminal.writeError(`Run "tsctl context use ${name}" to make it the current context.\n`);
-  return undefined;
 };
 
 /** Defines `tsctl context create`. */
@@ -77,7 +76,6 @@ const listContexts: Action = async (invocation) => {
     fields: { Name: ({ name }) => name, Current: ({ isCurrent }) => isCurrent },
     json: ({ name, socket, isCurrent }) => ({ name, endpoint: socket, current: isCurrent }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl context ls` and its flags. */
@@ -90,7 +88,6 @@ const useContext: Action = async ({ args: [name = ""], terminal }) => {
   terminal.write(`${name}\n`);
   const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].find((one) => terminal.env[one]);
   if (overriding) terminal.writeError(`${overriding} is set and overrides the current context\n`);
-  return undefined;
 };
 
 /** Defines `tsctl context use`. */
@@ -98,7 +95,6 @@ export const CONTEXT_USE_COMMAND: CommandDefinition = { run: useContext };
 
 const showContext: Action = async ({ terminal }) => {
   terminal.write(`${readContexts(terminal.env).current || DEFAULT_CONTEXT}\n`);
-  return undefined;
 };
 
 /** Defines `tsctl context show`. */
@@ -118,7 +114,6 @@ const removeContexts: Action = async (invocation: Invocation) => {
   const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));
   writeContexts(terminal.env, { current: args.includes(known.current) ? "" : known.current, contexts });
   for (const name of args) terminal.write(`${name}\n`);
-  return undefined;
 };
 
 /** Defines `tsctl context rm` and its flags. */

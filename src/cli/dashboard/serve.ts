@@ -49,7 +49,6 @@ const serveDashboard: Action = async (invocation) => {
     });
   });
   await server.close();
-  return undefined;
 };
 
 /** Defines `tsctl dashboard` and its flags. */
@@ -57,16 +56,13 @@ export const DASHBOARD_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("-p, --port <port>", "Port to listen on at 127.0.0.1 (default: a free one)")
-      .option("--read-only", "Allow no changes, and hide environment values and volume options")
-      .addHelpText(
-        "after",
-        `
+      .option("--read-only", "Allow no changes, and hide environment values and volume options");
+  },
+  helpText: `
 Examples:
   tsctl dashboard
   tsctl --context production dashboard
   ssh -t -L 9000:127.0.0.1:9000 manager1 sudo tsctl dashboard -p 9000`,
-      );
-  },
   run: serveDashboard,
 };
 

@@ -1,8 +1,7 @@
 /** Implements `tsctl dashboard token`, which manages the tokens with which people sign in at `tswarmd --dashboard-addr`. */
 import { utcText } from "../../api/time.js";
-import type { Connection } from "../../client/connection.js";
 import { currentCluster } from "../../client/objects.js";
-import { isClientName, type Labels } from "../../model/labels/client-labels.js";
+import { isClientName } from "../../model/labels/client-labels.js";
 import {
   type DashboardToken,
   dashboardTokens,
@@ -11,14 +10,14 @@ import {
   withoutToken,
   withToken,
 } from "../../model/labels/dashboard-tokens.js";
-import { changeCluster } from "../cluster/change.js";
+import { changeLabels } from "../cluster/change.js";
 import { parseExpiry } from "../cluster/client-certificates.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError, ExitCode, UsageError } from "../failure.js";
+import { CommandError, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
-import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printChanged, printJson, printList } from "../render/list.js";
+import { removeAction } from "../remove.js";
+import { addListFlags, printJson, printList } from "../render/list.js";
 import { oneOf } from "../values/amount.js";
 import { durationMs } from "../values/duration.js";
 
@@ -54,13 +53,12 @@ const createToken: Action = async (invocation) => {
   const expires = utcText(expiresMs);
   if (settings.format === "json") {
     printJson(invocation, { name, role, expires, token });
-    return undefined;
+    return;
   }
   terminal.write(`${token}\n`);
   terminal.writeError(
     `This ${role}'s token is valid until ${expires}, and is not shown again.\nSign in with it at any manager that runs with tswarmd --dashboard-addr.\n`,
   );
-  return undefined;
 };
 
 /** Defines `tsctl dashboard token create` and its flags. */
@@ -68,9 +66,9 @@ export const TOKEN_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--role <token-role>", "Role of the token: viewer (reads only) or operator (default: viewer)")
-      .option("--expiry <duration>", "Validity period of the token (default: 90d)")
-      .addHelpText("after", "\nExample:\n  tsctl dashboard token create --role operator --expiry 30d alice");
+      .option("--expiry <duration>", "Validity period of the token (default: 90d)");
   },
+  helpText: "\nExample:\n  tsctl dashboard token create --role operator --expiry 30d alice",
   run: createToken,
 };
 
@@ -88,25 +86,18 @@ const listTokens: Action = async (invocation) => {
     ],
     json: (one) => ({ name: one.name, role: one.role, expires: until(one) }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl dashboard token ls` and its flags. */
 export const TOKEN_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listTokens };
 
-const removeTokens: Action = async (invocation) => {
-  const connection = await invocation.connect();
-  const removed: { id: string; name: string }[] = [];
-  const failed = await forEachArgument(invocation, async (name) => {
-    await changeLabels(connection, (labels) => {
-      if (!dashboardTokens(labels).some((one) => one.name === name)) throw new CommandError(`no such token: ${name}`);
-      return withoutToken(labels, name);
-    });
-    removed.push({ id: name, name });
+const removeTokens = removeAction(async (connection, name) => {
+  await changeLabels(connection, (labels) => {
+    if (!dashboardTokens(labels).some((one) => one.name === name)) throw new CommandError(`no such token: ${name}`);
+    return withoutToken(labels, name);
   });
-  printChanged(invocation, removed, "name");
-  return failed ? ExitCode.failure : ExitCode.success;
-};
+  return { id: name, name };
+});
 
 /** Defines `tsctl dashboard token rm`. */
 export const TOKEN_RM_COMMAND: CommandDefinition = { run: removeTokens };
@@ -115,11 +106,4 @@ function parseLifetimeMs(text: string, flag: string): number {
   const lifetimeMs = durationMs(parseExpiry(text, flag));
   if (lifetimeMs >= MIN_EXPIRY_MS && lifetimeMs <= MAX_EXPIRY_MS) return lifetimeMs;
   throw new UsageError(`${flag}: must be between 1m and ${MAX_EXPIRY_MS / DAY_MS}d`);
-}
-
-async function changeLabels(connection: Connection, change: (labels: Labels) => Labels): Promise<void> {
-  await changeCluster(connection, (spec) => {
-    const annotations = { name: "", indices: [], labels: {}, ...spec.annotations };
-    return { ...spec, annotations: { ...annotations, labels: change(annotations.labels) } };
-  });
 }

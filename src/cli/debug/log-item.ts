@@ -5,9 +5,8 @@ import { changeText, type EntryView, viewEntry } from "./log-entry.js";
 
 export type ItemView =
   | ({ readonly kind: "entry"; readonly file: string; readonly offset: number } & EntryView)
-  | { readonly kind: "state"; readonly file: string; readonly offset: number; readonly text: string }
   | {
-      readonly kind: "snapshot" | "segment" | "end" | "torn" | "damage" | "locked" | "other";
+      readonly kind: "state" | "snapshot" | "segment" | "end" | "torn" | "damage" | "locked" | "other";
       readonly file: string;
       readonly offset: number;
       readonly text: string;

@@ -8,7 +8,7 @@ import {
   ReplicationState,
   TakeSnapshotResponse,
 } from "../../api/generated-json/tswarm/v1/manager.js";
-import { ClientError } from "../../client/failure.js";
+import { unlessFailed } from "../../client/failure.js";
 import { findNode } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
@@ -27,28 +27,14 @@ export const debugRaft: Action = async (invocation) => {
   const status = await connection.call(LocalManagerService.status, {});
   if (invocation.settings.format === "json") {
     printJson(invocation, canonicalJson(ManagerStatusResponse.toJSON(status), {}));
-    return undefined;
+    return;
   }
-  const nameOf = await knownNames();
+  const nodeIds = status.peers.map(({ nodeId }) => nodeId);
+  // A manager that is locked or has no leader may not know the nodes; their ids are shown then.
+  const nameOf = (await unlessFailed(namesOf(invocation, connection, "node", nodeIds))) ?? ((id: string) => id);
   invocation.terminal.write(describe(status, nameOf));
   if (status.peers.length > 0)
     invocation.terminal.write(`\n${renderTable(peerColumns(nameOf, status), sorted(status.peers))}`);
-  return undefined;
-
-  /** Returns the names of nodes. A manager that is locked or has no leader may not know the nodes; their ids are shown then. */
-  async function knownNames(): Promise<NameOf> {
-    try {
-      return await namesOf(
-        invocation,
-        connection,
-        "node",
-        status.peers.map(({ nodeId }) => nodeId),
-      );
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      return (id) => id;
-    }
-  }
 };
 
 /** Defines `tsctl debug raft`. */
@@ -64,7 +50,6 @@ export const takeSnapshot: Action = async (invocation) => {
     const took = answer.took ? formatMeasured(answer.took) : "no time";
     invocation.terminal.write(`Snapshot at index ${answer.index}: ${formatSize(answer.bytes)}, in ${took}.\n`);
   }
-  return undefined;
 };
 
 /** Defines `tsctl debug snapshot`. */
@@ -78,11 +63,10 @@ export const transferLeadership: Action = async (invocation) => {
   const { leaderNodeId } = await connection.call(LocalManagerService.transferLeadership, { nodeId });
   if (invocation.settings.format === "json") {
     printJson(invocation, { leaderNodeId });
-    return undefined;
+    return;
   }
   const nameOf = await namesOf(invocation, connection, "node", [leaderNodeId]);
   invocation.terminal.write(`${nameOf(leaderNodeId)} is now the leader.\n`);
-  return undefined;
 };
 
 /** Defines `tsctl debug transfer`. */

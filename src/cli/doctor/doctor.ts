@@ -89,12 +89,9 @@ export const DOCTOR_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--before-install", "Check the requirements for installation, without contacting tswarmd")
-      .option("--verbose", "List all checks, not only the problems")
-      .addHelpText(
-        "after",
-        "\nWorks without a running tswarmd. Most checks need root; kernel checks run in temporary namespaces.",
-      );
+      .option("--verbose", "List all checks, not only the problems");
   },
+  helpText: "\nWorks without a running tswarmd. Most checks need root; kernel checks run in temporary namespaces.",
   run: doctor,
 };
 

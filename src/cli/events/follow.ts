@@ -33,7 +33,6 @@ const showEvents: Action = async (invocation) => {
   for await (const event of followEvents(connection, { ...span, now: () => terminal.now(), onTruncated })) {
     if (fits(event)) terminal.write(`${eventText(event, settings, terminal.outputColumns())}\n`);
   }
-  return undefined;
 };
 
 /** Defines `tsctl events` and its flags. */
@@ -49,15 +48,12 @@ export const EVENTS_COMMAND: CommandDefinition = {
         "--since <time>",
         "Show events since a timestamp (2026-01-31T12:00:00Z, or Unix time) or a relative time (10m)",
       )
-      .option("--until <time>", "Stream events until a timestamp or a relative time (0s for now), and then exit")
-      .addHelpText(
-        "after",
-        `
+      .option("--until <time>", "Stream events until a timestamp or a relative time (0s for now), and then exit");
+  },
+  helpText: `
 Examples:
   tsctl events --since 1h --until 0s
   tsctl events --since 24h --filter service=web --filter author=alice`,
-      );
-  },
   run: showEvents,
 };
 

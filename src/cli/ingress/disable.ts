@@ -27,7 +27,6 @@ const disableIngress: Action = async (invocation) => {
     throw new CommandError('the ingress is disabled, but a proxy may still run: see "tsctl ingress inspect"');
   }
   printOutcome(invocation, status, "Ingress disabled. Its settings and certificates are kept.");
-  return undefined;
 };
 
 /** Defines `tsctl ingress disable` and its flags. */

@@ -4,7 +4,7 @@ import { requireIngress } from "../../client/ingress/status.js";
 import { nameList } from "../../client/name-list.js";
 import { addSwitch, type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
-import { FlagReader, nonEmpty } from "../flag-reader.js";
+import { FlagReader, nonEmpty, withoutUndefined } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { readPem } from "../values/bounded-file.js";
@@ -33,7 +33,7 @@ const enableIngress: Action = async (invocation) => {
   }
   if (flags.isSet("--detach")) {
     printOutcome(invocation, await requireIngress(connection), "Ingress enabled.");
-    return undefined;
+    return;
   }
   const status = await waitForProxies(invocation);
   const { settings, proxies } = status;
@@ -52,22 +52,20 @@ const enableIngress: Action = async (invocation) => {
     throw new CommandError(`the ingress is enabled, but ${state}: nodes keep trying; see "tsctl ingress inspect"`);
   }
   printOutcome(invocation, status, `Ingress enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
-  return undefined;
 };
 
 /** Reads the settings that the command line names. The manager validates them. @throws UsageError */
 function readNamedSettings(flags: FlagReader): Partial<IngressSettings> {
   const list = (flag: string, parse: (text: string, flag: string) => readonly string[]) =>
     flags.valuesIfGiven(flag, (text) => (text === "" ? [] : parse(text, flag)))?.flat();
-  const named = {
+  return withoutUndefined({
     email: flags.value("--email", nonEmpty),
     constraints: list("--constraint", (text, flag) => [parseConstraint(text, flag)]),
     acmeDirectory: flags.value("--acme-directory", (text) => text),
     acmeRoots: flags.value("--acme-roots", (path, flag) => path && readCertificates(path, flag)),
     skipsUrlTest: flags.switched("--skip-url-test"),
     trustedProxies: list("--trusted-proxy", (text) => text.trim().split(/[\s,]+/)),
-  };
-  return Object.fromEntries(Object.entries(named).filter(([, value]) => value !== undefined));
+  });
 }
 
 /** Reads the certificates of a PEM file, so that a key beside them stays on this host. @throws UsageError */
@@ -123,15 +121,12 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
     );
     command
       .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
-      .option("-q, --quiet", "Suppress progress output")
-      .addHelpText(
-        "after",
-        `
+      .option("-q, --quiet", "Suppress progress output");
+  },
+  helpText: `
 Examples:
   tsctl ingress enable --email admin@example.com
   tsctl ingress enable --constraint node.labels.edge==true
   tsctl ingress enable --constraint "" --trusted-proxy 10.1.0.0/16`,
-      );
-  },
   run: enableIngress,
 };

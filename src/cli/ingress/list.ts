@@ -32,7 +32,6 @@ const listRoutes: Action = async (invocation) => {
     json: routeJson,
   });
   printRemarks(invocation, remarkLines(status, nowMs), "tsctl ingress ls");
-  return undefined;
 };
 
 /** Defines `tsctl ingress ls` and its flags. */

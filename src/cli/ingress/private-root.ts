@@ -15,7 +15,6 @@ const printPrivateRoot: Action = async (invocation) => {
   }
   if (invocation.settings.format === "json") printJson(invocation, { certificate: privateRoot });
   else invocation.terminal.write(`${privateRoot.trimEnd()}\n`);
-  return undefined;
 };
 
 /** Defines `tsctl ingress ca`. */

@@ -27,7 +27,6 @@ const switchLabels: Action = async (invocation) => {
   const [enabled, timeZone] = [settings.readsCronjobLabels, settings.cronjobTimeZone || "UTC"];
   if (invocation.settings.format === "json") printJson(invocation, { enabled, timeZone });
   else terminal.write(enabled ? `on, in the time zone ${visible(timeZone)}\n` : "off\n");
-  return undefined;
 };
 
 /** Defines `tsctl job cronjob-labels` and its flags. */

@@ -40,7 +40,6 @@ const listJobs: Action = async (invocation) => {
     }),
   });
   printRemarks(invocation, schedules.flatMap(remarksOf), "tsctl job ls");
-  return undefined;
 };
 
 /** Defines `tsctl job ls` and its flags. */

@@ -28,7 +28,6 @@ const listJobRuns: Action = async (invocation) => {
     ],
     json: runJson,
   });
-  return undefined;
 };
 
 /** Defines `tsctl job runs` and its flags. */

@@ -34,12 +34,8 @@ export const serviceLogs: Action = async (invocation) => {
 
 /** Defines `tsctl service logs` and its flags. */
 export const SERVICE_LOGS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addLogFlags(command).addHelpText(
-      "after",
-      "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
-    );
-  },
+  configure: addLogFlags,
+  helpText: "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
   run: serviceLogs,
 };
 

@@ -1,5 +1,5 @@
 /** Formats findings by level, in as few lines as keep them readable. The module is pure. */
-import { getOrAdd } from "../../async/get-or-add.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import type { Finding } from "../../migrate/check/findings.js";
 import { visible } from "../render/table.js";
 import { wrap } from "../render/wrap.js";
@@ -49,11 +49,7 @@ export function indented(margin: string, text: string, width: number): readonly 
  * @param isMerged whether a text that several subjects have is given once, under a list such as "services db, web"
  */
 function grouped(findings: readonly Finding[], isMerged: boolean): ReadonlyMap<string, readonly string[]> {
-  const alike = new Map<string, Finding[]>();
-  for (const finding of findings) {
-    const key = `${isMerged ? kindOf(finding) : finding.subject}\n${finding.text}`;
-    getOrAdd(alike, key, () => []).push(finding);
-  }
+  const alike = groupBy(findings, (one) => `${isMerged ? kindOf(one) : one.subject}\n${one.text}`);
   const groups = new Map<string, string[]>();
   for (const [first, ...others] of alike.values()) {
     const kind = kindOf(first!);

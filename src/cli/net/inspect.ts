@@ -64,12 +64,10 @@ export const NET_INSPECT_COMMAND: CommandDefinition = {
     command
       .option("-a, --all", "Show all objects, not only those that drifted")
       .option("--no-trunc", "Do not truncate output")
-      .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond")
-      .addHelpText(
-        "after",
-        "\nEach node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",
-      );
+      .option("--exit-code", "Exit with status 3 if there is drift or a node does not respond");
   },
+  helpText:
+    "\nEach node has 5s to respond, or most of --timeout if that is set.\n\nExamples:\n  tsctl net inspect shop\n  tsctl net inspect web --all\n  tsctl net inspect shop --exit-code --format json",
   run: inspectNet,
 };
 
@@ -84,18 +82,9 @@ async function namesIn(connection: Connection, nodes: readonly NodeObservation[]
 /** Returns protobuf's JSON with the state of every item written out, since the default state, present, would be left out. */
 export function observationJson(node: NodeObservation): unknown {
   const json = NodeObservationCodec.toJSON(node) as { result?: { items?: object[] } };
-  const items = node.result?.items ?? [];
-  return {
-    ...json,
-    ...(node.result
-      ? {
-          result: {
-            ...json.result,
-            items: items.map((item, at) => ({ ...json.result?.items?.[at], state: itemState(item) })),
-          },
-        }
-      : {}),
-  };
+  if (!node.result) return json;
+  const items = node.result.items.map((item, at) => ({ ...json.result?.items?.[at], state: itemState(item) }));
+  return { ...json, result: { ...json.result, items } };
 }
 
 /** Finds a network or a service by id, name or prefix of an id; a name that both have is ambiguous. */

@@ -1,5 +1,6 @@
 import type { Network, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { NETWORK_FILTERS } from "../../client/filters.js";
 import { byName, listNetworks, listNodes, listTasks, networkName } from "../../client/objects.js";
 import { networkDriver, nodeLocalDriver } from "../../model/node-local-networks.js";
@@ -48,14 +49,11 @@ export const listNetCommand: Action = async (invocation) => {
       tasks: tasksOn(network),
     }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl net ls` and its flags. */
 export const NET_LS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addNetworkFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addNetworkFilterFlag(addListFlags(command)),
   run: listNetCommand,
 };
 
@@ -65,11 +63,7 @@ export function networkUse(
   tasks: readonly Task[],
 ): Map<string, { readonly nodes: Set<string>; tasks: number }> {
   const use = new Map<string, { readonly nodes: Set<string>; tasks: number }>();
-  const entry = (networkId: string) => {
-    const found = use.get(networkId) ?? { nodes: new Set<string>(), tasks: 0 };
-    use.set(networkId, found);
-    return found;
-  };
+  const entry = (networkId: string) => getOrAdd(use, networkId, () => ({ nodes: new Set<string>(), tasks: 0 }));
   for (const node of nodes) {
     for (const { network } of node.attachments) if (network) entry(network.id).nodes.add(node.id);
     if (node.attachment?.network) entry(node.attachment.network.id).nodes.add(node.id);

@@ -80,9 +80,10 @@ function renderNode(
   if (node.isDocker) return `${colour(BOLD, visible(name))}: Docker's node, not inspected\n`;
   if (result === undefined) return `${colour(BOLD, visible(name))}: ${colour(RED, visible(error))}\n`;
   const items = result.items.map((item) => ({ ...item, place: options.place(item.place) }));
-  const sums = sumOf(items);
+  const kinds = tallyKinds(items);
+  const sum = (key: "wanted" | "present" | "drifted") => kinds.reduce((all, kind) => all + kind[key], 0);
   let text = `${colour(BOLD, visible(name))}: load balancer ${visible(result.loadBalancer || "none")}, packet filter ${visible(result.packetFilter || "none")}, `;
-  text += `${sums.wanted} wanted, ${sums.present} present, ${sums.drifted} drifted\n`;
+  text += `${sum("wanted")} wanted, ${sum("present")} present, ${sum("drifted")} drifted\n`;
   if (error !== "") text += `  ${colour(RED, visible(error))}\n`;
   const paint = (line: string, item: ObservedItem) => (isDrifted(item) ? colour(RED, line) : line);
   const table = (columns: readonly Column<ObservedItem>[], items: readonly ObservedItem[]) =>
@@ -117,16 +118,5 @@ function renderKinds(items: readonly ObservedItem[]): string {
     ],
     tallyKinds(items),
     { indent: 2 },
-  );
-}
-
-function sumOf(items: readonly ObservedItem[]) {
-  return tallyKinds(items).reduce(
-    (sum, kind) => ({
-      wanted: sum.wanted + kind.wanted,
-      present: sum.present + kind.present,
-      drifted: sum.drifted + kind.drifted,
-    }),
-    { wanted: 0, present: 0, drifted: 0 },
   );
 }

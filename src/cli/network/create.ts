@@ -26,7 +26,6 @@ export const createNetwork: Action = async (invocation) => {
   const encryption = encryptionOf(spec.driverConfig?.options);
   const gap = encryption && encryptionGap(encryption, spec.ingress, await listNodes(connection));
   printWarnings(invocation.terminal, [...(gap ? [gap] : []), ...labelWarnings("network", spec.annotations?.labels)]);
-  return undefined;
 };
 
 /** Defines `tsctl network create` and its flags. */
@@ -51,12 +50,10 @@ export const NETWORK_CREATE_COMMAND: CommandDefinition = {
         "Set a driver option, such as encrypted or encryption=wireguard (repeatable)",
         repeated,
       )
-      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated)
-      .addHelpText(
-        "after",
-        "\nExamples:\n  tsctl network create shop\n  tsctl network create --subnet 10.9.0.0/24 --internal back\n  tsctl network create --encrypted payments",
-      );
+      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated);
   },
+  helpText:
+    "\nExamples:\n  tsctl network create shop\n  tsctl network create --subnet 10.9.0.0/24 --internal back\n  tsctl network create --encrypted payments",
   run: createNetwork,
 };
 

@@ -3,8 +3,7 @@
 import type { Command } from "commander";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { networkScope } from "../../client/filters.js";
-import { repeated } from "../command-maker.js";
-import type { Fields } from "../render/list.js";
+import { addFilterFlag, type Fields } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
 import { joinLabels } from "../values/pair.js";
 
@@ -22,9 +21,5 @@ export const NETWORK_FIELDS: Fields<Network> = {
 
 /** Adds --filter to a command that lists networks. */
 export function addNetworkFilterFlag(command: Command): Command {
-  return command.option(
-    "-f, --filter <key=value>",
-    "Filter output by id, name, driver, scope or label (repeatable)",
-    repeated,
-  );
+  return addFilterFlag(command, "id, name, driver, scope or label");
 }

@@ -27,6 +27,7 @@ export const NETWORK_INSPECT_COMMAND: CommandDefinition = { configure: withTempl
 
 function describe(network: Network): string {
   const configs = network.ipam?.configs ?? network.spec?.ipam?.configs ?? [];
+  const listed = (key: "gateway" | "range") => configs.flatMap((config) => config[key] || []).join(", ");
   const sections: Section[] = [
     ["ID", network.id],
     ["Name", networkName(network)],
@@ -34,20 +35,8 @@ function describe(network: Network): string {
     ["Created", timestampText(network.meta?.createdAt)],
     ["VNI", networkVnis(network).join(", ")],
     ["Subnet", networkSubnets(network).join(", ")],
-    [
-      "Gateway",
-      configs
-        .map(({ gateway }) => gateway)
-        .filter((gateway) => gateway !== "")
-        .join(", "),
-    ],
-    [
-      "Range",
-      configs
-        .map(({ range }) => range)
-        .filter((range) => range !== "")
-        .join(", "),
-    ],
+    ["Gateway", listed("gateway")],
+    ["Range", listed("range")],
     ["Options", networkTraits(network).join(", ")],
     ["Encryption", encryptionText(network)],
     ["Labels", labelLines(network.spec?.annotations?.labels)],

@@ -38,13 +38,10 @@ export const listNetworksCommand: Action = async (invocation) => {
       labels: network.spec?.annotations?.labels ?? {},
     }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl network ls` and its flags. */
 export const NETWORK_LS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addNetworkFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addNetworkFilterFlag(addListFlags(command)),
   run: listNetworksCommand,
 };

@@ -5,10 +5,10 @@ import { diskProblem, networkProblems } from "../../client/node-remarks.js";
 import { byName, listClusters, listNetworks, listNodes, nodeName, readManagerStatus } from "../../client/objects.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { availability, capital, formatEnum, managerStatus, nodeState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 import { type CertificateState, nodeCertificates } from "./certificate.js";
@@ -99,17 +99,12 @@ export const listNodesCommand: Action = async (invocation) => {
     ...problemsOf(node).map((problem) => `${nodeName(node)}: ${problem}`),
   ]);
   printRemarks(invocation, remarks, "tsctl node ls");
-  return undefined;
 };
 
 /** Defines `tsctl node ls` and its flags. */
 export const NODE_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command).option(
-      "-f, --filter <key=value>",
-      "Filter output by id, name, role, membership, label (engine label) or node.label (repeatable)",
-      repeated,
-    );
+    addFilterFlag(addListFlags(command), "id, name, role, membership, label (engine label) or node.label");
   },
   run: listNodesCommand,
 };

@@ -50,15 +50,12 @@ export const NODE_UPDATE_COMMAND: CommandDefinition = {
       .option("--move-volumes", "With drain, first move the node's pinned volumes to other nodes")
       .option("--role <role>", "Role of the node (worker, manager)")
       .option("--label-add <key=value>", "Add or update a node label (repeatable)", repeated)
-      .option("--label-rm <key>", "Remove a node label (repeatable)", repeated)
-      .addHelpText(
-        "after",
-        `
+      .option("--label-rm <key>", "Remove a node label (repeatable)", repeated);
+  },
+  helpText: `
 Examples:
   tsctl node update --label-add disk=ssd host2
   tsctl node update --availability drain --move-volumes host2`,
-      );
-  },
   run: updateNodeCommand,
 };
 

@@ -51,7 +51,6 @@ export function createPayload(kind: PayloadKind): Action {
     const made = await kind.create(connection, spec);
     if (!made) throw new CommandError(`the manager created the ${kind.name} but returned no ID`);
     printChanged(invocation, [{ id: made.id, name }], "id");
-    return undefined;
   };
 }
 

@@ -1,8 +1,8 @@
 import { byName } from "../../client/objects.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList, shortId } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList, shortId } from "../render/list.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { joinLabels } from "../values/pair.js";
 import { readPayloadFilters } from "./filter.js";
@@ -11,13 +11,7 @@ import { type PayloadKind, payloadKind, payloadName } from "./kind.js";
 /** Defines `tsctl secret ls` or `tsctl config ls`. */
 export function payloadLsCommand(name: PayloadKind["name"]): CommandDefinition {
   return {
-    configure(command) {
-      addListFlags(command).option(
-        "-f, --filter <key=value>",
-        "Filter output by id, name or label (repeatable)",
-        repeated,
-      );
-    },
+    configure: (command) => addFilterFlag(addListFlags(command), "id, name or label"),
     run: listPayloads(payloadKind(name)),
   };
 }
@@ -51,6 +45,5 @@ export function listPayloads(kind: PayloadKind): Action {
         labels: spec?.annotations?.labels ?? {},
       }),
     });
-    return undefined;
   };
 }

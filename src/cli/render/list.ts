@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
@@ -99,4 +100,9 @@ const SHORT_ID_LENGTH = 12;
 /** Shortens an id to what a table shows, which is enough to find the object, since ids resolve by their prefix. */
 export function shortId(invocation: Invocation, id: string): string {
   return invocation.flags.trunc === false ? id : id.slice(0, SHORT_ID_LENGTH);
+}
+
+/** Adds `--filter`. @param keys the keys that the command knows, as the help lists them */
+export function addFilterFlag(command: Command, keys: string): Command {
+  return command.option("-f, --filter <key=value>", `Filter output by ${keys} (repeatable)`, repeated);
 }

@@ -36,16 +36,14 @@ export const SERVICE_CREATE_COMMAND: CommandDefinition = {
   configure(command) {
     command.passThroughOptions();
     addCreateFlags(command);
-    addWaitFlags(command).addHelpText(
-      "after",
-      `
+    addWaitFlags(command);
+  },
+  helpText: `
 Examples:
   tsctl service create --name web --replicas 3 --network shop -p 8080:80 --image nginx:1.27
   tsctl service create --name cache --network shop,alias=store --image redis:7 -- --save ""
   tsctl service create --name agent --mode global --limit-memory 64M -- /usr/bin/my-agent --verbose
   tsctl service create --name report --mode replicated-job --replicas 10 --max-concurrent 2 -- node report.js
   tsctl service create --name nightly --mode replicated-job --schedule '0 3 * * *' -- node report.js`,
-    );
-  },
   run: createService,
 };

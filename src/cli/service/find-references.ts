@@ -81,17 +81,10 @@ export async function filesOf(
         return { id, name, target: fileTarget(flag, name) };
       }),
     );
+  const [ofSecrets, ofConfigs] = [await found("secret", secrets), await found("config", configs)];
   return {
-    secrets: (await found("secret", secrets)).map(({ id, name, target }) => ({
-      secretId: id,
-      secretName: name,
-      target,
-    })),
-    configs: (await found("config", configs)).map(({ id, name, target }) => ({
-      configId: id,
-      configName: name,
-      target,
-    })),
+    secrets: ofSecrets.map(({ id, name, target }) => ({ secretId: id, secretName: name, target })),
+    configs: ofConfigs.map(({ id, name, target }) => ({ configId: id, configName: name, target })),
   };
 }
 

@@ -50,7 +50,6 @@ const showHistory: Action = async (invocation) => {
       json: (revision) => revisionJson(revision, isCurrent(revision)),
     });
   }
-  return undefined;
 };
 
 /** Defines `tsctl service history` and its flags. */

@@ -12,10 +12,10 @@ import { whyStepsAreSkipped } from "../../model/pre-start.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
-import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { updateState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 import { formatPorts, protocolName, publishModeName } from "../values/port.js";
@@ -33,24 +33,17 @@ export const listServicesCommand: Action = async (invocation) => {
   const fits = readServiceFilter(invocation);
   const connection = await invocation.connect();
   await printServices(invocation, connection, (await listServices(connection)).filter(fits));
-  return undefined;
 };
 
 /** Defines `tsctl service ls` and its flags. */
 export const SERVICE_LS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addServiceFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addServiceFilterFlag(addListFlags(command)),
   run: listServicesCommand,
 };
 
 /** Adds --filter to a command that lists services. */
 export function addServiceFilterFlag(command: Command): Command {
-  return command.option(
-    "-f, --filter <key=value>",
-    "Filter output by id, name, mode, runtime or label (repeatable)",
-    repeated,
-  );
+  return addFilterFlag(command, "id, name, mode, runtime or label");
 }
 
 /** Reads --filter of a list of services. @throws UsageError */

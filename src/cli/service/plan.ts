@@ -48,7 +48,6 @@ export const planService: Action = async (invocation) => {
       "the update starts no run of this scheduled job: the plan is that of its next run\n",
     );
   }
-  return undefined;
 };
 
 /** Defines `tsctl service plan` and its flags. */
@@ -56,11 +55,8 @@ export const SERVICE_PLAN_COMMAND: CommandDefinition = {
   configure(command) {
     addForceFlag(command, "Preview a forced update, which replaces all tasks");
     addChangeFlags(command);
-    command.addHelpText(
-      "after",
-      "\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
-    );
   },
+  helpText: "\nExample:\n  tsctl service plan web --replicas 50 --constraint-add node.labels.disk==ssd",
   run: planService,
 };
 

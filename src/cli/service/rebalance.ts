@@ -21,7 +21,6 @@ export const rebalanceService: Action = async (invocation) => {
   } else {
     invocation.terminal.write(movesText(serviceName(service), answer, nodeOf));
   }
-  return undefined;
 };
 
 /** Defines `tsctl service rebalance` and its flags. */

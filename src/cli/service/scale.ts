@@ -37,9 +37,8 @@ export const scaleServices: Action = async (invocation) => {
 
 /** Defines `tsctl service scale` and its flags. */
 export const SERVICE_SCALE_COMMAND: CommandDefinition = {
-  configure(command) {
-    addWaitFlags(command).addHelpText("after", "\nExample:\n  tsctl service scale web=5 api=2");
-  },
+  configure: addWaitFlags,
+  helpText: "\nExample:\n  tsctl service scale web=5 api=2",
   run: scaleServices,
 };
 

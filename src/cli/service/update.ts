@@ -63,16 +63,14 @@ export const SERVICE_UPDATE_COMMAND: CommandDefinition = {
     addForceFlag(command, "Force an update even if no changes require it");
     command.option("--rollback", "Roll back to the previous specification");
     addChangeFlags(command);
-    addWaitFlags(command).addHelpText(
-      "after",
-      `
+    addWaitFlags(command);
+  },
+  helpText: `
 Examples:
   tsctl service update web --image nginx:1.28
   tsctl service update web --replicas 5
   tsctl service update web --publish-rm 80 --publish-add 8081:80
   tsctl service update web --env-add LEVEL=debug -- node server.js --verbose`,
-    );
-  },
   run: updateService,
 };
 
@@ -102,10 +100,8 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
 export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command.option("--to <revision>", "Revision to return to (default: the previous specification)");
-    addWaitFlags(command).addHelpText(
-      "after",
-      "\nExample:\n  tsctl service history web\n  tsctl service rollback --to 3 web",
-    );
+    addWaitFlags(command);
   },
+  helpText: "\nExample:\n  tsctl service history web\n  tsctl service rollback --to 3 web",
   run: rollBackServiceCommand,
 };

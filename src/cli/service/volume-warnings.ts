@@ -1,7 +1,7 @@
 /** Says what a change of a service means for volumes, HTTP routes and restricted ports, before the change is made. */
 
 import type { Connection } from "../../client/connection.js";
-import { ClientError } from "../../client/failure.js";
+import { ClientError, unlessFailed } from "../../client/failure.js";
 import { routeWarnings, tryChange } from "../../client/route-warnings.js";
 import {
   type CheckOptions,
@@ -62,11 +62,6 @@ async function findDeclaredVolumes(invocation: Invocation, image: string): Promi
 
 /** Returns the socket of this node's engine; undefined without an engine, and when tsctl does not run on a node. */
 async function nodeEngine(invocation: Invocation): Promise<string | undefined> {
-  try {
-    const { engineSocket } = await invocation.nodeInfo();
-    return engineSocket.startsWith("/") ? engineSocket : undefined;
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  const socket = (await unlessFailed(invocation.nodeInfo()))?.engineSocket;
+  return socket?.startsWith("/") ? socket : undefined;
 }

@@ -22,7 +22,6 @@ const showStackConfig: Action = async (given) => {
   checkStrict("nothing was printed");
   if (invocation.settings.format === "json") printJson(invocation, content);
   else invocation.terminal.write(fileText(content));
-  return undefined;
 };
 
 /** Defines `tsctl stack config` and its flags. */

@@ -90,15 +90,13 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
       .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
       .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
-    addWaitFlags(command).addHelpText(
-      "after",
-      `
+    addWaitFlags(command);
+  },
+  helpText: `
 Examples:
   tsctl stack deploy -c compose.yaml shop
   tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
   tsctl stack diff -c compose.yaml shop`,
-    );
-  },
   run: deployStack,
 };
 

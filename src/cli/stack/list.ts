@@ -1,10 +1,10 @@
 import type { Matchers } from "../../client/filters.js";
 import { byName, listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { STACK_LABEL } from "../../stacks/stack.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList } from "../render/list.js";
 import { readFilters } from "../values/filter.js";
 
 /** A row of `stack ls`, derived from the labels of objects, since the cluster has no object for a stack. */
@@ -60,14 +60,11 @@ const listStacks: Action = async (invocation) => {
     fields: { Orchestrator: () => "Swarm" },
     json: (row) => ({ ...row }),
   });
-  return undefined;
 };
 
 /** Defines `tsctl stack ls` and its flags. */
 export const STACK_LS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addListFlags(command).option("-f, --filter <key=value>", "Filter output by name (repeatable)", repeated);
-  },
+  configure: (command) => addFilterFlag(addListFlags(command), "name"),
   run: listStacks,
 };
 

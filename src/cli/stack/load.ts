@@ -1,6 +1,5 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 
-import { closeSync, openSync, readSync } from "node:fs";
 import type { Command } from "commander";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
@@ -21,6 +20,7 @@ import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { checkOptions } from "../service/volume-warnings.js";
 import { oneOf } from "../values/amount.js";
+import { readBounded } from "../values/bounded-file.js";
 import { readBytes } from "../values/bytes.js";
 import { missingExternalVolumes } from "./volumes.js";
 
@@ -79,18 +79,9 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
 
 /** Reads a file, which may be a pipe or a device that never ends. @throws Error as `readFileSync` does, and when it is too large */
 function readLimited(path: string): Buffer {
-  const file = openSync(path, "r");
-  try {
-    const buffer = Buffer.allocUnsafe(MAX_FILE_BYTES + 1);
-    for (let length = 0; length < buffer.length; ) {
-      const read = readSync(file, buffer, length, buffer.length - length, null);
-      if (read === 0) return Buffer.from(buffer.subarray(0, length));
-      length += read;
-    }
-    throw new Error(TOO_LARGE);
-  } finally {
-    closeSync(file);
-  }
+  const bytes = readBounded(path, MAX_FILE_BYTES);
+  if (bytes.length > MAX_FILE_BYTES) throw new Error(TOO_LARGE);
+  return Buffer.from(bytes);
 }
 
 /** Runs a function that reads Compose files, and turns its errors into usage errors, since nothing has been sent yet. */

@@ -18,14 +18,11 @@ const listStackServices: Action = async (invocation) => {
   const connection = await invocation.connect();
   const services = await servicesOf(connection, invocation.args[0]!);
   await printServices(invocation, connection, services.filter(fits));
-  return undefined;
 };
 
 /** Defines `tsctl stack services` and its flags. */
 export const STACK_SERVICES_COMMAND: CommandDefinition = {
-  configure(command) {
-    addServiceFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addServiceFilterFlag(addListFlags(command)),
   run: listStackServices,
 };
 
@@ -41,14 +38,11 @@ const listStackTasks: Action = async (invocation) => {
     tasks.filter(({ serviceId }) => serviceIds.includes(serviceId)),
     filter,
   );
-  return undefined;
 };
 
 /** Defines `tsctl stack ps` and its flags. */
 export const STACK_PS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addTaskFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addTaskFilterFlag(addListFlags(command)),
   run: listStackTasks,
 };
 

@@ -106,6 +106,7 @@ function checkIsCurrentRoot({ rootCa }: Cluster, certificate: string): void {
 /** Adds the new root to the specification. A root from the user is stored in it; to have the cluster make one, a counter is increased. */
 function withNewRoot(spec: ClusterSpec, { certificate, key, certExpiry, externalCas }: NewRoot): ClusterSpec {
   const caConfig = spec.caConfig ?? CAConfig.fromPartial({});
+  const withRoot = (one: ExternalCA) => (one.caCert.length > 0 ? one : { ...one, caCert: Buffer.from(certificate) });
   return {
     ...spec,
     caConfig: {
@@ -114,13 +115,7 @@ function withNewRoot(spec: ClusterSpec, { certificate, key, certExpiry, external
       signingCaKey: Buffer.from(key),
       forceRotate: certificate === "" ? caConfig.forceRotate + 1 : caConfig.forceRotate,
       ...(certExpiry ? { nodeCertExpiry: certExpiry } : {}),
-      ...(externalCas
-        ? {
-            externalCas: externalCas.map((one) =>
-              one.caCert.length > 0 ? one : { ...one, caCert: Buffer.from(certificate) },
-            ),
-          }
-        : {}),
+      ...(externalCas ? { externalCas: externalCas.map(withRoot) } : {}),
     },
   };
 }

@@ -6,7 +6,7 @@ import type { Duration } from "../../api/generated/google/protobuf/duration.js";
 import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/load-balancing.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
-import type { FlagReader } from "../flag-reader.js";
+import { type FlagReader, withoutUndefined } from "../flag-reader.js";
 import { oneOf, parseWhole } from "../values/amount.js";
 import { durationMs, parseDuration } from "../values/duration.js";
 import { parseExternalCa } from "./external-ca.js";
@@ -79,7 +79,7 @@ export function addClusterSettingFlags(command: Command): void {
 
 /** Reads all cluster settings except --autolock, which has another form in init than in update. @throws UsageError */
 export function readClusterSettings(flags: FlagReader): ClusterSettings {
-  return given({
+  return withoutUndefined({
     certExpiry: flags.value("--cert-expiry", parseCertExpiry),
     externalCas: flags.valuesIfGiven("--external-ca", parseExternalCa),
     heartbeatPeriod: flags.value("--dispatcher-heartbeat", parseHeartbeat),
@@ -95,8 +95,8 @@ export function readClusterSettings(flags: FlagReader): ClusterSettings {
 export function withSettings(spec: ClusterSpec, settings: ClusterSettings): ClusterSpec {
   const { certExpiry, externalCas, heartbeatPeriod, taskHistoryLimit, autolock, loadBalancer } = settings;
   const { keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers } = settings;
-  const raft = given({ keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers });
-  const ca = given({ nodeCertExpiry: certExpiry, externalCas });
+  const raft = withoutUndefined({ keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers });
+  const ca = withoutUndefined({ nodeCertExpiry: certExpiry, externalCas });
   return {
     ...spec,
     ...(loadBalancer ? { annotations: withLabel(spec.annotations, DRIVER_LABEL, loadBalancer) } : {}),
@@ -150,9 +150,4 @@ function parseHistoryLimit(text: string, flag: string): number {
 
 export function isEmpty(values: object): boolean {
   return Object.keys(values).length === 0;
-}
-
-/** Removes the fields that are undefined. */
-function given<T extends object>(values: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T;
 }

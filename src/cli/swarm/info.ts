@@ -14,7 +14,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { clusterShape } from "../docker-json.js";
 import type { Action, Invocation } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
-import { containersText, engineOf, NO_ENGINE } from "../node/containers.js";
+import { containersText, engineOf, NO_ENGINE, type NodeEngine } from "../node/containers.js";
 import { fillTemplate } from "../render/format-template.js";
 import { printJson } from "../render/list.js";
 import { renderSections, type Section } from "../render/sections.js";
@@ -22,16 +22,13 @@ import { durationMs } from "../values/duration.js";
 import { isRotating } from "./root-certificate.js";
 
 /** The facts about this node and, on a manager, about its cluster. */
-interface Info {
+interface Info extends NodeEngine {
   readonly state: string;
   readonly error: string;
   readonly nodeId: string;
   readonly nodeAddr: string;
   readonly controlAvailable: boolean;
   readonly managers: readonly { readonly nodeId: string; readonly addr: string }[];
-  /** The container engine of this node. */
-  readonly engine: string;
-  readonly engineProblem: string;
   readonly cluster?: ClusterFacts;
 }
 
@@ -47,7 +44,6 @@ export const info: Action = async (invocation) => {
   if (template !== undefined) invocation.terminal.write(`${fillTemplate(template, infoShape(found))}\n`);
   else if (format === "json") printJson(invocation, toJson(found));
   else invocation.terminal.write(renderSections(toSections(found)));
-  return undefined;
 };
 
 /** Defines `tsctl info` and its flags. */

@@ -34,7 +34,6 @@ export const init: Action = async (invocation) => {
   const loadBalancer = parseDriverChoice(request.spec?.annotations?.labels[DRIVER_LABEL]);
   if (request.forceNewCluster && loadBalancer)
     await waitForSwitch(invocation, await invocation.connect(), loadBalancer);
-  return undefined;
 };
 
 function printAnswer(invocation: Invocation, response: InitClusterResponse): void {

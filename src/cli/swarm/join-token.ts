@@ -22,12 +22,11 @@ export const joinToken: Action = async (invocation) => {
   if (!token) throw new CommandError("permission denied: a read-only certificate cannot read join tokens");
   if (isQuiet) {
     terminal.write(`${token}\n`);
-    return undefined;
+    return;
   }
   const managerAddr = await managerAddress(connection);
   if (asJson) printJson(invocation, { role, token, managerAddr });
   else terminal.write(joinAdvice(role, token, managerAddr));
-  return undefined;
 };
 
 /** Defines `tsctl join-token` and its flags. */

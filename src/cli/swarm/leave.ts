@@ -11,7 +11,6 @@ export const leave: Action = async (invocation) => {
   await node.call(LocalNodeService.leave, { force: flags.force === true }, settings.longTimeoutMs);
   if (settings.format === "json") printJson(invocation, { nodeId });
   else terminal.write("Node left the swarm.\n");
-  return undefined;
 };
 
 /** Defines `tsctl leave` and its flags. */

@@ -60,10 +60,9 @@ export const EXEC_COMMAND: CommandDefinition = {
         repeated,
       )
       .option("-u, --user <user>", "Username or UID (format: USER[:GROUP]; default: the task's)")
-      .option("-w, --workdir <dir>", "Working directory (default: the task's)")
-      .addHelpText(
-        "after",
-        `
+      .option("-w, --workdir <dir>", "Working directory (default: the task's)");
+  },
+  helpText: `
 TASK is an ID, an ID prefix, SERVICE.SLOT, or a SERVICE with one running task. Flags must come before TASK. Piped input is forwarded to the command; use </dev/null to prevent that.
 
 The exit status is that of the command: 126 if it cannot be executed, 127 if it is not found, 128+N if signal N killed it.
@@ -72,8 +71,6 @@ Examples:
   tsctl exec web.1 bash
   tsctl exec -u root web.1 cat /etc/hosts
   tar c . | tsctl exec web.1 tar x -C /tmp`,
-      );
-  },
   run: execInTask,
 };
 

@@ -3,8 +3,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasIdPrefix, type Matchers, oneOfWords } from "../../client/filters.js";
 import { taskName } from "../../client/objects.js";
-import { repeated } from "../command-maker.js";
 import type { NameOf } from "../names.js";
+import { addFilterFlag } from "../render/list.js";
 import { taskState } from "../render/words.js";
 import { readFilters } from "../values/filter.js";
 
@@ -21,11 +21,7 @@ const DESIRED_STATES = [
 
 /** Adds --filter to a command that lists tasks. */
 export function addTaskFilterFlag(command: Command): Command {
-  return command.option(
-    "-f, --filter <key=value>",
-    "Filter output by desired-state, node, name or id (repeatable)",
-    repeated,
-  );
+  return addFilterFlag(command, "desired-state, node, name or id");
 }
 
 /**

@@ -4,7 +4,7 @@ import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
-import type { Action } from "../invocation.js";
+import type { Action, Invocation } from "../invocation.js";
 import { addListFlags } from "../render/list.js";
 import { addTaskFilterFlag, readTaskFilter } from "./filter.js";
 import { printTasks } from "./print.js";
@@ -27,7 +27,6 @@ export const listTasksCommand: Action = async (invocation) => {
       (nodeIds.length === 0 || nodeIds.includes(task.nodeId)),
   );
   await printTasks(invocation, connection, tasks, filter);
-  return undefined;
 };
 
 /** Defines `tsctl task ls` and its flags. */
@@ -42,46 +41,37 @@ export const TASK_LS_COMMAND: CommandDefinition = {
 };
 
 /** Implements `tsctl node ps [NODE…]`, which without an argument shows the node of the manager that answers. */
-export const listNodeTasks: Action = async (invocation) => {
-  const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
-  const connection = await invocation.connect();
-  const args = invocation.args.length > 0 ? invocation.args : [SELF];
-  const nodeIds: string[] = [];
-  const failed = await forEachArgument({ ...invocation, args }, async (argument) => {
-    nodeIds.push((await findNode(connection, argument)).id);
-  });
-  if (nodeIds.length === 0) return ExitCode.failure;
-  const tasks = (await listTasks(connection, { nodeIds })).filter(({ nodeId }) => nodeIds.includes(nodeId));
-  await printTasks(invocation, connection, tasks, filter);
-  return failed ? ExitCode.failure : ExitCode.success;
-};
+export const listNodeTasks: Action = (invocation) =>
+  listTasksOf(invocation.args.length > 0 ? invocation : { ...invocation, args: [SELF] }, findNode, "nodeId");
 
 /** Defines `tsctl node ps` and its flags. */
 export const NODE_PS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addTaskFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addTaskFilterFlag(addListFlags(command)),
   run: listNodeTasks,
 };
 
 /** Implements `tsctl service ps SERVICE…`. */
-export const listServiceTasks: Action = async (invocation) => {
-  const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
-  const connection = await invocation.connect();
-  const serviceIds: string[] = [];
-  const failed = await forEachArgument(invocation, async (argument) => {
-    serviceIds.push((await findService(connection, argument)).id);
-  });
-  if (serviceIds.length === 0) return ExitCode.failure;
-  const tasks = (await listTasks(connection, { serviceIds })).filter(({ serviceId }) => serviceIds.includes(serviceId));
-  await printTasks(invocation, connection, tasks, filter);
-  return failed ? ExitCode.failure : ExitCode.success;
-};
+export const listServiceTasks: Action = (invocation) => listTasksOf(invocation, findService, "serviceId");
 
 /** Defines `tsctl service ps` and its flags. */
 export const SERVICE_PS_COMMAND: CommandDefinition = {
-  configure(command) {
-    addTaskFilterFlag(addListFlags(command));
-  },
+  configure: (command) => addTaskFilterFlag(addListFlags(command)),
   run: listServiceTasks,
 };
+
+/** Lists the tasks of the nodes or services that the arguments name. */
+async function listTasksOf(
+  invocation: Invocation,
+  find: typeof findNode | typeof findService,
+  key: "nodeId" | "serviceId",
+): Promise<number> {
+  const filter = readTaskFilter(new FlagReader(invocation.flags).texts("--filter"), "--filter");
+  const connection = await invocation.connect();
+  const ids: string[] = [];
+  const failed = await forEachArgument(invocation, async (one) => void ids.push((await find(connection, one)).id));
+  if (ids.length === 0) return ExitCode.failure;
+  const found = await listTasks(connection, key === "nodeId" ? { nodeIds: ids } : { serviceIds: ids });
+  const tasks = found.filter((task) => ids.includes(task[key]));
+  await printTasks(invocation, connection, tasks, filter);
+  return failed ? ExitCode.failure : ExitCode.success;
+}

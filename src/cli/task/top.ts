@@ -10,23 +10,15 @@ const showProcesses: Action = async (invocation) => {
   const connection = await invocation.connect();
   const { id: taskId, nodeId } = await findRunningTask(connection, invocation.args[0]!);
   const { titles, rows } = await connection.call(TASK_ACCESS.processes, { nodeId, taskId });
+  const lines = rows.map(({ cells }) => cells);
   if (invocation.settings.format === "json") {
     const object = (cells: readonly string[]) =>
       Object.fromEntries(titles.map((title, at) => [title.toLowerCase(), cells[at] ?? ""]));
-    printJson(
-      invocation,
-      rows.map(({ cells }) => object(cells)),
-    );
+    printJson(invocation, lines.map(object));
   } else {
     const columns = titles.map((title, at) => ({ title, value: (cells: readonly string[]) => cells[at] ?? "" }));
-    invocation.terminal.write(
-      renderTable(
-        columns,
-        rows.map(({ cells }) => cells),
-      ),
-    );
+    invocation.terminal.write(renderTable(columns, lines));
   }
-  return undefined;
 };
 
 /** Defines `tsctl task top`. */

@@ -18,16 +18,14 @@ function subjectOf(invocation: Invocation): BackupSubject {
 /** Defines `tsctl volume backup` and its flags. */
 export const VOLUME_BACKUP_COMMAND: CommandDefinition = {
   configure(command) {
-    addRunFlags(command.option(...TARGET_FLAG)).addHelpText(
-      "after",
-      `
+    addRunFlags(command.option(...TARGET_FLAG));
+  },
+  helpText: `
 The volume is copied while its services run. Then they stop, the remaining changes are copied, and they start again. Nothing is stopped with the label tswarm.backup.dump or tswarm.backup.live. Ctrl-C ends the waiting, not the backup.
 
 Examples:
   tsctl volume backup shop_data
   tsctl volume backup shop_data --cancel`,
-    );
-  },
   run: async (invocation) => runBackup(invocation, subjectOf(invocation)),
 };
 

@@ -52,7 +52,6 @@ const createVolume: Action = async (invocation) => {
     if (wanted === undefined)
       terminal.writeError(`on node ${visible(nodeName(node))}; use --node to choose another node\n`);
   }
-  return undefined;
 };
 
 /** Says what a volume that existed already does not have of the requested options and labels. */
@@ -79,16 +78,13 @@ export const VOLUME_CREATE_COMMAND: CommandDefinition = {
       .option("--node <node>", "Node to create the volume on (default: the manager's node)")
       .option("-d, --driver <driver>", "Volume driver (default: local)")
       .option("-o, --opt <key=value>", "Set a driver option (repeatable)", repeated)
-      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated)
-      .addHelpText(
-        "after",
-        `
+      .option("-l, --label <key=value>", "Set a label (repeatable)", repeated);
+  },
+  helpText: `
 Services create the volumes that they mount automatically. A service with one replica then stays on that node, or is scheduled to the node that already has the volume.
 
 Examples:
   tsctl volume create --node host2 data
   tsctl volume create -o type=nfs -o o=addr=10.0.0.9,rw -o device=:/srv/data shared`,
-      );
-  },
   run: createVolume,
 };

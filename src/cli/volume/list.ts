@@ -3,11 +3,11 @@ import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
 import { backupCell, troubleLines } from "../backup-target/status-text.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
+import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
-import { addListFlags, printList, printRemarks } from "../render/list.js";
+import { addFilterFlag, addListFlags, printList, printRemarks } from "../render/list.js";
 import { cutTo } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
 import { joinLabels } from "../values/pair.js";
@@ -88,13 +88,10 @@ function shortStateText(volume: KnownVolume, nowMs: number, cells: number): stri
 /** Defines `tsctl volume ls` and its flags. */
 export const VOLUME_LS_COMMAND: CommandDefinition = {
   configure(command) {
-    addListFlags(command)
-      .option("--node <node>", "Only include this node")
-      .option(
-        "-f, --filter <key=value>",
-        "Filter output by name, driver, label or dangling=true (repeatable)",
-        repeated,
-      );
+    addFilterFlag(
+      addListFlags(command).option("--node <node>", "Only include this node"),
+      "name, driver, label or dangling=true",
+    );
   },
   run: listVolumes,
 };

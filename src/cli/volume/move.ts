@@ -78,16 +78,13 @@ export const VOLUME_MOVE_COMMAND: CommandDefinition = {
       .option("--to <node>", "Destination node")
       .option("--cancel", "Cancel the move in progress and keep the volume on its current node")
       .option("-d, --detach", "Exit immediately instead of waiting for the move to finish")
-      .option("-q, --quiet", "Suppress progress output")
-      .addHelpText(
-        "after",
-        `
+      .option("-q, --quiet", "Suppress progress output");
+  },
+  helpText: `
 The volume is copied while its services run. Then they stop, the remaining changes are copied, and they start on the new node. Volumes that share a task move together. The old node keeps its copy for a day, under another name.
 
 Examples:
   tsctl volume move shop_data --to host2
   tsctl volume move shop_data --cancel`,
-      );
-  },
   run: moveVolume,
 };

@@ -24,22 +24,19 @@ const pinVolume: Action = async (invocation) => {
   const call = connection.call(VolumePinsService.pin, request, invocation.settings.longTimeoutMs);
   printWarnings(invocation.terminal, (await requireSupport("pinning a volume", call)).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
-  return undefined;
 };
 
 /** Defines `tsctl volume pin` and its flags. */
 export const VOLUME_PIN_COMMAND: CommandDefinition = {
   configure(command) {
-    command.option("--node <node>", "Node whose copy to use").addHelpText(
-      "after",
-      `
+    command.option("--node <node>", "Node whose copy to use");
+  },
+  helpText: `
 Volumes are pinned automatically. Use this command to choose among several copies with the same name. No data is copied or deleted.
 
 Example:
   tsctl volume ls --filter name=shop_data
   tsctl volume pin shop_data --node host2`,
-    );
-  },
   run: pinVolume,
 };
 
@@ -50,20 +47,14 @@ const releaseVolume: Action = async (invocation) => {
   const call = connection.call(VolumePinsService.release, { name }, invocation.settings.longTimeoutMs);
   printWarnings(invocation.terminal, (await requireSupport("releasing a volume", call)).warnings);
   printChanged(invocation, [{ id: name, name }], "name");
-  return undefined;
 };
 
 /** Defines `tsctl volume release`. */
 export const VOLUME_RELEASE_COMMAND: CommandDefinition = {
-  configure(command) {
-    command.addHelpText(
-      "after",
-      `
+  helpText: `
 Use this command when a volume's node is lost. No copy is deleted: if the node comes back, "tsctl volume pin" switches back to its data.
 
 Example:
   tsctl volume release shop_data`,
-    );
-  },
   run: releaseVolume,
 };

@@ -6,11 +6,10 @@ import { ClientError } from "../../client/failure.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError, ExitCode } from "../failure.js";
+import { CommandError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
-import { forEachArgument } from "../inspect.js";
 import type { Action, Invocation } from "../invocation.js";
-import { printChanged } from "../render/list.js";
+import { changeEach } from "../remove.js";
 import { printWarnings } from "../render/warnings.js";
 import { findVolume, type LocatedVolume, NoSuchVolumeError } from "./find-volumes.js";
 
@@ -22,8 +21,7 @@ const removeVolumes: Action = async (invocation) => {
   const connection = await invocation.connect();
   const [nodes, pins] = await Promise.all([nodesToAsk(connection, node), listPins(connection)]);
   const whyNeeded = volumeNeeds(pins);
-  const removed: { id: string; name: string }[] = [];
-  const failed = await forEachArgument(invocation, async (name) => {
+  return changeEach(invocation, async (name) => {
     try {
       const volume = await findVolume(connection, nodes, name, "remove");
       const reason = isForced ? undefined : whyNeeded(name, volume.nodeId);
@@ -34,10 +32,8 @@ const removeVolumes: Action = async (invocation) => {
       // As in docker, --force accepts that the volume does not exist.
       if (!(error instanceof NoSuchVolumeError) || !isForced) throw error;
     }
-    removed.push({ id: name, name });
+    return { id: name, name };
   });
-  printChanged(invocation, removed, "name");
-  return failed ? ExitCode.failure : ExitCode.success;
 };
 
 /** A volume that is mounted is refused in the node's words, because --force does not help there. */

@@ -134,17 +134,14 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")
       .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")
-      .option("-q, --quiet", "Suppress progress output")
-      .addHelpText(
-        "after",
-        `
+      .option("-q, --quiet", "Suppress progress output");
+  },
+  helpText: `
 The newest backup is restored into a new volume while the services run. Then they stop, and start on the restored data. The previous data is kept under another name. The backup of a dump command can only be restored with --as.
 
 Examples:
   tsctl volume restore shop_data --to host2
   tsctl volume restore shop_data --at 2026-01-31T12:00:00Z
   tsctl volume restore shop_data --at 24h --as shop_data_yesterday`,
-      );
-  },
   run: restoreVolume,
 };

@@ -33,13 +33,12 @@ const why: Action = async (invocation) => {
       const gaps = leaderGaps(snapshot).map(({ source, reason }) => `${source} not checked: ${reason}`);
       printWarnings(terminal, gaps);
     } else terminal.write(clusterPage(snapshot, problems, nowMs));
-    return undefined;
+    return;
   }
   const target = await resolveTarget(connection, snapshot, argument, kind);
   const explanation = await explain(connection, snapshot, target, nowMs, settings.waitTimeoutMs);
   if (isJson) printJson(invocation, explanationJson(explanation));
   else terminal.write(explanationPage(explanation, nowMs));
-  return undefined;
 };
 
 async function resolveTarget(
@@ -62,12 +61,9 @@ async function resolveTarget(
 /** Defines `tsctl why` and its flags. */
 export const WHY_COMMAND: CommandDefinition = {
   configure(command) {
-    command
-      .option("--type <type>", "Only look for an object of this type (service, task, node, host)")
-      .addHelpText(
-        "after",
-        "\nThe leader, the nodes, the history and the logs have 3s to respond, or --timeout\nif that is set.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
-      );
+    command.option("--type <type>", "Only look for an object of this type (service, task, node, host)");
   },
+  helpText:
+    "\nThe leader, the nodes, the history and the logs have 3s to respond, or --timeout\nif that is set.\n\nExamples:\n  tsctl why\n  tsctl why web\n  tsctl why web.2\n  tsctl why shop.example.com\n  tsctl why https://shop.example.com/api\n  tsctl why host3 --format json",
   run: why,
 };

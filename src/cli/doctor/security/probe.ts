@@ -19,11 +19,7 @@ export interface SecurityProbe {
   readonly probe: (context: SecurityProbeContext) => Promise<SecurityFinding | undefined>;
 }
 
-export interface SecurityResult extends SecurityFinding {
-  readonly name: string;
-  readonly describe: string;
-  readonly remedy: string;
-}
+export interface SecurityResult extends SecurityFinding, Omit<SecurityProbe, "probe"> {}
 
 export const pass = (reason: string): SecurityFinding => ({ state: "pass", reason });
 export const warn = (reason: string): SecurityFinding => ({ state: "warn", reason });

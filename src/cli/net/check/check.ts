@@ -7,6 +7,7 @@ import {
   ProbeKind,
   type ProbeResult,
 } from "../../../api/generated/tswarm/v1/probe.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import type { Connection } from "../../../client/connection.js";
 import { ClientError } from "../../../client/failure.js";
 import { nameList } from "../../../client/name-list.js";
@@ -29,6 +30,8 @@ import { type ClusterFacts, type PlannedProbe, planProbes } from "./plan.js";
 
 /** The size of a packet that rules out MTU problems: every IPv4 host must accept 576 bytes (RFC 791). */
 const SHORT_BYTES = 576;
+/** A short echo request from the host itself. */
+const HOST_ECHO = { kind: ProbeKind.PROBE_ECHO, from: "", bytes: SHORT_BYTES };
 /** The number of probes in one request. If all are lost they take 48 s, which is within {@link PROBE_TIMEOUT_MS}. */
 const PROBE_BATCH_SIZE = 1024;
 /** The timeout for one request, which is long because an agent runs 64 probes at a time and each lost one takes three seconds. */
@@ -127,21 +130,13 @@ async function send(
   probes: readonly Pick<PlannedProbe, "nodeId" | "probe">[],
 ): Promise<readonly ProbeResult[]> {
   const results: ProbeResult[] = [];
-  const byNode = new Map<string, (readonly [index: number, probe: Probe])[]>();
-  for (const [index, { nodeId, probe }] of probes.entries()) {
-    const own = byNode.get(nodeId) ?? [];
-    own.push([index, probe]);
-    byNode.set(nodeId, own);
-  }
+  const byNode = groupBy(probes.entries(), ([, { nodeId }]) => nodeId);
   await Promise.all(
     [...byNode].map(async ([nodeId, entries]) => {
       for (let start = 0; start < entries.length; start += PROBE_BATCH_SIZE) {
         const some = entries.slice(start, start + PROBE_BATCH_SIZE);
-        const answers = await ask(
-          connection,
-          nodeId,
-          some.map(([, probe]) => probe),
-        );
+        const batch = some.map(([, { probe }]) => probe);
+        const answers = await ask(connection, nodeId, batch);
         for (const [at, [index]] of some.entries()) results[index] = answers[at]!;
       }
     }),
@@ -196,16 +191,7 @@ async function followUp(
     connection,
     failed.flatMap(({ nodeId, probe, toNodeId = "" }) => [
       { nodeId, probe: { ...probe, bytes: SHORT_BYTES } },
-      {
-        nodeId,
-        probe: {
-          ...probe,
-          kind: ProbeKind.PROBE_ECHO,
-          from: "",
-          address: tunnelOf.get(toNodeId) ?? "",
-          bytes: SHORT_BYTES,
-        },
-      },
+      { nodeId, probe: { ...probe, ...HOST_ECHO, address: tunnelOf.get(toNodeId) ?? "" } },
     ]),
   );
   const outcomes = results.map(({ outcome }) => outcome);

@@ -4,6 +4,7 @@
  */
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { ProbeOutcome as Outcome, Probe, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
+import { groupBy } from "../../../async/get-or-add.js";
 import { nameList } from "../../../client/name-list.js";
 import { nodeName } from "../../../client/objects.js";
 import { GOSSIP_PORT, WITHOUT_GOSSIP } from "../../../model/gossip-port.js";
@@ -90,11 +91,7 @@ function remedyFor(problem: string): string {
 /** Formats warnings, those with the same cause together: most often all hosts have the same firewall. */
 export function renderGossipWarnings(warnings: readonly GossipWarning[]): string {
   if (warnings.length === 0) return "";
-  const groups = new Map<string, GossipWarning[]>();
-  for (const warning of warnings) {
-    const key = JSON.stringify([warning.what, warning.found, warning.remedy]);
-    groups.set(key, [...(groups.get(key) ?? []), warning]);
-  }
+  const groups = groupBy(warnings, ({ what, found, remedy }) => JSON.stringify([what, found, remedy]));
   const paragraphs = [...groups.values()].map((group) => {
     const { what, found, remedy } = group[0]!;
     const nodes = nameList(group.map(({ node }) => node));

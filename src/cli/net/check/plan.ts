@@ -152,25 +152,11 @@ class Planner {
         const isOnSeveral = (service.spec?.task?.networks.length ?? 0) > 1;
         const expected = bareAddress(virtual);
         const port = servicePorts(service).find(({ protocol }) => protocol === Protocol.TCP)?.targetPort ?? ANY_PORT;
-        this.#add(
-          end,
-          undefined,
-          { kind: "name", network: name, name: asked, expected },
-          {
-            kind: ProbeKind.PROBE_RESOLVE,
-            name: isOnSeveral ? `${asked}.${name}` : asked,
-          },
-        );
-        this.#add(
-          end,
-          undefined,
-          { kind: "virtual", network: name, name: asked },
-          {
-            kind: ProbeKind.PROBE_CONNECT,
-            address: expected,
-            port,
-          },
-        );
+        const about = { network: name, name: asked };
+        const resolve = { kind: ProbeKind.PROBE_RESOLVE, name: isOnSeveral ? `${asked}.${name}` : asked };
+        const connect = { kind: ProbeKind.PROBE_CONNECT, address: expected, port };
+        this.#add(end, undefined, { kind: "name", ...about, expected }, resolve);
+        this.#add(end, undefined, { kind: "virtual", ...about }, connect);
       }
     }
   }

@@ -1,6 +1,6 @@
 import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeMembersService } from "../../../api/generated/tswarm/v1/members.js";
-import { ClientError } from "../../../client/failure.js";
+import { ClientError, unlessFailed } from "../../../client/failure.js";
 import { findNode, listClusters, listNodes, nodeName } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
 import type { CommandDefinition } from "../../command-maker.js";
@@ -37,7 +37,7 @@ const showMembers: Action = async (invocation) => {
     else throw new CommandError(only.reason);
   } catch (error) {
     // Gossip matters most while no manager answers, and this node's own view needs none.
-    const own = error instanceof ClientError ? await ownView(invocation, argument) : undefined;
+    const own = error instanceof ClientError ? await unlessFailed(ownView(invocation, argument)) : undefined;
     if (!own) throw error;
     if (argument === undefined) {
       const reason = nodes.length > 0 ? (error as Error).message : "no manager answers here";
@@ -45,19 +45,15 @@ const showMembers: Action = async (invocation) => {
     }
     await printView(invocation, own, hostnamesOf(nodes));
   }
-  return undefined;
 };
 
 /** Defines `tsctl net members` and its flags. */
 export const NET_MEMBERS_COMMAND: CommandDefinition = {
   configure(command) {
-    withTemplates(command)
-      .option("--no-trunc", "Do not truncate output")
-      .addHelpText(
-        "after",
-        "\nWithout a manager, only this node's own view is shown.\n\nExamples:\n  tsctl net members\n  tsctl net members host2\n  tsctl net members self --format json",
-      );
+    withTemplates(command).option("--no-trunc", "Do not truncate output");
   },
+  helpText:
+    "\nWithout a manager, only this node's own view is shown.\n\nExamples:\n  tsctl net members\n  tsctl net members host2\n  tsctl net members self --format json",
   run: showMembers,
 };
 
@@ -67,16 +63,11 @@ function hostnamesOf(nodes: readonly Node[]): ReadonlyMap<string, string> {
 
 /** Asks the daemon of this node. @returns undefined when the argument names another node, or the daemon has no view for this user */
 async function ownView(invocation: Invocation, argument: string | undefined): Promise<AnsweredView | undefined> {
-  try {
-    const daemon = await invocation.connectNode();
-    const view = await daemon.call(NodeMembersService.view, { nodeId: "" });
-    const { nodeId: id, hostname } = await invocation.nodeInfo();
-    const isMeant = [undefined, "self", hostname, id].includes(argument);
-    return isMeant ? { id, hostname, status: "answered", view } : undefined;
-  } catch (error) {
-    if (error instanceof ClientError) return undefined;
-    throw error;
-  }
+  const daemon = await invocation.connectNode();
+  const view = await daemon.call(NodeMembersService.view, { nodeId: "" });
+  const { nodeId: id, hostname } = await invocation.nodeInfo();
+  const isMeant = [undefined, "self", hostname, id].includes(argument);
+  return isMeant ? { id, hostname, status: "answered", view } : undefined;
 }
 
 async function printSummary(

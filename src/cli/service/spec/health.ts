@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { HealthConfig } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { UsageError } from "../../failure.js";
-import { type FlagReader, nonEmpty } from "../../flag-reader.js";
+import { type FlagReader, nonEmpty, withoutUndefined } from "../../flag-reader.js";
 import { parseWhole } from "../../values/amount.js";
 import { formatDuration, parseDuration } from "../../values/duration.js";
 
@@ -46,14 +46,14 @@ export function readHealthEdit(flags: FlagReader): HealthEdit | undefined {
   }
   if (given === undefined) return undefined;
   const command = flags.value("--health-cmd", nonEmpty);
-  const asked = {
-    ...(command === undefined ? {} : { test: ["CMD-SHELL", command] }),
-    ...part("interval", flags.value("--health-interval", parseTime)),
-    ...part("timeout", flags.value("--health-timeout", parseTime)),
-    ...part("retries", flags.value("--health-retries", parseRetries)),
-    ...part("startPeriod", flags.value("--health-start-period", parseTime)),
-    ...part("startInterval", flags.value("--health-start-interval", parseTime)),
-  };
+  const asked = withoutUndefined({
+    test: command === undefined ? undefined : ["CMD-SHELL", command],
+    interval: flags.value("--health-interval", parseTime),
+    timeout: flags.value("--health-timeout", parseTime),
+    retries: flags.value("--health-retries", (text, flag) => parseWhole(text, flag, 0, MAX_RETRIES)),
+    startPeriod: flags.value("--health-start-period", parseTime),
+    startInterval: flags.value("--health-start-interval", parseTime),
+  });
   return (current, hasImage) => {
     const before = current?.test[0] === "NONE" ? { ...current, test: [] } : current;
     const health = { ...NONE, test: [], ...before, ...asked };
@@ -81,10 +81,6 @@ export function healthText(health: HealthConfig | undefined): string {
   return [kind === undefined ? "the image's" : words.join(" "), ...times, ...retries].join(", ");
 }
 
-function part<K extends string, V>(name: K, value: V | undefined): { [key in K]?: V } {
-  return (value === undefined ? {} : { [name]: value }) as { [key in K]?: V };
-}
-
 /** Reads a time; the cluster accepts none below a millisecond, except 0 for the default. */
 function parseTime(text: string, flag: string): Duration {
   const duration = parseDuration(text, flag);
@@ -92,8 +88,4 @@ function parseTime(text: string, flag: string): Duration {
     throw new UsageError(`${flag}: "${text}" is too short: must be at least 1ms, or 0 for the default`);
   }
   return duration;
-}
-
-function parseRetries(text: string, flag: string): number {
-  return parseWhole(text, flag, 0, MAX_RETRIES);
 }

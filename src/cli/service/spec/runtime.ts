@@ -10,7 +10,7 @@ import { isSignal } from "../../../model/process-rules.js";
 import { processRuntime, readWorkload } from "../../../model/workload.js";
 import { repeated } from "../../command-maker.js";
 import { CommandError, UsageError } from "../../failure.js";
-import { type FlagReader, nonEmpty } from "../../flag-reader.js";
+import { type FlagReader, nonEmpty, withoutUndefined } from "../../flag-reader.js";
 import { parseAddress, parseHost } from "../../values/address.js";
 import { parseWhole } from "../../values/amount.js";
 import { parseDuration } from "../../values/duration.js";
@@ -20,27 +20,22 @@ import { CONTAINERS_ONLY } from "../refused-flags.js";
 import { type ContainerEdit, readContainerEdit } from "./container.js";
 import { editFiles, type FileEdit } from "./files.js";
 import { type HealthEdit, readHealthEdit } from "./health.js";
-import { asksForDns, asksForLists, editLists, type ListEdits } from "./lists.js";
+import { asksForDns, asksForLists, editLists, type ListEdits, type Lists } from "./lists.js";
 import { editMounts, type MountEdit, readMountEdit } from "./mounts.js";
 import { editRights, type RightsEdit, readRightsEdit } from "./rights.js";
 
 /** The requested changes of the command that a service runs, in whichever runtime. Absent fields keep their values. */
-export interface RuntimeEdit {
+export interface RuntimeEdit extends Partial<Lists> {
   /** The program and its arguments; for a container only its arguments. */
   readonly command?: readonly string[];
   readonly envAdd: readonly string[];
   readonly envRemove: readonly string[];
   readonly dir?: string;
   readonly user?: string;
-  readonly groups?: readonly string[];
   readonly hostname?: string;
   readonly stopSignal?: string;
   readonly stopGracePeriod?: Duration;
   readonly pidsLimit?: number;
-  readonly hosts?: readonly string[];
-  readonly dnsNameservers?: readonly string[];
-  readonly dnsSearch?: readonly string[];
-  readonly dnsOptions?: readonly string[];
   /** The changes of lists that are not replaced as a whole. */
   readonly lists?: ListEdits;
   readonly health?: HealthEdit;
@@ -154,13 +149,7 @@ function editContainer(container: ContainerSpec, edit: RuntimeEdit): ContainerSp
   const { health, files, mounts, rights, container: change, containerFlag: _, ...rest } = others;
   const dns = withoutUndefined({ nameservers: dnsNameservers, search: dnsSearch, options: dnsOptions });
   const before = { ...(container.dnsConfig ?? { nameservers: [], search: [], options: [] }), ...dns };
-  const {
-    groups,
-    hosts,
-    dnsNameservers: nameservers,
-    dnsSearch: search,
-    dnsOptions: options,
-  } = editLists(
+  const { groups, hosts, ...after } = editLists(
     {
       groups: rest.groups ?? container.groups,
       hosts: rest.hosts ?? container.hosts,
@@ -183,7 +172,9 @@ function editContainer(container: ContainerSpec, edit: RuntimeEdit): ContainerSp
     healthcheck: health ? health(container.healthcheck, true) : container.healthcheck,
     args: command ?? changed.args,
     env: editEnv(container.env, envAdd, envRemove),
-    dnsConfig: hasDns ? { nameservers, search, options } : container.dnsConfig,
+    dnsConfig: hasDns
+      ? { nameservers: after.dnsNameservers, search: after.dnsSearch, options: after.dnsOptions }
+      : container.dnsConfig,
   };
 }
 
@@ -212,7 +203,4 @@ function isEmptyEdit({ envAdd, envRemove, lists, files, mounts, rights, ...rest 
   );
 }
 
-/** Removes the fields that are undefined, so that spreading the rest over an object keeps the object's own values. */
-export function withoutUndefined<T extends object>(object: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as never;
-}
+export { withoutUndefined };
