@@ -22,8 +22,12 @@ function rank(path) {
   return at < 0 ? FIRST.length : at;
 }
 
+// Without any file, AVA would run every script below `test`.
+const chosen = files();
+if (chosen.length === 0) throw new Error(`TEST_SERIES: the series "${series}" has no files here`);
+
 export default {
-  files: files(),
+  files: chosen,
   sortTestFiles: (one, other) => rank(one) - rank(other) || (one < other ? -1 : 1),
   // One more than there are cores: whole clusters often wait for something.
   concurrency: 3,

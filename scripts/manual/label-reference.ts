@@ -33,8 +33,10 @@ export function labelNamesSource(labels: readonly Label[]): string {
   const entries = [...groups].map(([traits, names]) =>
     wrapped([`  ...named({ ${traits} },`, ...`\`${names.join(" ")}\`),`.split(" ")]),
   );
+  // At the start of a line, the tools that follow this file's imports would take it for one of them.
+  const imports = 'import type { Label } from "./label.js";';
   return `// Generated from the registry of labels by "npm run docs". Do not edit.
-import type { Label } from "./label.js";
+${imports}
 
 const named = (rest: Omit<Label, "name">, names: string): Label[] =>
   names.split(/\\s+/).map((name) => ({ name, ...rest }));

@@ -59,7 +59,7 @@ export const BACKUPS: Feature<Leader> = {
     },
   },
   admission: [
-    { paths: CHOSEN, check: checkBackupLabels },
+    { paths: [...CHOSEN, "advice"], check: checkBackupLabels },
     { paths: WITH_ROLLBACK, verify: ({ spec }, read) => checkNoTargetSecret(read, spec) },
   ],
   secretUsers: checkSecretRemoval,

@@ -21,17 +21,17 @@ const changeOf = ({ spec, stored, context }: ServiceWrite) => ({
   features: context.features,
 });
 
-/** The form of the specification is checked apart, because advice about a service is also given before it is complete. */
-const FORM: AdmissionStep = {
-  paths: WRITTEN,
-  check: ({ spec, stored, context }) => checkServiceSpec(spec, context.clusterPorts, stored?.spec, context.features),
-};
-
 const CORE_STEPS: readonly AdmissionStep[] = [
-  FORM,
-  { paths: [...WITH_ROLLBACK, "docker-rollback"], check: (write, read) => checkUnderDocker(read, changeOf(write)) },
   {
-    paths: WITH_ROLLBACK,
+    paths: WRITTEN,
+    check: ({ spec, stored, context }) => checkServiceSpec(spec, context.clusterPorts, stored?.spec, context.features),
+  },
+  {
+    paths: [...WITH_ROLLBACK, "docker-rollback", "advice"],
+    check: (write, read) => checkUnderDocker(read, changeOf(write)),
+  },
+  {
+    paths: [...WITH_ROLLBACK, "advice"],
     check: (write, read) =>
       checkUnderOlder(read, changeOf(write), write.context.nodeId ?? "", write.path === "rollback"),
   },
@@ -52,9 +52,9 @@ function* stepsFor({ context, path }: ServiceWrite): Iterable<readonly [Admissio
   }
 }
 
-/** @param isComplete false for a specification whose secrets and configs may not exist yet @throws StatusError */
-export function checkWrite(write: ServiceWrite, read: StoreReader, isComplete = true): void {
-  for (const [step] of stepsFor(write)) if (isComplete || step !== FORM) step.check?.(write, read);
+/** @throws StatusError */
+export function checkWrite(write: ServiceWrite, read: StoreReader): void {
+  for (const [step] of stepsFor(write)) step.check?.(write, read);
 }
 
 /** Runs the stages before the transaction. @throws StatusError */

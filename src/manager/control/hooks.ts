@@ -15,7 +15,10 @@ import type { RecordWriter } from "../resource-records.js";
 import type { ClusterPort } from "./validation/endpoint-spec.js";
 import type { SpecRules } from "./validation/service-labels.js";
 
-/** How a specification comes to be stored. The last two are checked here, and written by one of Docker's managers. */
+/**
+ * How a specification comes to be checked. Those of the two Docker paths are written by one of Docker's managers. For "advice", a client asks what it should
+ * know before a write, and leaves out the ports, networks, secrets and configs that the same deployment would make valid.
+ */
 export type WritePath =
   | "create"
   | "update"
@@ -23,7 +26,8 @@ export type WritePath =
   | "rollback-to"
   | "rollback"
   | "docker-leader"
-  | "docker-rollback";
+  | "docker-rollback"
+  | "advice";
 
 /** The paths on which a client has written the specification. */
 export const WRITTEN: readonly WritePath[] = ["create", "update", "dry-run", "docker-leader"];

@@ -46,9 +46,9 @@ export async function checkService(
   const { store } = context;
   if (!spec?.task) throw invalidArgument("invalid argument: service spec is missing");
   const stored = serviceId === "" ? undefined : store.view((read) => findService(read, serviceId));
-  const write: ServiceWrite = { context, path: "dry-run", serviceId, spec, stored };
+  const write: ServiceWrite = { context, path: "advice", serviceId, spec, stored };
   checkLabels(labelsOfService(spec), labelsOfService(stored?.spec), labelRegistry(context.features));
-  store.view((read) => checkWrite(write, read, false));
+  store.view((read) => checkWrite(write, read));
   await checkDefinitions(write, surveyor);
   const service = proposed(stored, spec);
   const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
