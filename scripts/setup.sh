@@ -203,5 +203,12 @@ case $mode in migrate | test | promises | soak | engines | systems) bash scripts
 # User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
 case $mode in ipvs | test | promises | soak | engines | systems) mkdir -p /lib/modules ;; esac
 
+# On processors with AMX it does not boot without this library.
+if [ "$mode" != build ] && command -v linux.uml >/dev/null && grep -qw amx_tile /proc/cpuinfo && [ ! build/whole-xstate.so -nt scripts/bed/whole-xstate.c ]; then
+  [ -e /usr/include/elf.h ] && command -v gcc >/dev/null || { apt-get update -qq && bash scripts/setup/install-packages.sh gcc libc6-dev 9>&-; } ||
+    fail "cannot install gcc and libc6-dev (see build/apt.log)"
+  gcc -O2 -Wall -shared -fPIC -o build/whole-xstate.so scripts/bed/whole-xstate.c || fail "cannot compile scripts/bed/whole-xstate.c"
+fi
+
 wait "$building"
 say "ready"

@@ -3,7 +3,7 @@
  * and ESP, which many kernels lack.
  */
 import { spawn } from "node:child_process";
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 
 export interface MachineOptions {
   /** The shell script that bash runs in the project's folder. */
@@ -38,6 +38,9 @@ export async function runMachine(options: MachineOptions): Promise<MachineResult
   mkdirSync(`${share}/uml`, { recursive: true });
   writeFileSync(`${share}/run`, options.command);
   const output = openSync(consolePath, "w");
+  // The set-up builds this library on the processors that need it.
+  const library = `${project}/build/whole-xstate.so`;
+  const env = existsSync(library) ? { ...process.env, LD_PRELOAD: library } : process.env;
   // Its standard input is closed when this process ends for any reason, and then boot.sh kills the machine.
   const machine = spawn(
     "bash",
@@ -59,7 +62,7 @@ export async function runMachine(options: MachineOptions): Promise<MachineResult
       `BED_SHARE=${share}`,
       `BED_PROJECT=${project}`,
     ],
-    { detached: true, stdio: ["pipe", output, output] },
+    { detached: true, env, stdio: ["pipe", output, output] },
   );
   closeSync(output);
   signal.addEventListener("abort", () => machine.stdin!.end());
