@@ -1,5 +1,4 @@
 /** Decodes text as people's editors save it: UTF-8 or UTF-16, with or without a byte order mark. Also parses JSON that may be malformed. */
-import { attempt } from "../../async/attempt.js";
 
 /** The text of a file, or the number of the first line that is neither UTF-8 nor UTF-16. */
 export type Decoded = { readonly text: string } | { readonly badLine: number };
@@ -9,8 +8,11 @@ export function decodeText(bytes: Uint8Array): Decoded {
   const order = utf16Order(buffer) ?? unmarkedOrder(buffer);
   // The decoder removes a byte order mark.
   if (order) return { text: new TextDecoder(`utf-16${order}`).decode(buffer) };
-  const text = attempt(() => new TextDecoder("utf-8", { fatal: true }).decode(buffer));
-  return text === undefined ? { badLine: firstBadLine(buffer) } : { text };
+  try {
+    return { text: new TextDecoder("utf-8", { fatal: true }).decode(buffer) };
+  } catch {
+    return { badLine: firstBadLine(buffer) };
+  }
 }
 
 /** Detects UTF-16, which PowerShell and editors on Windows write besides UTF-8; undefined for anything else. */
@@ -34,7 +36,11 @@ function firstBadLine(bytes: Buffer): number {
   for (let from = 0; from < bytes.length; line++) {
     const end = bytes.indexOf(0x0a, from);
     const to = end < 0 ? bytes.length : end + 1;
-    if (attempt(() => decoder.decode(bytes.subarray(from, to))) === undefined) return line;
+    try {
+      decoder.decode(bytes.subarray(from, to));
+    } catch {
+      return line;
+    }
     from = to;
   }
   return line;
@@ -42,5 +48,9 @@ function firstBadLine(bytes: Buffer): number {
 
 /** Parses JSON. @returns undefined when the text is not JSON */
 export function jsonOf(text: string): unknown {
-  return attempt(() => JSON.parse(text));
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }
