@@ -10,7 +10,10 @@ import { grafanaQueries, metricNames, promtool, RULES, rules } from "./shipped-f
 const NAMES = Object.keys(METRICS).sort();
 
 test("the code writes every metric of the catalog", (t) => {
-  const code = ["src/daemon/metrics", "src/manager/metrics"].flatMap((folder) => projectFiles(folder).map(sourceText));
+  const ofFeatures = projectFiles("src/manager").filter((path) => path.endsWith("-series.ts"));
+  const code = [...projectFiles("src/daemon/metrics"), ...projectFiles("src/manager/metrics"), ...ofFeatures].map(
+    sourceText,
+  );
   t.deepEqual(metricNames(code.join("\n")), NAMES);
 });
 

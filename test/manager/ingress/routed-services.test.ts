@@ -150,6 +150,7 @@ test("what cannot work is refused by name, unless it is stored already", async (
   );
   await cluster.updateService(id, (spec) => ({ ...spec, mode: { $case: "replicated", value: { replicas: 0 } } }));
   await removal();
+  await store.update((tx) => tx.remove("node", older.id));
   await refusedAs(
     t,
     cluster.createService(second),

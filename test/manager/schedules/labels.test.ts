@@ -48,7 +48,7 @@ test("schedules and managers that do not know them exclude each other", async (t
     cluster.manager.store.view((read) =>
       checkPromotion(read, Node.fromPartial({ description: { hostname: "old", engine: { engineVersion } } }), FEATURES),
     );
-  t.throws(promote("0.1.0"), { message: /would ignore the schedule of service report/ });
+  t.throws(promote("0.1.0"), { message: /would ignore the label tswarm.schedule of service report/ });
   t.throws(promote("28.5.2"), { message: /runs Docker, .* uses the label tswarm.schedule/ });
   await cluster.call(ControlService.removeService, { serviceId: id });
   await admit(cluster.manager.store, nodeId(2), NodeRole.MANAGER);
