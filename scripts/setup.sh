@@ -101,6 +101,11 @@ packages_of_promises='
 git git
 python3 python3'
 
+# gencat comes with the headers of libc.
+packages_of_compiler='
+gcc gcc
+gencat libc6-dev'
+
 packages_of_soak='
 ssh openssh-client'
 
@@ -200,15 +205,16 @@ fi
 
 case $mode in migrate | test | promises | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac
 
-# User-Mode Linux expects its modules below /lib/modules, which does not exist on a machine without modules.
-case $mode in ipvs | test | promises | soak | engines | systems) mkdir -p /lib/modules ;; esac
-
-# On processors with AMX it does not boot without this library.
-if [ "$mode" != build ] && command -v linux.uml >/dev/null && grep -qw amx_tile /proc/cpuinfo && [ ! build/whole-xstate.so -nt scripts/bed/whole-xstate.c ]; then
-  [ -e /usr/include/elf.h ] && command -v gcc >/dev/null || { apt-get update -qq && bash scripts/setup/install-packages.sh gcc libc6-dev 9>&-; } ||
-    fail "cannot install gcc and libc6-dev (see build/apt.log)"
+prepare_user_mode_linux() {
+  # It expects its modules below /lib/modules, which does not exist on a machine without modules.
+  mkdir -p /lib/modules
+  # On processors with AMX it does not boot without this library.
+  command -v linux.uml >/dev/null && grep -qw amx_tile /proc/cpuinfo || return 0
+  [ ! build/whole-xstate.so -nt scripts/bed/whole-xstate.c ] || return 0
+  install "$packages_of_compiler"
   gcc -O2 -Wall -shared -fPIC -o build/whole-xstate.so scripts/bed/whole-xstate.c || fail "cannot compile scripts/bed/whole-xstate.c"
-fi
+}
+case $mode in ipvs | test | promises | soak | engines | systems) prepare_user_mode_linux ;; esac
 
 wait "$building"
 say "ready"
