@@ -27,7 +27,7 @@ export function buildCommit(commit: string, work: string, ...more: readonly stri
   const script = [
     `git -C "$1" archive ${commit} | tar -x -C "$2"`,
     'cd "$2"',
-    "npm ci --include=dev --ignore-scripts --no-progress --loglevel=error",
+    "npm ci --include=dev --ignore-scripts --prefer-offline --no-progress --loglevel=error",
     "npm run --silent build",
     ...more,
   ].join("\n");
