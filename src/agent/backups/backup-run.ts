@@ -108,6 +108,8 @@ export class BackupRun {
         return this.#prune(restic, step.value, signal);
       case "list":
         return restic.backups(signal);
+      default:
+        throw new Error("the node's tswarm does not support this step of a backup: upgrade it");
     }
   }
 

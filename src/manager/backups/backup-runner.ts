@@ -1,6 +1,6 @@
 /** Takes one run from the phase in which it is recorded to its end. The node's steps can be asked again, so a new leader begins that phase again. */
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
-import { type ResticProgress, ResticService } from "../../api/generated/tswarm/v1/restic.js";
+import { type ResticProgress, ResticService, ResticStepRequest } from "../../api/generated/tswarm/v1/restic.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { scrubbed } from "../events/wording.js";
@@ -67,7 +67,8 @@ export class BackupRunner implements Operation {
     const { id: runId, nodeId, volume } = run;
     try {
       const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
-      const answer = await caller.ask(ResticService.step, { nodeId, runId, volume, repository, step }, CALL_TIMEOUT_MS);
+      const request = { nodeId, runId, volume, repository, step, damagedIds: [] };
+      const answer = await caller.ask(ResticService.step, request, CALL_TIMEOUT_MS);
       this.#heardMs = store.clock.now();
       if ((answer.progress?.bytes ?? 0) !== (this.#progress?.bytes ?? 0)) this.#progressMs = this.#heardMs;
       this.#progress = answer.progress;
@@ -86,7 +87,7 @@ export class BackupRunner implements Operation {
     const { id: runId, nodeId, volume } = run;
     const hasTime = () => store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS;
     try {
-      const request = { nodeId, runId, volume, repository: undefined, step: { $case: "end", value: {} } } as const;
+      const request = ResticStepRequest.fromPartial({ nodeId, runId, volume, step: { $case: "end", value: {} } });
       if (!(await caller.ask(ResticService.step, request, CALL_TIMEOUT_MS)).isDone && hasTime()) return 0;
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;

@@ -79,7 +79,7 @@ export async function runErrand(
   place: { readonly nodeId: string; readonly volume: string; readonly repository: Repository },
   steps: readonly Step[],
 ): Promise<ResticStepResponse> {
-  const request = { ...place, runId: newObjectId(random) };
+  const request = { ...place, runId: newObjectId(random), damagedIds: [] as string[] };
   const nodeName = store.view((read) => nodeNameOf(read, place.nodeId));
   const limitMs = store.clock.now() + ERRAND_LIMIT_MS;
   const late = `the repository did not answer within ${ERRAND_LIMIT_MS / 1000} s: check that the node reaches it`;

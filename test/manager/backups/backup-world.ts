@@ -177,7 +177,7 @@ export class BackupWorld {
     const consistency = CONSISTENCIES[stepName(request)];
     const facts = { id: `s${this.done.length}`, time: timestampOf(clock.now()), bytes: this.bytes };
     const snapshots = consistency === undefined ? [] : [Snapshot.fromPartial({ ...facts, consistency })];
-    return { isDone: true, progress: undefined, snapshots };
+    return { isDone: true, warnings: [], volumes: [], progress: undefined, snapshots };
   }
 }
 
