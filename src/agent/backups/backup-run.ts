@@ -9,6 +9,7 @@ import type {
   Repository,
   ResticProgress,
   ResticStepRequest,
+  ResticStepResponse,
   Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs } from "../../api/time.js";
@@ -59,6 +60,13 @@ export interface BackupNode {
 
 export type WorkStep = Exclude<NonNullable<ResticStepRequest["step"]>, { $case: "end" }>;
 
+export type StepResult = Partial<Pick<ResticStepResponse, "damage" | "volumes">> & {
+  /** The backups that the step has made or listed. */
+  readonly snapshots?: readonly Snapshot[];
+};
+
+const MAX_WARNINGS = 20;
+
 /** Returns the folder in which all runs of a node work. It is emptied when the agent starts. */
 export function backupsFolder(stateDir: string): string {
   return join(stateDir, TASK_VOLUMES, "backups");
@@ -67,6 +75,8 @@ export function backupsFolder(stateDir: string): string {
 export class BackupRun {
   /** That of the step that runs. */
   progress: ResticProgress = { bytes: 0, totalBytes: 0 };
+  /** Those of all steps so far, one line each. */
+  readonly warnings = new Set<string>();
   readonly #node: BackupNode;
   readonly #name: string;
   readonly #unitFolder: string | undefined;
@@ -85,8 +95,8 @@ export class BackupRun {
     this.#scripts = new ScriptRunner({ name, unitFolder: this.#unitFolder, purpose: "backup" });
   }
 
-  /** @returns the backups that the step has made or listed @throws Error with one line */
-  async perform(step: WorkStep, repository: Repository, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  /** @throws Error with one line */
+  async perform(step: WorkStep, repository: Repository, signal: AbortSignal): Promise<StepResult> {
     const { nodeId, noHostAccess } = this.#node;
     const host = { nodeId, noHostAccess, folder: this.#ownFolder, unitFolder: this.#unitFolder };
     const restic = new Restic(host, repository, this.#name);
@@ -95,19 +105,28 @@ export class BackupRun {
       case "open":
         if (this.#name !== "") await this.#volume();
         this.#found = await (step.value.creates ? restic.openOrCreate(signal) : restic.snapshots(signal));
-        return [];
+        return {};
       case "prepare":
-        return this.#prepare(restic, signal);
+        await this.#prepare(restic, signal);
+        return {};
       case "copy":
-        return step.value.isLive ? this.#copyLive(restic, signal) : this.#copyExactly(restic, signal);
+        return {
+          snapshots: await (step.value.isLive ? this.#copyLive(restic, signal) : this.#copyExactly(restic, signal)),
+        };
       case "dump":
-        return this.#dump(restic, step.value, signal);
+        return { snapshots: await this.#dump(restic, step.value, signal) };
       case "copyState":
-        return this.#copyState(restic, signal);
+        return { snapshots: await this.#copyState(restic, signal) };
       case "prune":
-        return this.#prune(restic, step.value, signal);
+        await this.#prune(restic, step.value, signal);
+        return {};
       case "list":
-        return restic.backups(signal);
+        return { snapshots: await restic.backups(signal) };
+      case "noteVolumes":
+        await restic.noteVolumes(step.value.names, signal);
+        return {};
+      case "listVolumes":
+        return { volumes: [...(await restic.volumes(signal))] };
       default:
         throw new Error("the node's tswarm does not support this step of a backup: upgrade it");
     }
@@ -115,6 +134,10 @@ export class BackupRun {
 
   async removeFolder(): Promise<void> {
     if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
+  }
+
+  #warn(line: string): void {
+    if (this.warnings.size < MAX_WARNINGS) this.warnings.add(line);
   }
 
   get #ownFolder(): string {
@@ -126,7 +149,7 @@ export class BackupRun {
     return this.#folder;
   }
 
-  async #prepare(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async #prepare(restic: Restic, signal: AbortSignal): Promise<void> {
     const volume = await this.#volume();
     const references = await this.#node.volumes.references(this.#name);
     const foreign = references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
@@ -139,7 +162,6 @@ export class BackupRun {
     const parent = await this.#newest(restic, ["stopped"], signal);
     await this.#save(restic, "prepare", { data: volume.mountpoint, parent, bytes: 0, labels: {} }, signal);
     renameSync(join(folder, SETTLED), join(folder, SENT));
-    return [];
   }
 
   async #copyLive(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
@@ -190,7 +212,8 @@ export class BackupRun {
     const onBytes = (bytes: number) => {
       this.progress = { bytes, totalBytes: 0 };
     };
-    const write = (path: string) => writeDump({ task, command, path, onBytes }, signal);
+    const onWarning = (line: string) => this.#warn(line);
+    const write = (path: string) => writeDump({ task, command, path, onBytes, onWarning }, signal);
     return this.#saveFile(restic, { file: DUMP_FILE, labels, write }, signal);
   }
 
@@ -201,12 +224,11 @@ export class BackupRun {
     return this.#saveFile(restic, { file: STATE_FILE, labels: {}, write }, signal);
   }
 
-  async #prune(restic: Restic, { retention, keepsBefore }: Prune, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async #prune(restic: Restic, { retention, keepsBefore }: Prune, signal: AbortSignal): Promise<void> {
     // This run's backup counts as the newest, even if the node's clock is behind.
     const snapshots = [...(await this.#earlier(restic, signal)), ...this.#made];
     const ids = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore)).map(({ id }) => id);
     await restic.prune(ids, signal);
-    return [];
   }
 
   async #saveFile(restic: Restic, { file, labels, write }: OneFile, signal: AbortSignal) {

@@ -18,6 +18,8 @@ export interface DumpRequest {
   readonly command: readonly string[];
   readonly path: string;
   readonly onBytes: (bytes: number) => void;
+  /** Called with one line for what the operator should know about a dump that may succeed. */
+  readonly onWarning?: (line: string) => void;
 }
 
 /** @returns the size of the file @throws Error with one line, also when the command has written nothing */

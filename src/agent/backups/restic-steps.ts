@@ -1,20 +1,15 @@
 /** Implements tswarm.v1.Restic: starts the steps of runs, and keeps their results for the leader to ask again. */
 import { createHash } from "node:crypto";
 import { rmSync } from "node:fs";
-import {
-  ResticService,
-  type ResticStepRequest,
-  ResticStepResponse,
-  type Snapshot,
-} from "../../api/generated/tswarm/v1/restic.js";
+import { ResticService, type ResticStepRequest, ResticStepResponse } from "../../api/generated/tswarm/v1/restic.js";
 import { within } from "../../async/timeout.js";
 import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
-import { type BackupNode, BackupRun, backupsFolder, type WorkStep } from "./backup-run.js";
+import { type BackupNode, BackupRun, backupsFolder, type StepResult, type WorkStep } from "./backup-run.js";
 
-type Result = Promise<readonly Snapshot[]>;
+type Result = Promise<StepResult>;
 
 /** How long a call waits for its step. */
 const WAIT_MS = 1000;
@@ -25,6 +20,7 @@ const MAX_AT_ONCE = 4;
 /** A run that no leader has asked about for this long is ended. */
 const ABANDONED_MS = 30 * 60_000;
 const VOLUME_STEPS: readonly WorkStep["$case"][] = ["prepare", "copy", "dump"];
+const SHORT_STEPS: readonly WorkStep["$case"][] = ["open", "list", "noteVolumes", "listVolumes"];
 
 interface Run {
   readonly work: BackupRun;
@@ -72,9 +68,10 @@ export class ResticSteps {
     const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
     const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request.repository);
     try {
-      const snapshots = await within(WAIT_MS, result);
-      const progress = this.#runs.get(key)?.work.progress;
-      return ResticStepResponse.fromPartial({ isDone: !!snapshots, progress, snapshots: [...(snapshots ?? [])] });
+      const done = await within(WAIT_MS, result);
+      const { progress, warnings = [] } = this.#runs.get(key)?.work ?? {};
+      const lists = { snapshots: [...(done?.snapshots ?? [])], warnings: [...warnings] };
+      return ResticStepResponse.fromPartial({ ...done, ...lists, isDone: !!done, progress });
     } catch (error) {
       this.#checkRunning();
       throw failedPrecondition((error as Error).message.replace(/\s*\n\s*/g, " ").trim());
@@ -101,7 +98,7 @@ export class ResticSteps {
     };
     // The final pass never waits, because its service is stopped.
     const isFinal = step.$case === "copy" && !step.value.isLive;
-    const semaphore = step.$case === "open" || step.$case === "list" ? this.#short : this.#long;
+    const semaphore = SHORT_STEPS.includes(step.$case) ? this.#short : this.#long;
     const result = run.idle.then(() => (isFinal ? perform() : inTurn(semaphore, perform, signal)));
     run.results.set(step.$case, result);
     // The caller gets the error.
@@ -131,14 +128,14 @@ export class ResticSteps {
   }
 
   async #cleanUp(run: Run | undefined): Result {
-    if (!run) return [];
+    if (!run) return {};
     clearTimeout(run.abandoned);
     run.over.abort(new Error("the backup was stopped on this node"));
     await run.idle;
     await run.work
       .removeFolder()
       .catch((error: Error) => this.#node.log(`failed to clean up after a backup: ${error.message}`, "warning"));
-    return [];
+    return {};
   }
 }
 

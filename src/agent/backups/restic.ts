@@ -21,6 +21,8 @@ import { type Confinement, DATA_PATH } from "./restic-scripts.js";
 import {
   type Backup,
   backupsOf,
+  noteTags,
+  readNotedVolumes,
   readSnapshots,
   type SnapshotFacts,
   type StoredSnapshot,
@@ -64,6 +66,8 @@ const DISCARD_MS = 15_000;
 const MAX_LIST_BYTES = 64 << 20;
 /** The kernel limits the size of an argument to 128 KiB. */
 const MAX_TAG_LENGTH = 100_000;
+/** It also limits the size of all arguments. */
+const MAX_NAMES_IN_NOTE = 1000;
 /** The programs that restic starts, unless an option names another. */
 const HELPERS: Record<string, { program: string; packageName: string; option: string }> = {
   sftp: { program: "ssh", packageName: "openssh-client", option: "sftp.command" },
@@ -104,18 +108,24 @@ export class Restic {
 
   /** Lists all of tswarm's snapshots, the oldest first. It takes no lock. @throws ResticError */
   async snapshots(signal: AbortSignal): Promise<readonly StoredSnapshot[]> {
-    let json = "";
-    const read = async (output: Readable) => {
-      for await (const part of output.setEncoding("utf8")) {
-        json += part;
-        if (json.length > MAX_LIST_BYTES) throw new ResticError(`${this.#name} has too many snapshots to list`);
-      }
-    };
-    await this.#run({ args: ["snapshots", "--json", "--no-lock"], read, stallMs: SHORT_STALL_MS }, signal);
-    try {
-      return readSnapshots(json);
-    } catch (error) {
-      throw new ResticError(`cannot read the list of snapshots of ${this.#name}: ${(error as Error).message}`);
+    return this.#list(readSnapshots, signal);
+  }
+
+  /** In the cluster's repository: lists the volumes that have backups in the target, sorted. It takes no lock. @throws ResticError */
+  async volumes(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#list(readNotedVolumes, signal);
+  }
+
+  /** In the cluster's repository: notes the volumes that are not noted yet, in the tags of a snapshot of an empty folder. @throws ResticError */
+  async noteVolumes(names: readonly string[], signal: AbortSignal): Promise<void> {
+    const noted = new Set(await this.volumes(signal));
+    const added = [...new Set(names)].filter((name) => !noted.has(name));
+    const data = { path: join(this.#host.folder, "empty"), access: "ro" } as const;
+    mkdirSync(data.path, { recursive: true });
+    while (added.length > 0) {
+      const tags = noteTags(added.splice(0, MAX_NAMES_IN_NOTE)).map((tag) => `--tag=${tag}`);
+      const args = ["backup", "--quiet", "--host=tswarm", "--force", ...tags, DATA_PATH];
+      await this.#runLocking({ args, data, stallMs: SHORT_STALL_MS }, signal);
     }
   }
 
@@ -191,6 +201,22 @@ export class Restic {
 
   get #name(): string {
     return `repository ${shownLocation(this.#repository.location)}`;
+  }
+
+  async #list<T>(parse: (json: string) => T, signal: AbortSignal): Promise<T> {
+    let json = "";
+    const read = async (output: Readable) => {
+      for await (const part of output.setEncoding("utf8")) {
+        json += part;
+        if (json.length > MAX_LIST_BYTES) throw new ResticError(`${this.#name} has too many snapshots to list`);
+      }
+    };
+    await this.#run({ args: ["snapshots", "--json", "--no-lock"], read, stallMs: SHORT_STALL_MS }, signal);
+    try {
+      return parse(json);
+    } catch (error) {
+      throw new ResticError(`cannot read the list of snapshots of ${this.#name}: ${(error as Error).message}`);
+    }
   }
 
   async #discard(id: string, cause: Error): Promise<void> {

@@ -32,6 +32,8 @@ const CONSISTENCIES = {
   live: Consistency.CONSISTENCY_LIVE,
   dump: Consistency.CONSISTENCY_DUMP,
 };
+const NOTE_TAG = "tswarm=volumes";
+const VOLUME_TAG = "volume=";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** The period of a time, in UTC, for each rule. Weeks begin on Monday; 1 January 1970 was a Thursday. */
@@ -53,10 +55,25 @@ export function tagsOf({ kind, bytes, nodeName, labels }: SnapshotFacts): readon
   ];
 }
 
+/** Returns the tags of a snapshot that notes the names of volumes. It is of no kind that is listed or removed. */
+export function noteTags(volumes: readonly string[]): readonly string[] {
+  return [NOTE_TAG, ...volumes.map((name) => `${VOLUME_TAG}${encodeURIComponent(name)}`)];
+}
+
+/** Reads the names that are noted in the output of `restic snapshots --json`. @returns them sorted @throws Error */
+export function readNotedVolumes(json: string): readonly string[] {
+  const tags = listedIn(json).flatMap(({ tags = [] }) => (tags.includes(NOTE_TAG) ? tags : []));
+  const names = tags.filter((tag) => tag.startsWith(VOLUME_TAG)).map((tag) => tag.slice(VOLUME_TAG.length));
+  return [...new Set(names.map(decodeURIComponent))].sort();
+}
+
+function listedIn(json: string): readonly { id: string; time: string; tags?: readonly string[] }[] {
+  return JSON.parse(json) ?? [];
+}
+
 /** Reads the output of `restic snapshots --json`, without the snapshots that others have made. @returns the oldest first @throws Error */
 export function readSnapshots(json: string): readonly StoredSnapshot[] {
-  const listed: readonly { id: string; time: string; tags?: readonly string[] }[] = JSON.parse(json) ?? [];
-  const snapshots = listed.flatMap(({ id, time, tags = [] }): StoredSnapshot[] => {
+  const snapshots = listedIn(json).flatMap(({ id, time, tags = [] }): StoredSnapshot[] => {
     const tag = (name: string) => tags.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
     const kind = tag("tswarm");
     if (kind !== "prepare" && !Object.hasOwn(CONSISTENCIES, kind)) return [];

@@ -9,7 +9,12 @@ import { Restic, type ResticHost } from "../../../src/agent/backups/restic.js";
 import { ResticSteps } from "../../../src/agent/backups/restic-steps.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { Repository, ResticStepRequest, type Snapshot } from "../../../src/api/generated/tswarm/v1/restic.js";
+import {
+  Repository,
+  ResticStepRequest,
+  type ResticStepResponse,
+  type Snapshot,
+} from "../../../src/api/generated/tswarm/v1/restic.js";
 import { type BedOwner, shell, VARIED_FILES } from "../volumes/transfer-bed.js";
 
 export type Step = NonNullable<Parameters<typeof ResticStepRequest.fromPartial>[0]["step"]>;
@@ -84,11 +89,16 @@ export class ResticBed {
   }
 
   /** Asks for a step until it is done. */
-  async step(runId: string, step: Step): Promise<readonly Snapshot[]> {
+  async answer(runId: string, step: Step): Promise<ResticStepResponse> {
     for (;;) {
-      const { isDone, snapshots } = await this.steps.step(this.request(runId, step));
-      if (isDone) return snapshots;
+      const answer = await this.steps.step(this.request(runId, step));
+      if (answer.isDone) return answer;
     }
+  }
+
+  /** @returns the backups that the step has made or listed */
+  async step(runId: string, step: Step): Promise<readonly Snapshot[]> {
+    return (await this.answer(runId, step)).snapshots;
   }
 
   /** Runs steps as one run, and ends it. @returns the backups that they have made or listed */

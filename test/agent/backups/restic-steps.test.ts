@@ -5,7 +5,7 @@ import test from "ava";
 import { backupsFolder } from "../../../src/agent/backups/backup-run.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { describeTree, shell } from "../volumes/transfer-bed.js";
-import { COPY, CREATE, END, LIST, NEVER, OPEN, PREPARE, RESTORABLE_FILES, ResticBed } from "./restic-bed.js";
+import { COPY, CREATE, END, LIST, NEVER, OPEN, PREPARE, RESTORABLE_FILES, ResticBed, type Step } from "./restic-bed.js";
 
 test("a volume comes back with all its metadata, and only the final pass is listed", async (t) => {
   const bed = await ResticBed.of(t, RESTORABLE_FILES);
@@ -41,4 +41,15 @@ test("a missing volume, and a local repository without access to the host, are r
   await t.throwsAsync(bed.run(CREATE), { message: /volume other is missing on this node/ });
   await bed.restart({ noHostAccess: true });
   await t.throwsAsync(bed.run(LIST), { message: /does not allow local repositories: .* --no-host-access/ });
+});
+
+test("the names of volumes are noted once, in snapshots that are no backups", async (t) => {
+  const bed = await ResticBed.of(t);
+  bed.volume = "";
+  const note = (...names: string[]): Step => ({ $case: "noteVolumes", value: { names } });
+  await bed.run(CREATE, note("db", "App.1", "db"));
+  await bed.run(note("db"));
+  t.deepEqual((await bed.answer("list", { $case: "listVolumes", value: {} })).volumes, ["App.1", "db"]);
+  t.is(readdirSync(join(bed.repository.location, "snapshots")).length, 1);
+  t.deepEqual(await bed.run(LIST), []);
 });
