@@ -57,3 +57,17 @@ export class ClusterClock implements Clock {
     return this.#clock.after(delayMs, action);
   }
 }
+
+/** Returns a clock that does not go back with the host's, so that a wait of a second does not become one of a year. */
+export function steadyClock(clock: Clock): Clock {
+  let [lastMs, addedMs] = [clock.now(), 0];
+  return {
+    now() {
+      const nowMs = clock.now();
+      addedMs += Math.max(0, lastMs - nowMs);
+      lastMs = nowMs;
+      return nowMs + addedMs;
+    },
+    after: (delayMs, action) => clock.after(delayMs, action),
+  };
+}

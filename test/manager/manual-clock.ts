@@ -2,7 +2,7 @@
 import type { Clock } from "../../src/store/clock.js";
 
 interface ServiceTimer {
-  readonly at: number;
+  at: number;
   readonly action: () => void;
 }
 
@@ -42,6 +42,12 @@ export class ManualClock implements Clock {
   sleep(ms: number): void {
     this.#now += ms;
     this.advance(0);
+  }
+
+  /** Sets the time of day forward or back. As with the system's clock, timers still fire after their delays. */
+  shift(ms: number): void {
+    this.#now += ms;
+    for (const alarm of this.#alarms) alarm.at += ms;
   }
 
   #ring(alarm: ServiceTimer): void {

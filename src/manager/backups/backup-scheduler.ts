@@ -2,17 +2,21 @@
 
 import { usesBackupLabels } from "../../model/backups/labels.js";
 import type { StoreEvent } from "../../store/change.js";
+import type { Clock } from "../../store/clock.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
+import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { PINS } from "../volumes/records.js";
-import type { StepDependencies } from "./node-steps.js";
-import { BACKUPS, RUNS, subjectKey, TARGETS } from "./records.js";
+import { BACKUPS, RUNS, recordOf, subjectKey, TARGETS } from "./records.js";
 import { newRun, recordRun } from "./run-start.js";
-import { type Due, nextGroup, planRecords, upcomingRuns } from "./schedule-plan.js";
+import { type Due, type Now, nextGroup, planRecords, upcomingRuns } from "./schedule-plan.js";
 import { wantedSubjects } from "./subjects.js";
+import { withDueTime } from "./timetable.js";
+
+type SchedulerDependencies = Dependencies<"store" | "clock" | "random" | "nodeId">;
 
 /** The longest pause. Timers do not notice a clock that is set, and old records are looked for on the way. */
 const MAX_PAUSE_MS = 60_000;
@@ -22,11 +26,13 @@ const MAX_CHANGES = 50;
 export class BackupScheduler implements Reconciler {
   readonly name = "backup schedules";
   readonly selectors: readonly Selector[] = [{ kind: "service" }, TARGETS.selector, RUNS.selector, PINS.selector];
-  readonly #deps: Omit<StepDependencies, "caller">;
+  readonly #deps: SchedulerDependencies;
+  readonly #loopClock: Clock;
   /** The services with labels of backups. Most clusters have few, and the others cost nothing. */
   readonly #labelled = new Set<string>();
 
-  constructor(dependencies: Omit<StepDependencies, "caller">) {
+  constructor(dependencies: SchedulerDependencies, loopClock: Clock) {
+    this.#loopClock = loopClock;
     this.#deps = dependencies;
   }
 
@@ -60,12 +66,12 @@ export class BackupScheduler implements Reconciler {
   /** Returns the next change of the store, or else when to look again. */
   #plan(read: StoreReader): { readonly change?: (tx: Transaction) => void; readonly wakeMs?: number } {
     if (TARGETS.all(read).length + RUNS.all(read).length === 0) return {};
-    const nowMs = this.#deps.store.clock.now();
+    const now = { hostMs: this.#deps.clock.now(), clusterMs: this.#deps.store.clock.now() };
     const subjects = wantedSubjects(
       read,
       [...this.#labelled].flatMap((id) => read.get("service", id) ?? []),
     );
-    const { written, removed, removedRunIds } = planRecords(read, subjects, nowMs);
+    const { written, removed, removedRunIds } = planRecords(read, subjects, now);
     const writes: readonly ((tx: Transaction) => void)[] = [
       ...written.map((record) => (tx: Transaction) => BACKUPS.put(tx, record)),
       ...removed.map((record) => (tx: Transaction) => BACKUPS.remove(tx, subjectKey(record))),
@@ -78,23 +84,24 @@ export class BackupScheduler implements Reconciler {
         },
       };
     }
-    const upcoming = upcomingRuns(read, subjects);
+    const upcoming = upcomingRuns(read, subjects, now);
     const group = nextGroup(
       read,
-      upcoming.filter(({ atMs }) => atMs <= nowMs),
+      upcoming.filter(({ atMs }) => atMs <= now.hostMs),
     );
-    if (group.length > 0) return { change: (tx) => this.#beginRuns(tx, group, nowMs) };
+    if (group.length > 0) return { change: (tx) => this.#beginRuns(tx, group, now) };
     // What is due and has to wait is looked at again when a run or a pin changes.
-    const next = upcoming.find(({ atMs }) => atMs > nowMs);
-    return { wakeMs: Math.min(next?.atMs ?? Infinity, nowMs + MAX_PAUSE_MS) };
+    const next = upcoming.find(({ atMs }) => atMs > now.hostMs);
+    return { wakeMs: this.#loopClock.now() + Math.ceil(Math.min((next?.atMs ?? Infinity) - now.hostMs, MAX_PAUSE_MS)) };
   }
 
-  #beginRuns(tx: Transaction, group: readonly Due[], nowMs: number): void {
+  #beginRuns(tx: Transaction, group: readonly Due[], now: Now): void {
     const { random, nodeId: selfId } = this.#deps;
     const groupId = newObjectId(random);
     for (const { subject, attempt } of group) {
       const { volume, target, labels } = subject;
-      const request = { id: newObjectId(random), groupId, attempt, volume, target, selfId, nowMs };
+      const request = { id: newObjectId(random), groupId, attempt, volume, target, selfId, now };
+      BACKUPS.put(tx, withDueTime(subject, recordOf(tx, subject), now.hostMs));
       recordRun(tx, newRun(tx, request, labels));
     }
   }

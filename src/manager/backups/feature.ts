@@ -104,5 +104,5 @@ export const BACKUPS: Feature<Leader> = {
 };
 
 function overviewOf(store: Store): BackupOverview {
-  return store.view((read) => backupOverview(read, store.clock.now()));
+  return store.view((read) => backupOverview(read, { hostMs: Date.now(), clusterMs: store.clock.now() }));
 }

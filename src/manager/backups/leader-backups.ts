@@ -15,6 +15,7 @@ import {
 } from "../../api/generated/tswarm/v1/backups.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
+import { steadyClock } from "../../store/clock.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
@@ -35,20 +36,22 @@ import { targetFor } from "./repositories.js";
 import { failed } from "./run-plan.js";
 import { startAsked } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
+import type { Now } from "./schedule-plan.js";
 import { putTarget, removeTarget } from "./targets.js";
 
 export type LeaderBackupsOptions = StepDependencies & Dependencies<"causeOf">;
 
 export class LeaderBackups {
-  readonly #options: LeaderBackupsOptions;
+  readonly #options: LeaderBackupsOptions & Dependencies<"clock">;
   readonly #loop: ControlLoop;
   readonly #runs: OperationDriver<BackupRun, BackupRunner>;
 
-  constructor(options: LeaderBackupsOptions) {
+  constructor(options: LeaderBackupsOptions & Dependencies<"clock">) {
     const { store, log } = options;
     const termMs = store.clock.now();
     this.#options = options;
-    this.#loop = new ControlLoop(store, store.clock, [new BackupScheduler(options)], log);
+    const steady = steadyClock(options.clock);
+    this.#loop = new ControlLoop(store, steady, [new BackupScheduler(options, steady)], log);
     this.#runs = new OperationDriver(options, RUNS, "backup", (id) => new BackupRunner(id, options, termMs));
   }
 
@@ -91,8 +94,7 @@ export class LeaderBackups {
   }
 
   getBackups(): BackupOverview {
-    const { store } = this.#options;
-    return store.view((read) => backupOverview(read, store.clock.now()));
+    return this.#options.store.view((read) => backupOverview(read, this.#now()));
   }
 
   async listSnapshots({ volume, target: asked }: ListSnapshotsRequest): Promise<ListSnapshotsResponse> {
@@ -115,9 +117,7 @@ export class LeaderBackups {
       if (survey && PINS.get(tx, volume) === before) {
         PINS.put(tx, planPin({ name: volume, pin: before, askers: [], survey, isPatient: false }, tx));
       }
-      return shownRun(
-        startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, nowMs: store.clock.now() }),
-      );
+      return shownRun(startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, now: this.#now() }));
     }, cause);
   }
 
@@ -134,6 +134,10 @@ export class LeaderBackups {
       if (isRunning(run)) writeRun(tx, { ...failed(run, "it was canceled", store.clock.now()), isCanceled: true });
       return shownRun(findRun(tx, id));
     }, cause);
+  }
+
+  #now(): Now {
+    return { hostMs: this.#options.clock.now(), clusterMs: this.#options.store.clock.now() };
   }
 }
 

@@ -5,23 +5,23 @@ import {
   type BackupRun,
   BackupStatus,
 } from "../../api/generated/tswarm/v1/backups.js";
-import { timestampOf } from "../../api/time.js";
+import { timestampMs, timestampOf } from "../../api/time.js";
 import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "../volumes/records.js";
 import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
-import { isOverdue, nextRun, scheduleKey } from "./schedule-plan.js";
+import { isOverdue, type Now, nextRun } from "./schedule-plan.js";
 import { type WantedSubject, wantedSubjects } from "./subjects.js";
-import { nextTimeMs } from "./timetable.js";
+import { nextTimeMs, scheduleKey } from "./timetable.js";
 
 /** Returns the answer of GetBackups. */
-export function backupOverview(read: StoreReader, nowMs: number): BackupOverview {
+export function backupOverview(read: StoreReader, now: Now): BackupOverview {
   const subjects = wantedSubjects(read);
   const wanted = new Set(subjects.map(subjectKey));
   const others = BACKUPS.all(read).filter((one) => !wanted.has(subjectKey(one)) && (one.last || one.runIds.length > 0));
   const statuses = [
-    ...subjects.map((subject) => scheduledStatus(subject, read, nowMs)),
+    ...subjects.map((subject) => scheduledStatus(subject, read, now)),
     ...others.map((record) => statusOf(record, read, [])),
-  ];
+  ].map((status) => ({ ...status, run: status.run && byHostClock(status.run, now) }));
   return {
     targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
     statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),
@@ -33,6 +33,13 @@ export function shownRun(run: BackupRun): BackupRun {
   return { ...run, command: [] };
 }
 
+/** Clients compare the beginning of a run's phase with their own clocks. */
+function byHostClock(run: BackupRun, { hostMs, clusterMs }: Now): BackupRun {
+  if (clusterMs <= hostMs) return run;
+  const sinceMs = Math.max(timestampMs(run.started), timestampMs(run.since) - (clusterMs - hostMs));
+  return { ...run, since: timestampOf(Math.min(sinceMs, hostMs)) };
+}
+
 function statusOf(record: BackupRecord, read: StoreReader, labelling: readonly string[]): BackupStatus {
   const { volume, target, last } = record;
   const run = newestRun(read, record);
@@ -41,16 +48,16 @@ function statusOf(record: BackupRecord, read: StoreReader, labelling: readonly s
   return { ...BackupStatus.fromPartial({ volume, target }), last, run: run && shownRun(run), serviceIds };
 }
 
-function scheduledStatus(subject: WantedSubject, read: StoreReader, nowMs: number): BackupStatus {
+function scheduledStatus(subject: WantedSubject, read: StoreReader, now: Now): BackupStatus {
   const { schedule, timeZone, problem, labels } = subject;
   const record = recordOf(read, subject);
   const status = { ...statusOf(record, read, labels?.serviceIds ?? []), schedule, timeZone, problem };
   if (schedule === "") return status;
   const hasBegun = record.schedule === scheduleKey(subject);
-  const nextMs = hasBegun ? nextRun(subject, record, status.run).atMs : nextTimeMs(subject, nowMs);
+  const nextMs = hasBegun ? nextRun(subject, record, status.run, now).atMs : nextTimeMs(subject, now.hostMs);
   return {
     ...status,
     next: problem === "" && Number.isFinite(nextMs) ? timestampOf(nextMs) : undefined,
-    isOverdue: hasBegun && isOverdue(subject, record, status.run, nowMs),
+    isOverdue: hasBegun && isOverdue(subject, record, status.run, now.hostMs),
   };
 }

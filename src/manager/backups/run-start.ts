@@ -17,6 +17,7 @@ import { backupNodeProblem } from "./node-steps.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, type Subject, TARGETS } from "./records.js";
 import { stopsTasks, usersOf, whyNoStop } from "./run-plan.js";
+import type { Now } from "./schedule-plan.js";
 
 /** The limit on runs at once, for those that are asked for. The schedule stays far below it. */
 const MAX_RUNS = 64;
@@ -27,7 +28,7 @@ export interface RunRequest extends Subject {
   readonly attempt: number;
   /** The id of this manager's node. */
   readonly selfId: string;
-  readonly nowMs: number;
+  readonly now: Now;
 }
 
 /** Records a run that a client asks for. @returns the run, which may have been under way already @throws StatusError */
@@ -64,7 +65,7 @@ function checkHeld(read: StoreReader, volume: string): void {
  * @param labels undefined for a volume without labels, of whose backups none is removed: nobody has said how many to keep
  */
 export function newRun(read: StoreReader, request: RunRequest, labels: VolumePolicy | undefined): BackupRun {
-  const { id, groupId, attempt, volume, target, selfId, nowMs } = request;
+  const { id, groupId, attempt, volume, target, selfId, now } = request;
   const pin = PINS.get(read, volume);
   const nodeId = pin?.nodeId ?? selfId;
   const nodeName = nodeNameOf(read, nodeId, pin?.nodeName);
@@ -74,8 +75,8 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     ...{ id, groupId, attempt, volume, target, nodeId, nodeName, command: dump ?? [] },
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
-    started: timestampOf(nowMs),
-    since: timestampOf(nowMs),
+    started: timestampOf(now.hostMs),
+    since: timestampOf(now.clusterMs),
   });
   const refused = (error: string): BackupRun => ({ ...run, phase: Phase.FAILED, error, isClosed: true });
   const node = read.get("node", nodeId);

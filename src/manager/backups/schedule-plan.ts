@@ -1,13 +1,13 @@
 /** Decides when a backup is due or overdue, which runs begin, and which records have had their time. The functions read the store and nothing else. */
 import { type BackupRecord, type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
-import { timestampMs, timestampOf } from "../../api/time.js";
+import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { StoreReader } from "../../store/tables.js";
 import { volumeGroup } from "../volumes/move-start.js";
 import { PINS } from "../volumes/records.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, subjectKey, TARGETS } from "./records.js";
 import { hasData, type WantedSubject } from "./subjects.js";
-import { nextTimeMs, type Timetable } from "./timetable.js";
+import { dueBackup, firstMissingMs, nextTimeMs, retimed, scheduleKey, type Timetable } from "./timetable.js";
 
 const MINUTE_MS = 60_000;
 /** The pauses before the attempts that follow a failure. */
@@ -15,7 +15,7 @@ const RETRY_MS: readonly number[] = [MINUTE_MS, 5 * MINUTE_MS, 25 * MINUTE_MS];
 /** How long after its time a backup is overdue. It covers all attempts. */
 const GRACE_MS = 60 * MINUTE_MS;
 /** How long the failure of something without a schedule shows, and how long the record of a volume outlives it. */
-const AFTERMATH_MS = 24 * 60 * MINUTE_MS;
+const KEEP_RECORD_MS = 24 * 60 * MINUTE_MS;
 /** How long a run stays that no record refers to, so that a client that follows it learns of its end. */
 const STRAY_RUN_MS = 10 * MINUTE_MS;
 /** The limits on groups of runs at once. Each keeps a disk and the way to the repository busy. */
@@ -23,14 +23,17 @@ const MAX_GROUPS = 8;
 const MAX_GROUPS_PER_NODE = 2;
 const MAX_GROUP_SIZE = 16;
 
-export interface Due {
-  readonly subject: WantedSubject;
-  readonly atMs: number;
-  readonly attempt: number;
+/** One moment by both clocks. The cluster's never returns from a jump ahead, so it measures pauses, and the host's tells the time of day. */
+export interface Now {
+  readonly hostMs: number;
+  readonly clusterMs: number;
 }
 
-export function scheduleKey({ schedule, timeZone }: Timetable): string {
-  return schedule && `${schedule} ${timeZone}`;
+export interface Due {
+  readonly subject: WantedSubject;
+  /** By the host's clock. */
+  readonly atMs: number;
+  readonly attempt: number;
 }
 
 /** Returns the next run of a schedule. However many times were missed, that is one run. */
@@ -38,12 +41,16 @@ export function nextRun(
   timetable: Timetable,
   record: BackupRecord,
   newest: BackupRun | undefined,
+  { hostMs, clusterMs }: Now,
 ): Pick<Due, "atMs" | "attempt"> {
-  const atMs = nextTimeMs(timetable, Math.max(timestampMs(record.handled), timestampMs(record.covered)));
-  // After a failure with stopped tasks, another attempt would most likely stop them in vain again.
+  const { runMs } = dueBackup(timetable, record, hostMs);
+  if (runMs !== undefined) return { atMs: runMs, attempt: 1 };
+  const atMs = nextTimeMs(timetable, hostMs);
+  // After a failure with stopped tasks, another attempt would most likely stop them and fail again.
   const mayRetry = newest?.phase === Phase.FAILED && !newest.isCanceled && !newest.hasStoppedTasks;
   const retryMs = mayRetry ? timestampMs(newest.since) + (RETRY_MS[newest.attempt - 1] ?? Infinity) : Infinity;
-  return retryMs < atMs ? { atMs: retryMs, attempt: newest!.attempt + 1 } : { atMs, attempt: 1 };
+  const againMs = hostMs + (retryMs - clusterMs);
+  return againMs < atMs ? { atMs: againMs, attempt: newest!.attempt + 1 } : { atMs, attempt: 1 };
 }
 
 /** A first attempt that began in time may take as long as it needs. */
@@ -51,10 +58,10 @@ export function isOverdue(
   timetable: Timetable,
   record: BackupRecord,
   newest: BackupRun | undefined,
-  nowMs: number,
+  hostMs: number,
 ): boolean {
-  const limitMs = nextTimeMs(timetable, timestampMs(record.covered)) + GRACE_MS;
-  return nowMs > limitMs && !(newest && isRunning(newest) && timestampMs(newest.started) <= limitMs);
+  const limitMs = firstMissingMs(timetable, record, hostMs) + GRACE_MS;
+  return hostMs > limitMs && !(newest && isRunning(newest) && timestampMs(newest.started) <= limitMs);
 }
 
 export interface RecordChanges {
@@ -64,20 +71,19 @@ export interface RecordChanges {
 }
 
 /** Brings the records in line with the schedules, each of which counts from when it is first seen here, and drops what is no longer of use. */
-export function planRecords(read: StoreReader, subjects: readonly WantedSubject[], nowMs: number): RecordChanges {
+export function planRecords(read: StoreReader, subjects: readonly WantedSubject[], now: Now): RecordChanges {
   const written: BackupRecord[] = [];
   const removed: BackupRecord[] = [];
   for (const subject of subjects) {
     const record = recordOf(read, subject);
-    const schedule = scheduleKey(subject);
-    if (record.schedule === schedule || !TARGETS.get(read, subject.target) || !hasData(read, subject)) continue;
-    written.push({ ...record, schedule, handled: timestampOf(nowMs), covered: timestampOf(nowMs) });
+    const current = retimed(subject, record, now.hostMs);
+    if (current !== record && TARGETS.get(read, subject.target) && hasData(read, subject)) written.push(current);
   }
   const wanted = new Set(subjects.map(subjectKey));
   const records = BACKUPS.all(read);
   for (const record of records.filter((one) => !wanted.has(subjectKey(one)))) {
     const run = newestRun(read, record);
-    const isOld = !run || (run.isClosed && nowMs > timestampMs(run.since) + AFTERMATH_MS);
+    const isOld = !run || (run.isClosed && now.clusterMs > timestampMs(run.since) + KEEP_RECORD_MS);
     const isGone = record.volume !== "" && !PINS.get(read, record.volume);
     if (isOld && (isGone || !record.last)) removed.push(record);
     else if (record.schedule !== "" || (isOld && run))
@@ -85,18 +91,18 @@ export function planRecords(read: StoreReader, subjects: readonly WantedSubject[
   }
   const known = new Set(records.flatMap(({ runIds }) => runIds));
   const strays = RUNS.all(read).filter(
-    ({ id, isClosed, since }) => isClosed && !known.has(id) && nowMs > timestampMs(since) + STRAY_RUN_MS,
+    ({ id, isClosed, since }) => isClosed && !known.has(id) && now.clusterMs > timestampMs(since) + STRAY_RUN_MS,
   );
   return { written, removed, removedRunIds: strays.map(({ id }) => id) };
 }
 
 /** Lists the next run of each schedule that can have one, the earliest first. */
-export function upcomingRuns(read: StoreReader, subjects: readonly WantedSubject[]): readonly Due[] {
+export function upcomingRuns(read: StoreReader, subjects: readonly WantedSubject[], now: Now): readonly Due[] {
   const upcoming = subjects.flatMap((subject) => {
     const record = recordOf(read, subject);
     const newest = newestRun(read, record);
     const isReady = subject.problem === "" && record.schedule === scheduleKey(subject) && hasData(read, subject);
-    return isReady && !(newest && isRunning(newest)) ? { subject, ...nextRun(subject, record, newest) } : [];
+    return isReady && !(newest && isRunning(newest)) ? { subject, ...nextRun(subject, record, newest, now) } : [];
   });
   return upcoming.sort((a, b) => a.atMs - b.atMs);
 }

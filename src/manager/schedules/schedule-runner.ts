@@ -5,7 +5,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TimerQueue } from "../../async/timer-queue.js";
 import { hasCronjobLabels } from "../../model/schedules/cronjob-labels.js";
 import type { StoreEvent } from "../../store/change.js";
-import type { Clock } from "../../store/clock.js";
+import { type Clock, steadyClock } from "../../store/clock.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
 import type { Dependencies } from "../dependencies.js";
@@ -138,18 +138,4 @@ class ScheduleRunner implements Reconciler {
 function matters(task: Task, previous: Task | undefined): boolean {
   if (task.desiredState !== TaskState.COMPLETE || stateOf(task) >= TaskState.RUNNING) return true;
   return previous !== undefined && evictionReason(task) !== evictionReason(previous);
-}
-
-/** Returns a clock that does not go back with the host's, so that a wait of a second does not become one of a year. */
-function steadyClock(clock: Clock): Clock {
-  let [lastMs, addedMs] = [clock.now(), 0];
-  return {
-    now() {
-      const nowMs = clock.now();
-      addedMs += Math.max(0, lastMs - nowMs);
-      lastMs = nowMs;
-      return nowMs + addedMs;
-    },
-    after: (delayMs, action) => clock.after(delayMs, action),
-  };
 }

@@ -17,7 +17,7 @@ export interface Due {
 }
 
 /** A span begins this much earlier, so that the next leader does not catch up on the time before it because its clock is a little behind. */
-const SKEW_MS = 60_000;
+export const SKEW_MS = 60_000;
 /** Each outage, pause and jump of the clock may add one. The span that has not grown for longest is forgotten. */
 const MAX_SPANS = 100;
 

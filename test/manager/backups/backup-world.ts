@@ -136,10 +136,10 @@ export class BackupWorld {
   }
 
   #beginTerm(nodeId: string): void {
-    const { store, logged } = this.volumes;
+    const { store, clock, logged } = this.volumes;
     const caller = { ask: (method, request) => this.#answer(method.path, request) } as NodeCaller;
     const log = (line: string) => void logged.push(line);
-    this.backups = new LeaderBackups({ store, caller, random: seededBytes(100 + ++this.#terms), nodeId, log });
+    this.backups = new LeaderBackups({ store, clock, caller, random: seededBytes(100 + ++this.#terms), nodeId, log });
     this.backups.start();
   }
 
