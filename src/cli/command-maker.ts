@@ -26,8 +26,8 @@ export interface LeafEntry {
   readonly details?: string;
   /** Imports the command's module. */
   readonly load: () => Promise<CommandDefinition>;
-  /** The groups of subcommands below a command without arguments, as `token` is below `dashboard`. */
-  readonly groups?: readonly GroupEntry[];
+  /** The commands below one that also does something itself, as `token` is below `dashboard`. */
+  readonly subcommands?: readonly CommandEntry[];
 }
 
 /** A command that only holds subcommands. */

@@ -4,6 +4,7 @@
  */
 
 import type { Command } from "commander";
+import { BACKUP_ENTRY } from "./backup/commands.js";
 import { BACKUP_TARGET_GROUP } from "./backup-target/commands.js";
 import { CLUSTER_GROUP } from "./cluster/commands.js";
 import {
@@ -46,6 +47,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     NETWORK_GROUP,
     INGRESS_GROUP,
     VOLUME_GROUP,
+    BACKUP_ENTRY,
     BACKUP_TARGET_GROUP,
     IMAGE_GROUP,
     SECRET_GROUP,
@@ -72,14 +74,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import("./doctor/doctor.js")).DOCTOR_COMMAND,
     },
   ],
-  "Managers:": [
-    {
-      usage: "backup [file]",
-      summary: "Back up the cluster's state to a file or a target",
-      load: async () => (await import("./backup/write.js")).BACKUP_COMMAND,
-    },
-    DEBUG_GROUP,
-  ],
+  "Managers:": [DEBUG_GROUP],
   "Other:": [
     CONTEXT_GROUP,
     {
@@ -113,7 +108,7 @@ export async function loadCommands(words?: readonly string[]): Promise<LoadedCom
       const position = rest?.findIndex((word) => isNamed(entry, word)) ?? 0;
       if (position < 0) continue;
       if (!("commands" in entry)) loaded.set(entry, await entry.load());
-      await visit("commands" in entry ? entry.commands : (entry.groups ?? []), rest?.slice(position + 1));
+      await visit("commands" in entry ? entry.commands : (entry.subcommands ?? []), rest?.slice(position + 1));
     }
   };
   await visit(TOP_LEVEL, words);
@@ -154,7 +149,8 @@ export function addEntries(
       const definition = loaded.get(entry);
       definition?.configure?.(leaf);
       if (definition?.helpText) leaf.addHelpText("after", definition.helpText);
-      if (entry.groups) addEntries(leaf.enablePositionalOptions(), maker, entry.groups, loaded);
+      if (entry.subcommands)
+        addEntries(addHelpCommand(leaf.enablePositionalOptions()), maker, entry.subcommands, loaded);
     }
   }
 }

@@ -12,7 +12,7 @@ import { HttpsBed, type HttpsBedOptions } from "../https/bed.js";
 import { THREE_HOSTS } from "../https/use-bed.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
-const PAGE = pageCommands("docs/backup.md");
+const PAGE = new Map([...pageCommands("docs/reference/backups.md"), ...pageCommands("docs/backup.md")]);
 const NEW_HOSTS: readonly string[] = ["host4", "host5", "host6"];
 const VOLUME = "reader_db-data";
 
@@ -81,7 +81,7 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
   try {
     await cluster.until("rows are stored", () => confirmed.length > 20);
     await follow(t, "Back up", ({ script }) => {
-      if (script.startsWith("tsctl volume backup ")) rows = [...confirmed];
+      if (script === `tsctl backup create ${VOLUME}`) rows = [...confirmed];
       return shell.run(script);
     });
   } finally {
@@ -104,7 +104,7 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
     // These hosts have no systemd.
     if (script === "systemctl stop tswarmd") return cluster.stopDaemon(host).then(() => "");
     if (script === "systemctl start tswarmd") return cluster.startWaiting(host).then(() => "");
-    if (script.startsWith("tsctl volume restore")) await waitsForVolume(t, bed, lost);
+    if (script.startsWith("tsctl backup restore")) await waitsForVolume(t, bed, lost);
     const output = await shells.get(host)!.run(script.startsWith("tsctl join --token") ? joinCommand : script);
     joinCommand = /tsctl join --token .*/.exec(output)?.[0] ?? joinCommand;
     return output;

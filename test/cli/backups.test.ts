@@ -80,6 +80,10 @@ for (const [what, earlier, id] of [
 
 const NO_BACKUP: Readonly<Record<string, readonly [BackupRun | Refusal, RegExp]>> = {
   fails: [FAILED.run, /^tsctl: the backup of volume data failed: the repository is full\n$/],
+  "is damaged": [
+    run(Phase.FAILED, { snapshot: SNAPSHOT, isUnchecked: true, error: "it cannot be restored" }),
+    /^tsctl: the backup of volume data failed: it cannot be restored\n$/,
+  ],
   "is cancelled": [run(Phase.FAILED, { isCanceled: true }), /^tsctl: the backup of volume data was cancelled\n$/],
   "is forgotten": [new Refusal(Code.NOT_FOUND, "no such run"), /^tsctl: no such run; /],
 };
@@ -92,6 +96,11 @@ for (const [title, [step, error]] of Object.entries(NO_BACKUP)) {
     t.regex(stderr, error);
   });
 }
+
+test("a backup is not reported as good while its check is open", async (t) => {
+  script(t, run(Phase.PRUNING, { snapshot: SNAPSHOT, isUnchecked: true }), new Refusal(Code.NOT_FOUND, "no such run"));
+  t.like(await backUp(t, "-q"), { status: 1, stdout: "" });
+});
 
 test("Ctrl-C ends the waiting, and says how to cancel the backup", async (t) => {
   script(t, run(Phase.COPYING, { volume: "" }));
@@ -164,6 +173,12 @@ test("bad input is refused by name, and an older leader is explained", async (t)
     "backup --target s3 file": /^2 specify either FILE or --target/,
     "backup --target s3 --key-file key": /^2 --key-file: cannot be combined with --target/,
     "backup --detach file": /^2 --detach: requires --target/,
+    "backup verify": /^2 specify either VOLUME or --cluster/,
+    "backup create data --cluster": /^2 specify either VOLUME or --cluster/,
+    "backup create --cluster --accept-size": /^2 --accept-size: requires a volume/,
+    "backup --target s3 ls": /^2 --target: must come after "ls"/,
+    "backup ls": /^1 .* earlier release of tswarm: upgrade all managers first/,
+    "backup verify data": /^1 verifying backups .* upgrade all managers first/,
     "volume create -l tswarm.backup.schedule=@daily data": /^2 --label: tswarm.backup.schedule has no effect here/,
     "backup-target ls": /^1 .* earlier release of tswarm: upgrade all managers first/,
     "volume backup data": /^1 backing up volume data .* upgrade all managers first/,

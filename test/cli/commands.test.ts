@@ -11,7 +11,7 @@ import { ListSchedulesResponse } from "../../src/api/generated/tswarm/v1/schedul
 import { processOf } from "../../src/cli/service/spec/runtime.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
-import { overview } from "../client/diagnosis/sample-backups.js";
+import { overview, status } from "../client/diagnosis/sample-backups.js";
 import { documentedKeys } from "./documentation.js";
 import { HOST1, HOST2, id, processService, SHOP, taskOf } from "./fixtures.js";
 import { output } from "./output.js";
@@ -104,7 +104,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes }));
   t.teardown(() => peer.overrides.delete("getIngress"));
   peer.overrides.set("listSchedules", () => ListSchedulesResponse.fromPartial({ schedules: [{}] }));
-  peer.overrides.set("getBackups", () => overview());
+  peer.overrides.set("getBackups", () => overview(status()));
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

@@ -26,12 +26,16 @@ export class RunDisplay {
       this.#waitsSinceMs ??= terminal.now();
       if (terminal.now() - this.#waitsSinceMs < BRIEF_WAIT_MS) return;
     }
-    const isReading = (run.phase === Phase.COPYING && !run.prepared) || run.phase === Phase.FINISHING;
-    this.#lines.show(run.phase, `${phaseText(run, services)}${isReading ? progressText(progress) : ""}`);
+    const isReading =
+      (run.phase === Phase.COPYING && !run.prepared) || run.phase === Phase.FINISHING || run.isUnchecked;
+    this.#lines.show(
+      run.isUnchecked ? "check" : run.phase,
+      `${phaseText(run, services)}${isReading ? progressText(progress) : ""}`,
+    );
   }
 }
 
-export function phaseText({ phase, volume, consistency, prepared }: BackupRun, services = ""): string {
+export function phaseText({ phase, volume, consistency, prepared, isUnchecked }: BackupRun, services = ""): string {
   switch (phase) {
     case Phase.CHECKING:
       return "opening the repository";
@@ -46,11 +50,11 @@ export function phaseText({ phase, volume, consistency, prepared }: BackupRun, s
     case Phase.FINISHING:
       return "copying the remaining changes";
     default:
-      return "removing old backups";
+      return isUnchecked ? "checking the repository" : "removing old backups";
   }
 }
 
-function progressText(progress: ResticProgress | undefined): string {
+export function progressText(progress: ResticProgress | undefined): string {
   if (!progress || progress.bytes === 0) return "";
   const total = progress.totalBytes >= progress.bytes ? ` of ${formatRoughSize(progress.totalBytes)}` : "";
   return `: ${formatRoughSize(progress.bytes)}${total}`;

@@ -1,4 +1,4 @@
-/** Starts, follows and cancels a backup, for `tsctl volume backup` and `tsctl backup --target`. */
+/** Starts, follows and cancels a backup, for `tsctl backup create` and `tsctl backup --target`. */
 import type { Command } from "commander";
 import { type BackupRun, BackupsService, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
@@ -36,8 +36,9 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   const { flags, settings, terminal } = invocation;
   const connection = await invocation.connect();
   if (flags.cancel === true) return cancelBackup(invocation, connection, subject);
+  const request = { ...subject, acceptsSize: flags.acceptSize === true || undefined };
   const start = () => {
-    const call = connection.call(BackupsService.startBackup, subject, settings.longTimeoutMs);
+    const call = connection.call(BackupsService.startBackup, request, settings.longTimeoutMs);
     return requireSupport(`backing up ${subjectText(subject)}`, call);
   };
   let started = await start();
@@ -84,7 +85,7 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
   const display = flags.quiet === true ? undefined : new RunDisplay(terminal);
   const what = `the backup of ${subjectText(started)}`;
   let run = started;
-  const outcome = () => (run.snapshot ? `${what} is complete` : `${what} continues; ${runCommands(started)}`);
+  const outcome = () => (isComplete(run) ? `${what} is complete` : `${what} continues; ${runCommands(started)}`);
   await followOperation(invocation, manager, outcome, async (connection, options) => {
     let stop: Stop | undefined;
     run = await followRun(connection, run, options, isDecided, async (now, progress) => {
@@ -95,16 +96,25 @@ async function waitForBackup(invocation: Invocation, manager: Connection, starte
     try {
       if (run.hasStoppedTasks) stop ??= await stopOf(connection, run, undefined);
       if (stop) await waitForServices(invocation, connection, stop, options);
-      run = await followRun(connection, run, options, hasRunEnded, (now) => display?.show(now, undefined, ""));
-      if (run.error !== "") printWarnings(terminal, [`old backups were not removed: ${run.error}`]);
+      run = await followRun(connection, run, options, hasRunEnded, (now, progress) => {
+        run = now;
+        display?.show(now, progress, "");
+      });
+      if (run.phase === Phase.FAILED) return;
+      const unpruned = run.error === "" ? [] : [`old backups were not removed: ${run.error}`];
+      printWarnings(terminal, [...run.warnings, ...unpruned]);
     } catch (error) {
-      if (options.signal.aborted || !(error instanceof ClientError)) throw error;
+      if (options.signal.aborted || !isComplete(run) || !(error instanceof ClientError)) throw error;
       printWarnings(terminal, [`${error.message}; ${outcome()}`]);
     }
   });
   if (run.phase === Phase.FAILED && run.isCanceled) throw new CommandError(`${what} was cancelled`);
   if (run.phase === Phase.FAILED || !run.snapshot) throw new CommandError(`${what} failed: ${run.error}`);
   return run.snapshot;
+}
+
+function isComplete({ snapshot, isUnchecked }: BackupRun): boolean {
+  return snapshot !== undefined && !isUnchecked;
 }
 
 function isDecided(run: BackupRun): boolean {
@@ -145,8 +155,9 @@ async function cancelBackup(invocation: Invocation, manager: Connection, subject
     .find(({ volume, target }) => volume === subject.volume && [target, ""].includes(subject.target));
   if (!running) throw new CommandError(`${subjectText(subject)} is not being backed up`);
   const run = await manager.call(BackupsService.cancelBackupRun, { id: running.id });
-  if (run.snapshot) throw new CommandError(`the backup of ${subjectText(subject)} is complete already`);
-  tell(invocation, `the backup of ${subjectText(subject)} was cancelled; earlier backups are kept`);
+  if (isComplete(run)) throw new CommandError(`the backup of ${subjectText(subject)} is complete already`);
+  const left = run.snapshot ? `backup ${shortSnapshotId(run.snapshot)} stays, unchecked` : "earlier backups are kept";
+  tell(invocation, `the backup of ${subjectText(subject)} was cancelled; ${left}`);
   if (invocation.settings.format === "json") printJson(invocation, []);
   return undefined;
 }

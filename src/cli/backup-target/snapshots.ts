@@ -1,7 +1,8 @@
-/** Implements `tsctl volume backups` and `tsctl backup-target backups`, which read a repository. */
+/** Implements `tsctl backup ls VOLUME` and `tsctl backup-target backups`, which read a repository. */
 import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { findBackups } from "../../client/backups/calls.js";
 import { type BackupSubject, consistencyText, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
 import { requireSupport } from "../../client/volumes/pins.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -24,14 +25,18 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
       { title: "ID", value: (row) => (invocation.flags.trunc === false ? row.id : shortSnapshotId(row)) },
       { title: "TIME", value: ({ time }) => utcText(timestampMs(time)) },
       { title: "AGE", value: ({ time }) => timeAgo(time, nowMs).replace(/ ago$/, "") },
-      { title: "SIZE", value: ({ bytes }) => (bytes > 0 ? formatRoughSize(bytes) : ""), align: "right" },
+      { title: "SIZE", value: ({ bytes }) => formatRoughSize(bytes), align: "right" },
       ...(subject.volume === "" ? [] : [{ title: "CONSISTENCY", value: consistencyText }]),
       { title: "NODE", value: ({ nodeName }) => nodeName },
     ],
     json: (snapshot) => snapshotJson({ ...subject, target }, snapshot),
   });
   // A name with a typing error has no repository, which is not an error: the volume need not exist.
-  if (snapshots.length === 0) printRemarks(invocation, [`${subjectText(subject)} has no backups on ${target}`], "");
+  const none = snapshots.length === 0 ? [`${subjectText(subject)} has no backups on ${target}`] : [];
+  const statuses = (await findBackups(connection))?.statuses ?? [];
+  const status = statuses.find((one) => one.volume === subject.volume && one.target === target);
+  const damaged = status?.checks?.damage?.snapshotIds.filter((id) => snapshots.some((one) => one.id === id)) ?? [];
+  printRemarks(invocation, damaged.length > 0 ? [`damaged: ${damaged.join(", ")}`] : none, "");
   return undefined;
 }
 

@@ -1,8 +1,8 @@
 /** Shows the state of the backups of a volume or of the cluster's state: in a cell, on a page and as JSON. */
 import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
 import { humanDuration, timestampMs, utcText } from "../../api/time.js";
-import { backupTrouble, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
-import { backupState, hasRunEnded } from "../../model/backups/health.js";
+import { backupTrouble, runWarnings, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
+import { backupState, DATA_PARTS, hasRunEnded } from "../../model/backups/health.js";
 import type { Section } from "../render/sections.js";
 import { timeAgo, timestampText } from "../render/time-ago.js";
 import { phaseText } from "./run-display.js";
@@ -23,7 +23,10 @@ export function troubleLines(statuses: readonly BackupStatus[]): readonly string
 }
 
 export function statusSections(status: BackupStatus, nowMs: number): readonly Section[] {
-  const { schedule, timeZone, last, next, run } = status;
+  const { schedule, timeZone, last, next, run, checks } = status;
+  const part = checks?.part
+    ? `; data part ${checks.part} of ${DATA_PARTS} was read ${timeAgo(checks.partRead, nowMs)}`
+    : "";
   const trouble = backupTrouble(status);
   const nextMs = timestampMs(next);
   const lastText = last && `${utcText(timestampMs(last.time))} (${timeAgo(last.time, nowMs)})`;
@@ -31,6 +34,9 @@ export function statusSections(status: BackupStatus, nowMs: number): readonly Se
     ["Schedule", schedule === "" ? "none" : `${schedule} (${timeZone || "UTC"})`],
     ["Last", last ? `${shortSnapshotId(last)}, ${lastText}` : "none"],
     ["Next", next ? `${utcText(nextMs)} (${nextMs > nowMs ? `in ${humanDuration(nextMs - nowMs)}` : "due"})` : ""],
+    ["Checked", checks ? `${timeAgo(checks.checked, nowMs)}${part}` : ""],
+    ["Verified", last ? (checks?.verified ? timeAgo(checks.verified, nowMs) : "never in full") : ""],
+    ["Warnings", runWarnings(status)],
     ["Running", run && !hasRunEnded(run) ? `${phaseText(run)} (began ${timeAgo(run.started, nowMs)})` : ""],
     ["Problem", trouble ? `${trouble.summary}: ${trouble.cause}` : ""],
   ];
@@ -39,7 +45,7 @@ export function statusSections(status: BackupStatus, nowMs: number): readonly Se
 /** The keys are documented and must not change. */
 export function statusJson(status: BackupStatus | undefined): Record<string, unknown> | null {
   if (!status) return null;
-  const { target, schedule, timeZone, last, next } = status;
+  const { target, schedule, timeZone, last, next, checks } = status;
   return {
     state: backupState(status),
     target,
@@ -48,5 +54,7 @@ export function statusJson(status: BackupStatus | undefined): Record<string, unk
     last: timestampText(last?.time),
     next: timestampText(next),
     problem: backupTrouble(status)?.cause ?? "",
+    checked: timestampText(checks?.checked),
+    verified: timestampText(checks?.verified),
   };
 }

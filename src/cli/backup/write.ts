@@ -68,12 +68,16 @@ export const BACKUP_COMMAND: CommandDefinition = {
     command
       .option("--key-file <path>", "File with the encryption key, created if missing (default: print a new key)")
       .option("--target <backup-target>", "Back up to a backup target instead of a file");
-    addRunFlags(command);
+    addRunFlags(command).hook("preSubcommand", (_, subcommand) => {
+      const early = ["--key-file", "--target", "--cancel", "--detach", "--quiet"];
+      new FlagReader(command.opts()).refuse(early, `must come after "${subcommand.name()}"`);
+    });
   },
   helpText: `
-The manager keeps running during the backup. To restore it, run "tswarmd restore" on a host that is not part of a swarm: see "Backup and restore" in docs/raft.md.
+The manager keeps running during a backup of the cluster's state. To restore that, run "tswarmd restore" on a host that is not part of a swarm: see docs/backup.md. For a file with the name of a subcommand, write ./ls.
 
 Examples:
+  tsctl backup ls
   tsctl backup --target offsite
   tsctl backup --key-file /root/backup.key /backup/swarm-$(date +%F)`,
   run: backUp,

@@ -6,7 +6,7 @@ export const DASHBOARD_ENTRY: LeafEntry = {
   summary: "Serve the web dashboard on this machine",
   details: "It prints a link that signs one browser in, and the next link whenever one has been used",
   load: async () => (await import("./serve.js")).DASHBOARD_COMMAND,
-  groups: [
+  subcommands: [
     {
       name: "token",
       summary: "Manage the tokens for tswarmd --dashboard-addr",

@@ -29,12 +29,12 @@ export const VOLUME_GROUP: GroupEntry = {
     {
       usage: "backup <volume>",
       summary: "Back up a volume now",
-      load: async () => (await import("./backup.js")).VOLUME_BACKUP_COMMAND,
+      load: async () => (await import("../backup/create.js")).VOLUME_BACKUP_COMMAND,
     },
     {
       usage: "backups <volume>",
       summary: "List the backups of a volume",
-      load: async () => (await import("./backup.js")).VOLUME_BACKUPS_COMMAND,
+      load: async () => (await import("../backup/list.js")).VOLUME_BACKUPS_COMMAND,
     },
     {
       usage: "restore <volume>",

@@ -6,7 +6,7 @@ import {
 } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes, timestampMs, utcText } from "../../api/time.js";
-import { backupState, hasRunEnded } from "../../model/backups/health.js";
+import { type BackupState, backupState, damageText, hasRunEnded, shrinkageText } from "../../model/backups/health.js";
 import { tsctl } from "../diagnosis/wording.js";
 import type { KnownVolume } from "../volumes/volume-states.js";
 
@@ -34,6 +34,10 @@ export function backupCommand({ volume, target }: BackupSubject): string {
   return volume === "" ? tsctl("backup --target", target) : tsctl("volume backup", volume);
 }
 
+export function verifyCommand({ volume, target }: BackupSubject): string {
+  return volume === "" ? tsctl("backup verify --cluster --target", target) : tsctl("backup verify", volume);
+}
+
 /** Returns the flag without which a command might mean another target than that of a volume's status. */
 function targetFlag({ volume, target, schedule }: BackupStatus): string {
   return volume !== "" && schedule === "" ? ` --target ${target}` : "";
@@ -57,7 +61,7 @@ export function statusOfCopy(
 }
 
 export interface BackupTrouble {
-  readonly kind: "invalid" | "failed" | "overdue" | "unpruned";
+  readonly kind: Exclude<BackupState, "ok" | "none" | "running"> | "unpruned";
   /** "its backup has failed". */
   readonly summary: string;
   readonly cause: string;
@@ -83,6 +87,34 @@ export function backupTrouble(status: BackupStatus): BackupTrouble | undefined {
     const cause = `its schedule is "${schedule}", and ${kept}${running}`;
     return { kind: state, summary: "its backup is overdue", cause, command, sinceMs: undefined };
   }
+  if (state === "damaged") {
+    const damage = status.checks!.damage!;
+    const needsBackup = damage.remedy !== "" || damage.snapshotIds.includes(last?.id ?? "");
+    const verify = `${verifyCommand(status)}${targetFlag(status)}`;
+    const advice = needsBackup
+      ? "a new backup is needed"
+      : "the newest is whole; --remove-damaged removes the damaged ones";
+    const cause = `${damageText(damage)}; ${advice}`;
+    const checkedMs = timestampMs(status.checks!.checked);
+    return {
+      kind: state,
+      summary: "its backups are damaged",
+      cause,
+      command: needsBackup ? command : verify,
+      sinceMs: checkedMs,
+    };
+  }
+  if (state === "empty" || state === "shrunk") {
+    const suspect =
+      last!.consistency === Consistency.CONSISTENCY_DUMP ? "the dump command" : "where the service writes";
+    return {
+      kind: state,
+      summary: state === "empty" ? "its backup is empty" : "its backup has shrunk to less than a tenth",
+      cause: `${shrinkageText(last!, status.shrinkage!)}: check ${suspect}; if the size is right, run "${command} --accept-size"`,
+      command: `${tsctl("backup ls", volume)}${targetFlag(status)}`,
+      sinceMs: undefined,
+    };
+  }
   if (run?.phase !== Phase.DONE || run.error === "") return undefined;
   return { kind: "unpruned", summary: "its old backups were not removed", cause: run.error, command, sinceMs };
 }
@@ -93,4 +125,10 @@ export function restoreCommand(status: BackupStatus | undefined): string | undef
   // A dump is a file for the program to load, so it cannot take the volume's place.
   const as = status.last.consistency === Consistency.CONSISTENCY_DUMP ? ` --as ${status.volume}-dump` : "";
   return `${tsctl("volume restore", status.volume)}${targetFlag(status)}${as} --to NODE`;
+}
+
+/** Returns the warnings of the last run, without those that {@link backupTrouble} tells. */
+export function runWarnings(status: BackupStatus): readonly string[] {
+  const cause = backupTrouble(status)?.cause ?? "";
+  return status.run?.warnings.filter((line) => !cause.includes(line)) ?? [];
 }

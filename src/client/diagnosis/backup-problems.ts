@@ -4,21 +4,23 @@ import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
-import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand } from "../backups/wording.js";
+import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
+import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand, runWarnings } from "../backups/wording.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import type { Finding } from "./explanation.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
-import { CLUSTER, MAX_ALIKE, readable, serviceSubject } from "./wording.js";
+import { CLUSTER, MAX_ALIKE, readable, serviceSubject, tsctl } from "./wording.js";
 
 /** For how long a backup may keep its services stopped. */
 const MAX_PAUSE_MS = 300_000;
 
-const OF_CLUSTER: Readonly<Record<BackupTrouble["kind"], string>> = {
+const OF_CLUSTER: Readonly<Partial<Record<BackupTrouble["kind"], string>>> = {
   invalid: "the cluster's state is not backed up",
   failed: "the backup of the cluster's state has failed",
   overdue: "the backup of the cluster's state is overdue",
+  damaged: "backups of the cluster's state are damaged",
   unpruned: "old backups of the cluster's state were not removed",
 };
 
@@ -36,7 +38,7 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
     const key = status.volume === "" ? problem.key : `backup/${status.target}/${problem.summary}`;
     getOrAdd(alike, key, () => []).push(problem);
   }
-  return [...alike].flatMap(([key, problems]) => {
+  const ofStatuses = [...alike].flatMap(([key, problems]): Problem | readonly Problem[] => {
     if (problems.length <= MAX_ALIKE) return problems;
     const first = problems[0]!;
     const volumes = problems.map(({ subject }) => subject);
@@ -50,6 +52,22 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
       cause: `${first.subject.name}: ${first.summary}: ${first.cause}`,
     };
   });
+  return [...ofStatuses, ...missingBackups(snapshot)];
+}
+
+function missingBackups(snapshot: ClusterSnapshot): readonly Problem[] {
+  const names = snapshot.backups?.volumesWithoutBackups ?? [];
+  if (names.length === 0) return [];
+  const service = snapshot.pins?.uses.find(({ volume }) => volume === names[0])?.serviceName;
+  const label = `--label-add '${BACKUP_LABEL.schedule}=0 3 * * *'`;
+  return [
+    {
+      ...{ key: "backup/missing", severity: "warning", subject: CLUSTER, sinceMs: undefined },
+      summary: `${names.length === 1 ? "a pinned volume has" : `${names.length} pinned volumes have`} no backup: ${nameList(names)}`,
+      cause: `no schedule is set; for data that needs no backup, set ${BACKUP_LABEL.schedule}=${NO_SCHEDULE}`,
+      command: service ? tsctl(`service update ${label}`, service) : tsctl("backup create", names[0]!),
+    },
+  ];
 }
 
 /** Returns the problems with the backups of a service's volumes, each of which names its volume. */
@@ -81,23 +99,32 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
   const trouble = backupTrouble(status);
   if (!trouble) return undefined;
   const { kind, cause, command, sinceMs } = trouble;
-  const summary = volume === "" ? `${OF_CLUSTER[kind]} (target ${target})` : trouble.summary;
+  const summary = volume === "" ? `${OF_CLUSTER[kind] ?? trouble.summary} (target ${target})` : trouble.summary;
   return { ...about, severity: "warning", summary, cause: readable(snapshot, cause), command, sinceMs };
 }
 
 /** Says of each volume of a service when it was backed up. */
 export function backupFindings(the: ServiceCase): readonly Finding[] {
-  return statusesOf(the).map((status) => {
-    const { volume, target, run, last, next } = status;
+  const without = new Set(the.snapshot.backups?.volumesWithoutBackups);
+  const missing = (the.snapshot.pins?.uses ?? [])
+    .filter(({ serviceId, volume }) => serviceId === the.service.id && without.has(volume))
+    .map(
+      ({ volume }): Finding => ({ source: "backups", isWrong: true, text: `${volume} has no backup, and no schedule` }),
+    );
+  const known = statusesOf(the).map((status): Finding => {
+    const { volume, target, run, last, next, checks } = status;
     const ago = last && humanDuration(Math.max(0, the.nowMs - timestampMs(last.time)));
     const facts = [
       last ? `${volume} was backed up to ${target} ${ago} ago` : `${volume} has no backup yet`,
+      checks?.verified ? `all data was verified at ${utcText(timestampMs(checks.verified))}` : "",
+      ...runWarnings(status),
       run && isFinalPass(run) ? "its tasks are stopped for the final pass of a backup" : "",
       run && !isFinalPass(run) && backupState(status) === "running" ? "a backup is running" : "",
       next ? `the next is due at ${utcText(timestampMs(next))}` : "",
     ];
     return { source: "backups", isWrong: backupTrouble(status) !== undefined, text: facts.filter(Boolean).join("; ") };
   });
+  return [...known, ...missing];
 }
 
 /** Returns the volume for whose backup a service is stopped now, if any. */

@@ -4,6 +4,7 @@ import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/d
 import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import type { FieldChange, HistoryEvent, Revision } from "../../api/generated/tswarm/v1/history.js";
+import type { Damage } from "../../api/generated/tswarm/v1/restic.js";
 import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../../async/get-or-add.js";
@@ -104,14 +105,20 @@ function viewerChange(change: FieldChange): FieldChange {
 }
 
 /** No view shows the settings of targets. */
-function viewerBackups({ statuses }: BackupOverview): BackupOverview {
+function viewerBackups({ statuses, ...overview }: BackupOverview): BackupOverview {
   return {
+    ...overview,
     targets: [],
-    statuses: statuses.map(({ run, ...status }) => ({
+    statuses: statuses.map(({ run, checks, ...status }) => ({
       ...status,
-      run: run && { ...run, error: viewerBackupError(run.error) },
+      run: run && { ...run, error: viewerBackupError(run.error), warnings: run.warnings.map(viewerBackupError) },
+      checks: checks && { ...checks, damage: checks.damage && viewerDamage(checks.damage) },
     })),
   };
+}
+
+function viewerDamage({ snapshotIds, cause, remedy }: Damage): Damage {
+  return { snapshotIds, cause: viewerBackupError(cause), remedy: viewerBackupError(remedy) };
 }
 
 function viewerBackupError(text: string): string {

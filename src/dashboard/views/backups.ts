@@ -23,6 +23,9 @@ const STATES: Readonly<Record<BackupState, Status>> = {
   failed: { tone: "warning", text: "Failed" },
   overdue: { tone: "warning", text: "Overdue" },
   invalid: { tone: "warning", text: "Invalid" },
+  damaged: { tone: "warning", text: "Damaged" },
+  empty: { tone: "warning", text: "Empty" },
+  shrunk: { tone: "warning", text: "Shrunk" },
 };
 
 export function backupRow(status: BackupStatus): BackupRow {

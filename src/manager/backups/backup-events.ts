@@ -1,5 +1,11 @@
 /** Derives the events of backups from the changes of targets and runs. The module is pure. */
-import { type BackupRun, type BackupTarget, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import {
+  type BackupRecord,
+  type BackupRun,
+  type BackupTarget,
+  BackupRun_Phase as Phase,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { damageText } from "../../model/backups/health.js";
 import { Fields } from "../../model/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clipped, clippedChanges } from "../events/wording.js";
@@ -47,5 +53,17 @@ export function runEvent(before: BackupRun | undefined, run: BackupRun, serviceI
   if (phase !== Phase.DONE)
     return before || run.attempt > 0 ? undefined : event("started", `is being backed up to ${target}`);
   const leftover = error && `, but old backups were not removed: ${clipped(error)}`;
-  return event("completed", `was backed up to ${target}${leftover}`, error !== "");
+  const remarks = run.warnings.map((line) => `; ${clipped(line)}`).join("");
+  return event("completed", `was backed up to ${target}${leftover}${remarks}`, leftover + remarks !== "");
+}
+
+/** Returns the event of a check that has found damage, where the one before found none. */
+export function damageEvent(before: BackupRecord | undefined, record: BackupRecord): NewEvent | undefined {
+  const { volume, target, checks } = record;
+  if (!checks?.damage || before?.checks?.damage) return undefined;
+  return {
+    ...{ type: volume === "" ? "backup-target" : "volume", id: volume || target, action: "backup", warning: true },
+    attributes: { name: volume || target, "state.new": "damaged", target },
+    message: `backups of ${subjectText(record)} on ${target} are damaged: ${clipped(damageText(checks.damage))}`,
+  };
 }

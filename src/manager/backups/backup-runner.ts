@@ -3,10 +3,12 @@ import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/ts
 import { type ResticProgress, ResticService, ResticStepRequest } from "../../api/generated/tswarm/v1/restic.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
+import type { Transaction } from "../../store/transaction.js";
 import { scrubbed } from "../events/wording.js";
 import { CALL_RETRY_MS, CALL_TIMEOUT_MS, isPassing, nodeError, type Operation } from "../volumes/operation-driver.js";
+import { damagedIds, noteCheck } from "./checks.js";
 import { notEndedText, type Step, type StepDependencies } from "./node-steps.js";
-import { isRunning, RUNS, subjectText, TARGETS } from "./records.js";
+import { isRunning, RUNS, recordOf, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 import { advanced, failed, planRun, type RunAction } from "./run-plan.js";
 import { writePlanned, writeRun } from "./run-writes.js";
@@ -63,16 +65,21 @@ export class BackupRunner implements Operation {
   }
 
   async #ask(run: BackupRun, step: Step): Promise<number> {
-    const { store, caller } = this.#deps;
+    const { store, caller, clock } = this.#deps;
     const { id: runId, nodeId, volume } = run;
     try {
       const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
-      const request = { nodeId, runId, volume, repository, step, damagedIds: [] };
+      const record = store.view((read) => recordOf(read, run));
+      const request = { nodeId, runId, volume, repository, step, damagedIds: damagedIds(record) };
       const answer = await caller.ask(ResticService.step, request, CALL_TIMEOUT_MS);
       this.#heardMs = store.clock.now();
       if ((answer.progress?.bytes ?? 0) !== (this.#progress?.bytes ?? 0)) this.#progressMs = this.#heardMs;
       this.#progress = answer.progress;
-      if (answer.isDone) await this.#write(run, (read, nowMs) => advanced(run, answer.snapshots[0], read, nowMs));
+      if (!answer.isDone) return 0;
+      await this.#write(run, (tx, nowMs) => {
+        if (step.$case === "check") noteCheck(tx, run, step.value, answer.damage, clock.now());
+        return advanced(run, answer, tx, nowMs);
+      });
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return CALL_RETRY_MS;
@@ -101,7 +108,7 @@ export class BackupRunner implements Operation {
   }
 
   /** Nothing is written when the run has changed meanwhile, as when it was canceled. */
-  async #write(seen: BackupRun, next: (read: StoreReader, nowMs: number) => BackupRun): Promise<void> {
+  async #write(seen: BackupRun, next: (tx: Transaction, nowMs: number) => BackupRun): Promise<void> {
     const { store } = this.#deps;
     await store.update((tx) => {
       if (RUNS.get(tx, seen.id) === seen) writeRun(tx, next(tx, store.clock.now()));

@@ -11,12 +11,12 @@ import type { Store } from "../../store/store.js";
 import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
 import type { Feature, LeaderPart } from "../feature.js";
 import { PINS } from "../volumes/records.js";
-import { runEvent, targetEvent } from "./backup-events.js";
+import { damageEvent, runEvent, targetEvent } from "./backup-events.js";
 import { addBackups } from "./backup-series.js";
 import { checkBackupLabels, labelsOf } from "./label-checks.js";
 import { LeaderBackups } from "./leader-backups.js";
 import { backupOverview } from "./overview.js";
-import { RUNS, TARGETS } from "./records.js";
+import { BACKUPS as RECORDS, RUNS, TARGETS } from "./records.js";
 import { restoreEvents } from "./restore-events.js";
 import { RESTORES } from "./restore-records.js";
 import { LeaderRestores } from "./restore-service.js";
@@ -96,6 +96,7 @@ export const BACKUPS: Feature<Leader> = {
     }
     if (action === "remove") return undefined;
     if (object.kind === RESTORES.kind) return restoreEvents(previous && RESTORES.of(previous), RESTORES.of(object));
+    if (object.kind === RECORDS.kind) return damageEvent(previous && RECORDS.of(previous), RECORDS.of(object));
     if (object.kind !== RUNS.kind) return undefined;
     const run = RUNS.of(object);
     return runEvent(previous && RUNS.of(previous), run, PINS.get(tx, run.volume)?.serviceIds[0] ?? "");

@@ -12,6 +12,8 @@ import {
   type PutTargetResponse,
   type RemoveTargetRequest,
   type StartBackupRequest,
+  type VerifyBackupsRequest,
+  type VerifyBackupsResponse,
 } from "../../api/generated/tswarm/v1/backups.js";
 import { notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
@@ -38,6 +40,7 @@ import { startAsked } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
 import type { Now } from "./schedule-plan.js";
 import { putTarget, removeTarget } from "./targets.js";
+import { verifyBackups } from "./verification.js";
 
 export type LeaderBackupsOptions = StepDependencies & Dependencies<"causeOf">;
 
@@ -80,6 +83,7 @@ export class LeaderBackups {
       startBackup: (request, cause) => this.startBackup(request, cause),
       getBackupRun: (request) => this.getBackupRun(request),
       cancelBackupRun: (request, cause) => this.cancelBackupRun(request, cause),
+      verifyBackups: (request, cause) => this.verifyBackups(request, cause),
     });
   }
 
@@ -103,7 +107,7 @@ export class LeaderBackups {
     return { target: target.name, snapshots: await listSnapshots(this.#options, target, volume) };
   }
 
-  async startBackup({ volume, target: asked }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
+  async startBackup({ volume, target: asked, acceptsSize }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
     const { store, caller, random, nodeId: selfId } = this.#options;
     if (volume !== "") checkVolumeName(volume);
     const before = store.view((read) => PINS.get(read, volume));
@@ -117,8 +121,14 @@ export class LeaderBackups {
       if (survey && PINS.get(tx, volume) === before) {
         PINS.put(tx, planPin({ name: volume, pin: before, askers: [], survey, isPatient: false }, tx));
       }
-      return shownRun(startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, now: this.#now() }));
+      return shownRun(
+        startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, now: this.#now(), acceptsSize }),
+      );
     }, cause);
+  }
+
+  verifyBackups(request: VerifyBackupsRequest, cause?: Cause): Promise<VerifyBackupsResponse> {
+    return verifyBackups(this.#options, request, cause);
   }
 
   getBackupRun({ id }: BackupRunRequest): BackupRunStatus {

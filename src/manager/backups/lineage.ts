@@ -2,7 +2,7 @@
  * Keeps the backups of a volume that has started empty from pushing out those of the data that was lost. When a backup is of other data than the one
  * before it, the retention no longer applies to the earlier ones.
  */
-import type { BackupRecord, BackupRun } from "../../api/generated/tswarm/v1/backups.js";
+import type { BackupRecord, BackupRun, Shrinkage } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes } from "../../api/time.js";
 import type { RecordWriter } from "../resource-records.js";
@@ -14,18 +14,38 @@ const EMPTIED_SHARE = 0.1;
 
 /** Whether a backup is of other data than the last. So is the first that this cluster makes: the repository may be that of a lost one. */
 export function isOfOtherData({ last, lineage }: BackupRecord, snapshot: Snapshot, ofPin: string | undefined): boolean {
-  if (lineage === "" || lineage !== ofPin) return true;
-  const isDump = ({ consistency }: Snapshot) => consistency === Consistency.CONSISTENCY_DUMP;
-  return last !== undefined && isDump(last) === isDump(snapshot) && snapshot.bytes < last.bytes * EMPTIED_SHARE;
+  return lineage === "" || lineage !== ofPin || hasShrunk(last, snapshot);
 }
 
-/** Records a run's new backup. */
-export function noteBackup(tx: RecordWriter, run: BackupRun, snapshot: Snapshot): void {
+/** The sizes of a dump and of files cannot be compared. */
+export function hasShrunk(before: Snapshot | undefined, snapshot: Snapshot): boolean {
+  const isDump = ({ consistency }: Snapshot) => consistency === Consistency.CONSISTENCY_DUMP;
+  return before !== undefined && isDump(before) === isDump(snapshot) && snapshot.bytes < before.bytes * EMPTIED_SHARE;
+}
+
+/** It lasts until the former size is back, or the operator accepts the new one. */
+function shrinkageOf({ last, shrinkage }: BackupRecord, snapshot: Snapshot): Shrinkage | undefined {
+  const before = shrinkage?.before ?? last;
+  if (hasShrunk(before, snapshot)) return { before };
+  const wasAcceptedEmpty = !shrinkage && last?.bytes === 0;
+  return snapshot.bytes === 0 && !wasAcceptedEmpty ? { before: undefined } : undefined;
+}
+
+/** Records a backup that has passed its check. The size of the cluster's state is not judged, because it follows that of the log. */
+export function noteBackup(tx: RecordWriter, run: BackupRun, snapshot: Snapshot): Shrinkage | undefined {
+  const record = recordOf(tx, run);
+  const shrinkage = run.volume === "" || run.acceptsSize ? undefined : shrinkageOf(record, snapshot);
+  BACKUPS.put(tx, { ...record, last: snapshot, covered: run.started, shrinkage });
+  return shrinkage;
+}
+
+/** Records of which data a run's new snapshot is. */
+export function noteLineage(tx: RecordWriter, run: BackupRun, snapshot: Snapshot): void {
   const record = recordOf(tx, run);
   const pin = PINS.get(tx, run.volume);
   const lineage = run.volume === "" ? "cluster" : (pin?.lineage ?? run.id);
   const keepsBefore = isOfOtherData(record, snapshot, lineage) ? snapshot.time : record.keepsBefore;
-  BACKUPS.put(tx, { ...record, last: snapshot, covered: run.started, lineage, keepsBefore });
+  BACKUPS.put(tx, { ...record, lineage, keepsBefore });
   if (pin) PINS.put(tx, { ...pin, lineage });
 }
 

@@ -23,7 +23,7 @@ import { repositoryOf } from "./repositories.js";
 
 export type Step = NonNullable<ResticStepRequest["step"]>;
 
-export type StepDependencies = MoveDependencies & Dependencies<"nodeId">;
+export type StepDependencies = MoveDependencies & Dependencies<"nodeId" | "clock">;
 
 /** How long the steps take at most for which a client waits. restic tries an unreachable server for about a minute. */
 const ERRAND_LIMIT_MS = 120_000;
@@ -64,7 +64,7 @@ export async function listSnapshots(
   return (await runErrand(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }])).snapshots;
 }
 
-function readyHolder(read: StoreReader, volume: string): string | undefined {
+export function readyHolder(read: StoreReader, volume: string): string | undefined {
   const node = read.get("node", PINS.get(read, volume)?.nodeId ?? "");
   return node?.status?.state === NodeState.READY && backupNodeProblem(node) === undefined ? node.id : undefined;
 }

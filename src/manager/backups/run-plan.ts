@@ -3,9 +3,11 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
-import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { Consistency, type Damage, type ResticStepResponse } from "../../api/generated/tswarm/v1/restic.js";
 import { humanDuration, timestampMs, timestampOf } from "../../api/time.js";
+import { damageText } from "../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
@@ -13,6 +15,7 @@ import { createdMs } from "../orchestrator/slot.js";
 import { isWanted, stateOf } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
 import { followsVolumes, lateUser, liveUsers, STOP_POLL_MS } from "../volumes/users.js";
+import { checkAfter } from "./checks.js";
 import { backupNodeProblem, type Step } from "./node-steps.js";
 import { RUNS, recordOf, TARGETS } from "./records.js";
 
@@ -30,6 +33,7 @@ const JOB_LIMIT_MS = HOUR_MS;
 /** How long it waits for another replica to start. */
 const START_LIMIT_MS = 5 * MINUTE_MS;
 const WAIT_POLL_MS = 500;
+const MAX_WARNINGS = 16;
 
 export type RunAction =
   | { readonly kind: "ask"; readonly step: Step }
@@ -66,13 +70,19 @@ export function planRun(run: BackupRun, read: StoreReader, context: RunContext):
       return awaitUsers(run, read, nowMs);
     case Phase.FINISHING:
       return ask({ $case: "copy", value: { isLive: false } });
-    default:
-      return ask({ $case: "prune", value: { retention: run.retention, keepsBefore: recordOf(read, run).keepsBefore } });
+    default: {
+      const record = recordOf(read, run);
+      if (run.isUnchecked) return ask({ $case: "check", value: checkAfter(run, record) });
+      const { keepsBefore } = record;
+      return ask({ $case: "prune", value: { retention: run.retention, keepsBefore, removesDamaged: false } });
+    }
   }
 }
 
-/** Returns the run as it is when its step has succeeded. @param snapshot the backup that the step has made */
-export function advanced(run: BackupRun, snapshot: Snapshot | undefined, read: StoreReader, nowMs: number): BackupRun {
+/** Returns the run as it is when its step has succeeded. */
+export function advanced(before: BackupRun, answer: ResticStepResponse, read: StoreReader, nowMs: number): BackupRun {
+  const run = warned(before, ...answer.warnings);
+  if (run.isUnchecked) return checked(run, answer.damage, nowMs);
   if (run.phase === Phase.PRUNING) return entering(run, Phase.DONE, nowMs);
   if (run.phase === Phase.CHECKING) {
     const isIdle = stopsTasks(run) && usersOf(run, read).length === 0;
@@ -81,12 +91,33 @@ export function advanced(run: BackupRun, snapshot: Snapshot | undefined, read: S
   if (run.phase === Phase.COPYING && stopsTasks(run)) {
     return { ...run, prepared: timestampOf(nowMs), livePassMs: Math.round(nowMs - timestampMs(run.since)) };
   }
+  const [snapshot] = answer.snapshots;
   if (!snapshot) return failed(run, `node ${run.nodeName} reported no new backup`, nowMs);
-  return { ...entering(run, Phase.PRUNING, nowMs), snapshot };
+  const made = { ...entering(run, Phase.PRUNING, nowMs), snapshot };
+  return hasFeature(read.get("node", run.nodeId)?.description, "backup-checks")
+    ? { ...made, isUnchecked: true }
+    : warned(made, `the backup was not checked, because node ${run.nodeName} runs an older tswarm: upgrade it`);
 }
 
-/** Ends a run. One that has made its backup has succeeded, whatever happens afterwards. */
+/** Damage fails the run if it concerns the new backup. */
+function checked(run: BackupRun, damage: Damage | undefined, nowMs: number): BackupRun {
+  const passed = { ...run, isUnchecked: false };
+  if (!damage) return passed;
+  if (!damage.snapshotIds.includes(run.snapshot!.id)) return warned(passed, damageText(damage));
+  const remedy = damage.remedy || "the next backup will be complete again: make one now";
+  const error = `it cannot be restored: ${damage.cause}; ${remedy}`;
+  return { ...entering(run, Phase.FAILED, nowMs), error, isRepaired: !damage.remedy };
+}
+
+export function warned(run: BackupRun, ...lines: readonly string[]): BackupRun {
+  return { ...run, warnings: [...new Set([...run.warnings, ...lines])].slice(0, MAX_WARNINGS) };
+}
+
+/** Ends a run. One whose backup has passed its check has succeeded, whatever happens afterwards. */
 export function failed(run: BackupRun, error: string, nowMs: number): BackupRun {
+  if (run.isUnchecked) {
+    return { ...entering(run, Phase.FAILED, nowMs), error: `backup ${run.snapshot!.id} was not checked: ${error}` };
+  }
   return { ...entering(run, run.phase === Phase.PRUNING ? Phase.DONE : Phase.FAILED, nowMs), error };
 }
 

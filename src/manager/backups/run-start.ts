@@ -29,13 +29,19 @@ export interface RunRequest extends Subject {
   /** The id of this manager's node. */
   readonly selfId: string;
   readonly now: Now;
+  readonly acceptsSize?: boolean | undefined;
 }
 
 /** Records a run that a client asks for. @returns the run, which may have been under way already @throws StatusError */
 export function startAsked(tx: RecordWriter, request: RunRequest): BackupRun {
   const { volume } = request;
   const running = newestRun(tx, recordOf(tx, request));
-  if (running && isRunning(running)) return running;
+  if (running && isRunning(running)) {
+    if (!request.acceptsSize || running.snapshot) return running;
+    const accepting = { ...running, acceptsSize: true };
+    RUNS.put(tx, accepting);
+    return accepting;
+  }
   const labels = volumePolicies(tx).get(volume);
   if (volume !== "") checkHeld(tx, volume);
   if (labels && !labels.policy) throw failedPrecondition(labels.problem);
@@ -65,14 +71,14 @@ function checkHeld(read: StoreReader, volume: string): void {
  * @param labels undefined for a volume without labels, of whose backups none is removed: nobody has said how many to keep
  */
 export function newRun(read: StoreReader, request: RunRequest, labels: VolumePolicy | undefined): BackupRun {
-  const { id, groupId, attempt, volume, target, selfId, now } = request;
+  const { id, groupId, attempt, volume, target, selfId, now, acceptsSize } = request;
   const pin = PINS.get(read, volume);
   const nodeId = pin?.nodeId ?? selfId;
   const nodeName = nodeNameOf(read, nodeId, pin?.nodeName);
   const { dump, isLive } = labels?.policy ?? {};
   const { CONSISTENCY_DUMP, CONSISTENCY_LIVE, CONSISTENCY_STOPPED } = Consistency;
   const run = BackupRun.fromPartial({
-    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, command: dump ?? [] },
+    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, acceptsSize, command: dump ?? [] },
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
     started: timestampOf(now.hostMs),

@@ -1,20 +1,25 @@
 /** Records the progress of a run, in one transaction with what that means for its pin and tasks. No way out of a run leaves the pin frozen. */
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
+import { shrinkageText } from "../../model/backups/health.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
 import { isWanted } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
 import { restartElsewhere } from "../volumes/users.js";
 import { unlocked } from "../volumes/volume-lock.js";
-import { noteBackup, noteStateRestored } from "./lineage.js";
+import { noteBackup, noteLineage, noteStateRestored } from "./lineage.js";
 import { isRunning, RUNS, TARGETS } from "./records.js";
-import { usersOf } from "./run-plan.js";
+import { usersOf, warned } from "./run-plan.js";
 
 /** Replaces a run by its next state, which does not stop tasks. */
 export function writeRun(tx: Transaction, run: BackupRun): void {
-  const isNews = run.snapshot && !RUNS.get(tx, run.id)?.snapshot;
-  if (isNews && TARGETS.get(tx, run.target)) noteBackup(tx, run, run.snapshot);
-  RUNS.put(tx, run);
+  const before = RUNS.get(tx, run.id);
+  const snapshot = TARGETS.get(tx, run.target) && run.snapshot;
+  // The earlier backups are protected at once, because a leader of an earlier release prunes without a check.
+  if (snapshot && !before?.snapshot) noteLineage(tx, run, snapshot);
+  const isNewBackup = snapshot && !run.isUnchecked && (!before?.snapshot || before.isUnchecked);
+  const shrinkage = isNewBackup ? noteBackup(tx, run, snapshot) : undefined;
+  RUNS.put(tx, shrinkage ? warned(run, shrinkageText(snapshot!, shrinkage)) : run);
   const pin = PINS.get(tx, run.volume);
   if (pin?.moveId !== run.id) return;
   const isFrozen = run.phase === Phase.STOPPING || run.phase === Phase.FINISHING;

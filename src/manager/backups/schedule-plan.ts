@@ -47,7 +47,8 @@ export function nextRun(
   if (runMs !== undefined) return { atMs: runMs, attempt: 1 };
   const atMs = nextTimeMs(timetable, hostMs);
   // After a failure with stopped tasks, another attempt would most likely stop them and fail again.
-  const mayRetry = newest?.phase === Phase.FAILED && !newest.isCanceled && !newest.hasStoppedTasks;
+  const mayRetry =
+    newest?.phase === Phase.FAILED && !newest.isCanceled && (!newest.hasStoppedTasks || newest.isRepaired);
   const retryMs = mayRetry ? timestampMs(newest.since) + (RETRY_MS[newest.attempt - 1] ?? Infinity) : Infinity;
   const againMs = hostMs + (retryMs - clusterMs);
   return againMs < atMs ? { atMs: againMs, attempt: newest!.attempt + 1 } : { atMs, attempt: 1 };

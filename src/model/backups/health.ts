@@ -1,17 +1,50 @@
 /** Judges the backups of a volume or of the cluster's state, alike for commands, diagnoses and metrics. This module is pure. */
-import { type BackupRun, type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
-import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
+import {
+  type BackupRun,
+  type BackupStatus,
+  BackupRun_Phase as Phase,
+  type Shrinkage,
+} from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency, type Damage, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+import { formatBytes } from "../text/format.js";
 
 /** The words are documented and must not change. */
-export type BackupState = "ok" | "none" | "running" | "failed" | "overdue" | "invalid";
+export type BackupState = "ok" | "none" | "running" | "failed" | "overdue" | "invalid" | ContentFault;
+type ContentFault = "damaged" | "empty" | "shrunk";
+
+/** Scheduled backups read one of this many parts of a repository's data each day. */
+export const DATA_PARTS = 30;
+const MAX_NAMED_IDS = 3;
 
 export function backupState(status: BackupStatus): BackupState {
   if (status.problem !== "") return "invalid";
   if (hasBackupFailed(status)) return "failed";
   // A run that hangs, or that fails again and again, must not hide that backups are missing.
   if (status.isOverdue) return "overdue";
+  const fault = contentFault(status);
+  if (fault) return fault;
   if (status.run && !hasRunEnded(status.run)) return "running";
   return status.last ? "ok" : "none";
+}
+
+/** Says what is wrong with the backups that exist. */
+export function contentFault({ checks, shrinkage, last }: BackupStatus): ContentFault | undefined {
+  if (checks?.damage) return "damaged";
+  return shrinkage && (last?.bytes ? "shrunk" : "empty");
+}
+
+export function damageText({ cause, snapshotIds: ids, remedy }: Damage): string {
+  const more = ids.length > MAX_NAMED_IDS ? ` and ${ids.length - MAX_NAMED_IDS} more` : "";
+  const lost = `${ids.length === 1 ? "backup" : "backups"} ${ids.slice(0, MAX_NAMED_IDS).join(", ")}${more}`;
+  const effect = ids.length > 0 ? `${lost} cannot be restored` : remedy ? "" : "no backup needs what was lost";
+  return [cause, effect, remedy].filter(Boolean).join("; ");
+}
+
+export function shrinkageText({ bytes }: Snapshot, { before }: Shrinkage): string {
+  const earlier =
+    before && `, while backup ${before.id} of ${utcText(timestampMs(before.time))} has ${formatBytes(before.bytes)}`;
+  return `the last backup ${bytes === 0 ? "is empty" : `has ${formatBytes(bytes)}`}${earlier ?? ""}`;
 }
 
 /** Tells whether the newest run has failed. One that somebody has cancelled needs no attention. */

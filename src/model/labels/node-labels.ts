@@ -54,6 +54,7 @@ export const FEATURES = [
   "publish-address",
   "schedules",
   "backups",
+  "backup-checks",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

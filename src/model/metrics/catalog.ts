@@ -123,7 +123,10 @@ const PROXY = {
 
 /** What every manager that has quorum says about the backups of each volume, and of the cluster's state on each target. */
 const BACKUPS = {
-  tswarm_backup_failed: gauge("Whether the last run failed, or the settings cannot be followed", ...BACKUP),
+  tswarm_backup_failed: gauge(
+    "Whether the last backup failed, is damaged or shrank, or its settings are invalid",
+    ...BACKUP,
+  ),
   tswarm_backup_overdue: gauge("Whether a scheduled backup is overdue", ...BACKUP),
   tswarm_backup_last_success_timestamp_seconds: gauge("Time of the last backup that succeeded", ...BACKUP),
 };

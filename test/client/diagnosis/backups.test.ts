@@ -2,7 +2,11 @@
 import test from "ava";
 import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { type BackupStatus, BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
+import {
+  BackupChecks,
+  type BackupStatus,
+  BackupRun_Phase as Phase,
+} from "../../../src/api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { backupCell } from "../../../src/cli/backup-target/status-text.js";
@@ -41,6 +45,12 @@ function lines(snapshot: ClusterSnapshot): readonly string[] {
 
 const assess = (snapshot: ClusterSnapshot) => assessmentOf(snapshot, findProblems(snapshot, NOW_MS));
 
+const DUMP = { ...SNAPSHOT, consistency: Consistency.CONSISTENCY_DUMP };
+
+const damaged = (id: string) => ({
+  checks: BackupChecks.fromPartial({ damage: { cause: "a file is missing", snapshotIds: [id] } }),
+});
+
 type Case = readonly [fields: Partial<BackupStatus>, cell: string, failedAndOverdue: string, problem?: string];
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -71,6 +81,30 @@ const CASES: Readonly<Record<string, Case>> = {
     "invalid",
     "1 0",
     "it is not backed up | there is no target nas | tsctl volume inspect data",
+  ],
+  "a dump that has shrunk": [
+    { last: { ...DUMP, bytes: 20 }, shrinkage: { before: { ...DUMP, id: "0a0b0c0d", time: ago(27 * 3600) } } },
+    "shrunk",
+    "1 0",
+    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB: check the dump command; if the size is right, run "tsctl volume backup data --accept-size" | tsctl backup ls data',
+  ],
+  "an empty backup": [
+    { last: { ...SNAPSHOT, bytes: 0 }, shrinkage: { before: undefined } },
+    "empty",
+    "1 0",
+    'its backup is empty | the last backup is empty: check where the service writes; if the size is right, run "tsctl volume backup data --accept-size" | tsctl backup ls data',
+  ],
+  "damage to the last backup": [
+    damaged(SNAPSHOT.id),
+    "damaged",
+    "1 0",
+    "its backups are damaged | a file is missing; backup 1a2b3c4d cannot be restored; a new backup is needed | tsctl volume backup data",
+  ],
+  "damage to an earlier backup": [
+    damaged("0a0b0c0d"),
+    "damaged",
+    "1 0",
+    "its backups are damaged | a file is missing; backup 0a0b0c0d cannot be restored; the newest is whole; --remove-damaged removes the damaged ones | tsctl backup verify data",
   ],
   "a retention that fails": [
     { run: run(Phase.DONE, { error: "the repository is locked" }) },
@@ -106,6 +140,19 @@ test("the cluster's state has a problem of its own, and many volumes on one targ
     `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl volume backup a`,
   ]);
   t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
+});
+
+test("pinned volumes without any backup are one warning, with the label that gives them a schedule", (t) => {
+  const pins = ListPinsResponse.fromPartial({
+    ...PINS,
+    uses: [{ volume: "data", serviceId: DB.id, serviceName: "db" }],
+  });
+  const snapshot = { ...cluster([]), pins, backups: { ...overview(), volumesWithoutBackups: ["data", "files"] } };
+  t.deepEqual(lines(viewerSnapshot(snapshot)), [
+    "warning cluster | 2 pinned volumes have no backup: data, files | no schedule is set; for data that needs no backup, set tswarm.backup.schedule=off | tsctl service update --label-add 'tswarm.backup.schedule=0 3 * * *' db",
+  ]);
+  const { findings } = describe(snapshot, { kind: "service", id: DB.id }, NOW_MS);
+  t.is(findings.find(({ source }) => source === "backups")?.text, "data has no backup, and no schedule");
 });
 
 test("of a volume's targets, that with a problem is shown, and commands name one that is not its schedule's", (t) => {
@@ -153,11 +200,11 @@ test("a volume that its node no longer has is restored", (t) => {
 test("doctor misses restic only where backups may need it, and notes a state without a schedule", (t) => {
   const found = (...args: Parameters<typeof assessBackups>) =>
     assessBackups(...args).map(({ state, name }) => `${state} ${name}`);
-  t.deepEqual(found({ targets: [], statuses: [] }, undefined), []);
+  t.deepEqual(found({ ...overview(), targets: [] }, undefined), []);
   t.deepEqual(found(undefined, undefined), ["note restic"]);
   t.deepEqual(found(overview(), undefined), ["warn restic", "pass backups"]);
   const targets = overview().targets.map((target) => ({ ...target, clusterSchedule: "" }));
-  t.deepEqual(found({ targets, statuses: [] }, "/usr/bin/restic"), ["pass restic", "pass backups", "note backups"]);
+  t.deepEqual(found({ ...overview(), targets }, "/usr/bin/restic"), ["pass restic", "pass backups", "note backups"]);
 });
 
 test("doctor does not pass backups of which the leader has said nothing", async (t) => {

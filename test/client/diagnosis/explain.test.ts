@@ -1,6 +1,8 @@
 /** Tests how one object is found and explained, and the page that shows it. */
+
 import test from "ava";
 import { Mount_Type as MountType, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
 import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { ItemState, NodeObservation, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
@@ -137,7 +139,7 @@ test("what the leader has not told is named, where it may hide a problem", (t) =
   );
   t.deepEqual(gaps(silent, { kind: "node", id: H1.id }), ["ingress"]);
   const schedules = [ScheduleStatus.fromPartial({ serviceId: job.id })];
-  const told = { ...silent, ingress: IngressStatus.create(), backups: { targets: [], statuses: [] }, schedules };
+  const told = { ...silent, ingress: IngressStatus.create(), backups: BackupOverview.create(), schedules };
   t.is(clusterPage(snapshotOf(told), [], NOW_MS), "Nothing is wrong with 4 services and 1 node.\n");
   t.regex(
     clusterPage(snapshotOf({ ...told, backups: undefined }), [], NOW_MS),

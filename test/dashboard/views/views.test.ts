@@ -1,4 +1,5 @@
 /** The data of the dashboard's views, from snapshots. */
+
 import test from "ava";
 import { LogMessage } from "../../../src/api/generated/docker/swarmkit/v1/logbroker.js";
 import { Node, Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -8,6 +9,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskUsageRow } from "../../../src/api/generated/tswarm/v1/access.js";
+import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { HistoryEvent } from "../../../src/api/generated/tswarm/v1/history.js";
 import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
@@ -74,7 +76,7 @@ for (const [expected, service, tasks, nodes, problems] of SERVICES) {
 test("the overview names what the leader has not reported on", (t) => {
   const unchecked = (objects: ClusterObjects) => overviewData(assessmentOf(snapshotOf(objects), []), {}).unchecked;
   t.deepEqual(unchecked({}), ["volumes", "backups"]);
-  t.deepEqual(unchecked({ pins: ListPinsResponse.fromPartial({}), backups: { targets: [], statuses: [] } }), []);
+  t.deepEqual(unchecked({ pins: ListPinsResponse.fromPartial({}), backups: BackupOverview.create() }), []);
 });
 
 test("a rollout counts the slots that run the new specification", (t) => {

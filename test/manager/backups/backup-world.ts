@@ -5,6 +5,7 @@ import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js
 import { type BackupRun, type BackupStatus, BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
 import {
   Consistency,
+  type Damage,
   ResticService,
   type ResticStepRequest,
   ResticStepResponse,
@@ -43,6 +44,10 @@ export class BackupWorld {
   /** Called before each step. It may throw, or return false to leave the step unfinished. */
   onStep: (request: ResticStepRequest) => boolean | undefined = () => true;
   bytes = 1000;
+  /** What a check finds. It gets the id of the newest snapshot. */
+  damage: (newestId: string) => Partial<Damage> | undefined = () => undefined;
+  warnings: string[] = [];
+  #newestId = "";
   /** What unfinished steps have read. */
   readBytes = 0;
   readonly #waiting = new Set<() => void>();
@@ -177,7 +182,9 @@ export class BackupWorld {
     const consistency = CONSISTENCIES[stepName(request)];
     const facts = { id: `s${this.done.length}`, time: timestampOf(clock.now()), bytes: this.bytes };
     const snapshots = consistency === undefined ? [] : [Snapshot.fromPartial({ ...facts, consistency })];
-    return { isDone: true, warnings: [], volumes: [], progress: undefined, snapshots };
+    this.#newestId = snapshots[0]?.id ?? this.#newestId;
+    const damage = stepName(request) === "check" ? this.damage(this.#newestId) : undefined;
+    return ResticStepResponse.fromPartial({ isDone: true, snapshots, damage, warnings: this.warnings });
   }
 }
 

@@ -58,7 +58,14 @@ class Restores {
     const { store, logged } = this.world;
     const caller = { ask: (method, request) => this.#answer(method.path, request as never) } as NodeCaller;
     const random = seededBytes(100 + this.#terms++);
-    this.leader = new LeaderRestores({ store, caller, random, nodeId: "c", log: (line) => void logged.push(line) });
+    this.leader = new LeaderRestores({
+      store,
+      clock: store.clock,
+      caller,
+      random,
+      nodeId: "c",
+      log: (line) => void logged.push(line),
+    });
     this.leader.start();
   }
 

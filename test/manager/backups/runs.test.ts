@@ -12,26 +12,30 @@ import { repositoryPassword } from "../../../src/model/backups/repository.js";
 import type { Wish } from "../volumes/volume-world.js";
 import { BackupWorld, HOUR_MS, KEY, labelled, MINUTE_MS, stepName } from "./backup-world.js";
 
-const STEPS = ["open", "prepare", "final pass", "prune", "end"];
+const STEPS = ["open", "prepare", "final pass", "check", "prune", "end"];
 const JOB: Wish = { mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } };
 
 for (const [what, wish, steps] of [
-  ["a service is stopped only for the final pass", {}, ["open 1", "prepare 1", "final pass 0", "prune 1"]],
-  ["a live copy stops nothing", { labels: labelled({ live: "true" }) }, ["open 1", "live copy 1", "prune 1"]],
-  ["a dump stops nothing", { labels: labelled({ dump: "pg_dumpall" }) }, ["open 1", "dump 1", "prune 1"]],
-  ["a volume that nothing uses gets no live pass", null, ["open 0", "final pass 0", "prune 0"]],
+  ["a service is stopped only for the final pass", {}, ["open 1", "prepare 1", "final pass 0", "check 1", "prune 1"]],
+  [
+    "a live copy stops nothing",
+    { labels: labelled({ live: "true" }) },
+    ["open 1", "live copy 1", "check 1", "prune 1"],
+  ],
+  ["a dump stops nothing", { labels: labelled({ dump: "pg_dumpall" }) }, ["open 1", "dump 1", "check 1", "prune 1"]],
+  ["a volume that nothing uses gets no live pass", null, ["open 0", "final pass 0", "check 0", "prune 0"]],
 ] as const) {
   test(what, async (t) => {
     const world = await BackupWorld.of(t, wish);
     const seen: string[] = [];
-    let isPruning = false;
+    let isChecking = false;
     world.onStep = (request) => {
-      if (stepName(request) === "prune" && !isPruning) return false;
+      if (stepName(request) === "check" && !isChecking) return false;
       seen.push(`${stepName(request)} ${world.volumes.running("db").length}`);
       return true;
     };
     const run = await world.start();
-    isPruning = true;
+    isChecking = true;
     await world.pass(1000);
     t.deepEqual(seen.slice(0, -1), [...steps]);
     t.like(run(), { phase: Phase.DONE, error: "", isClosed: true, command: [] });

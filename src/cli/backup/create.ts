@@ -1,0 +1,38 @@
+/** Implements `tsctl backup create`, and `tsctl volume backup`, which is the same for a volume. */
+import type { Command } from "commander";
+import { addRunFlags, runBackup } from "../backup-target/run.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { FlagReader } from "../flag-reader.js";
+import type { Action } from "../invocation.js";
+import { addSubjectFlags, addTargetFlag, subjectOf } from "./subject.js";
+
+const HOW =
+  "A volume is copied while its services run. Then they stop, the remaining changes are copied, and they start again. Nothing is stopped with the label tswarm.backup.dump or tswarm.backup.live. The new backup is then checked. Ctrl-C ends the waiting, not the backup.";
+
+function addFlags(command: Command): void {
+  addRunFlags(command.option("--accept-size", "Do not warn if the backup is empty or has shrunk"));
+}
+
+const create: Action = async (invocation) => {
+  const subject = subjectOf(invocation);
+  if (subject.volume === "") new FlagReader(invocation.flags).refuse(["--accept-size"], "requires a volume");
+  return runBackup(invocation, subject);
+};
+
+export const BACKUP_CREATE_COMMAND: CommandDefinition = {
+  configure: (command) => addFlags(addSubjectFlags(command)),
+  helpText: `
+${HOW}
+
+Examples:
+  tsctl backup create shop_data
+  tsctl backup create shop_data --cancel
+  tsctl backup create --cluster`,
+  run: create,
+};
+
+export const VOLUME_BACKUP_COMMAND: CommandDefinition = {
+  configure: (command) => addFlags(addTargetFlag(command)),
+  helpText: `\n${HOW}`,
+  run: create,
+};
