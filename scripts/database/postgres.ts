@@ -34,6 +34,8 @@ export interface PostgresOptions {
   readonly port: number;
   /** Whether the log has segments of PostgreSQL's usual size. Otherwise they are small, so that the volume is quick to copy. */
   readonly isLarge?: boolean;
+  /** The fields of `--mount` that say where the data is, in place of the named volume. */
+  readonly source?: string;
 }
 
 export class Postgres {
@@ -57,12 +59,12 @@ export class Postgres {
 
   /** Returns the arguments of tsctl that create the service. @param flags further flags of `service create` */
   createArguments(release: number, ...flags: readonly string[]): readonly string[] {
-    const { name, port, runtime } = this.#options;
+    const { name, port, runtime, source = `source=${name}` } = this.#options;
     const { dataFolder } = this.witness;
     return [
       ...["service", "create", "--name", name, "--publish", `${port}:5432`, "--stop-signal", "SIGINT"],
       ...["--restart-delay", "200ms", "--update-monitor", "500ms", "--update-failure-action", "continue"],
-      ...["--mount", `source=${name},target=${dataFolder}`],
+      ...["--mount", `${source},target=${dataFolder}`],
       ...["--mount", `type=bind,source=${PACKAGE},target=${this.#package},readonly`],
       ...flags,
       ...this.witness.serviceArguments(runtime, release, this.#command),

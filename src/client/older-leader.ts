@@ -8,6 +8,7 @@ import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js"
 import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
 import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
 import { PUBLISH_LABEL } from "../model/publish-label.js";
+import { PIN_LABEL } from "../model/volume-directories.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../model/volume-use.js";
 import { containerOf } from "../model/workload.js";
 
@@ -16,6 +17,7 @@ const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | und
   ["publishing a port on one address", (spec) => spec?.annotations?.labels[PUBLISH_LABEL]],
   ["a label of backups", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
+  [`the label ${PIN_LABEL}`, (spec) => spec?.annotations?.labels[PIN_LABEL]],
   [`the label ${PRE_START_LABEL}`, preStartLabel],
   [
     `the label ${READ_ONLY_SOCKET_LABEL}`,

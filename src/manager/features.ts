@@ -9,12 +9,14 @@ import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { SCHEDULED_JOBS } from "./schedules/feature.js";
 import { SOCKETS } from "./sockets/feature.js";
+import { HOST_DIRECTORIES } from "./volumes/directory-feature.js";
 import { VOLUMES } from "./volumes/feature.js";
 
 export const FEATURES: Features = combineFeatures([
   LOAD_BALANCING,
   PUBLISH_ADDRESSES,
   INGRESS,
+  HOST_DIRECTORIES,
   VOLUMES,
   BACKUPS,
   PRE_START,

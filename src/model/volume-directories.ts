@@ -59,3 +59,42 @@ export function directoryOf(name: string): string | undefined {
   const path = Buffer.from(bytes, "latin1").toString();
   return path.startsWith("/") && !path.includes("\0") && directoryVolumeName(path) === name ? path : undefined;
 }
+
+/** A restore adds a suffix to the name, which must not be cut. */
+const MAX_NAME_LENGTH = 220;
+const SYSTEM_TREES = [
+  ...["/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"],
+  ...["/var/run", "/var/lock", "/var/spool/cron"],
+  ...["apt", "containerd", "docker", "dpkg", "rpm", "swarmd", "systemd"].map((name) => `/var/lib/${name}`),
+];
+/** Directories inside these may hold a service's data. */
+const SYSTEM_FOLDERS = ["/home", "/root", "/tmp", "/var/cache", "/var/log", "/var/tmp"];
+
+/** Whether a path is a directory or lies inside it. Both are clean. */
+export function isWithin(path: string, directory: string): boolean {
+  return path === directory || directory === "/" || path.startsWith(`${directory}/`);
+}
+
+/** Whether one of two clean paths is the other or lies inside it. */
+export function overlaps(one: string, other: string): boolean {
+  return isWithin(one, other) || isWithin(other, one);
+}
+
+/** Says why a path is no place for a volume on any host: "is a system directory". A restore would replace it. */
+export function systemPathReason(path: string): string | undefined {
+  const isSystem =
+    SYSTEM_FOLDERS.includes(path) || SYSTEM_TREES.some((tree) => overlaps(path, tree)) || /\/\.ssh(?:\/|$)/.test(path);
+  return isSystem ? "is a system directory" : undefined;
+}
+
+/** Says why a volume's name cannot stand for a directory that is mounted or restored; undefined when it can. */
+export function directoryNameReason(name: string): string | undefined {
+  const path = directoryOf(name);
+  if (path === undefined) return "is not an absolute path";
+  return name.length > MAX_NAME_LENGTH ? "is too long for the name of a volume" : systemPathReason(path);
+}
+
+/** Says how the data of a directory gets to another node, since it is not moved. */
+export function movingByRestore(name: string, node = "NODE"): string {
+  return `stop its services, then run "tsctl volume backup ${name}" and "tsctl volume restore ${name} --to ${node}"`;
+}

@@ -8,6 +8,7 @@ import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
+import { directoryVolumeName, hostPathOf, isPinnedDirectory, PIN_LABEL } from "./volume-directories.js";
 import { readWorkload } from "./workload.js";
 
 export const VOLUME_SCOPE_LABEL = "tswarm.volume.scope";
@@ -34,9 +35,10 @@ export interface VolumeDefinition {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** A named volume as one task mounts it. */
+/** A named volume, or a pinned directory of the host, as one task mounts it. */
 export interface VolumeUse extends VolumeDefinition {
   readonly name: string;
+  readonly target: string;
   readonly kind: VolumeKind;
   /** Whether each slot has a volume of its own. */
   readonly isPerSlot: boolean;
@@ -66,9 +68,9 @@ export function volumeUses(user: VolumeUser): readonly VolumeUse[] {
   return mounts.length === 0 ? NO_USES : mounts.map((mount) => mount(user.slot));
 }
 
-/** Returns whether a specification mounts a named volume. It is cheap enough to ask for every task. */
-export function namesVolumes(spec: TaskSpec | undefined): boolean {
-  return readWorkload(spec).settings.mounts.some(isNamedVolume);
+/** Returns whether a specification mounts a named volume, or its service pins a directory. It is cheap enough to ask for every task. */
+export function namesVolumes(spec: TaskSpec | undefined, service: Annotations | undefined): boolean {
+  return service?.labels[PIN_LABEL] !== undefined || readWorkload(spec).settings.mounts.some(isNamedVolume);
 }
 
 /** Returns a service's slot as a user of volumes. */
@@ -124,12 +126,14 @@ const known = new WeakMap<TaskSpec, ReadMounts>();
 const NO_MOUNTS: readonly NamedMount[] = [];
 
 function namedMounts({ spec, serviceId, serviceAnnotations: annotations }: VolumeUser): readonly NamedMount[] {
-  if (!spec || !namesVolumes(spec)) return NO_MOUNTS;
+  if (!spec || !namesVolumes(spec, annotations)) return NO_MOUNTS;
   const before = known.get(spec);
   if (before?.serviceId === serviceId && before.annotations === annotations) return before.mounts;
   const sample = { ...sampleTask({ annotations, task: spec } as ServiceSpec), serviceId };
-  const named = readWorkload(spec).settings.mounts.filter(isNamedVolume);
-  const mounts = named.flatMap((mount) => readMount(mount, sample) ?? []);
+  const mounts = readWorkload(spec).settings.mounts.flatMap((mount) => {
+    const isDirectory = isPinnedDirectory(mount, annotations);
+    return ((isDirectory || isNamedVolume(mount)) && readMount(mount, sample, isDirectory)) || [];
+  });
   known.set(spec, { serviceId, annotations, mounts });
   return mounts;
 }
@@ -138,12 +142,23 @@ const OTHER_ID = "1".repeat(25);
 const OTHER_NODE: TemplateNode = { id: OTHER_ID, hostname: "m".repeat(63), architecture: "aarch64", os: "linux" };
 
 /** Reads a mount. What its name depends on is found by filling in its template with different data. */
-function readMount({ source, readonly, volumeOptions }: Mount, sample: Task): NamedMount | undefined {
-  const { name: driver = "", options = {} } = volumeOptions?.driverConfig ?? {};
+function readMount(mount: Mount, sample: Task, isDirectory: boolean): NamedMount | undefined {
+  const { target, readonly, volumeOptions } = mount;
+  const source = isDirectory ? hostPathOf(mount)! : mount.source;
+  const nameOf = (text: string) => (isDirectory && text !== "" ? directoryVolumeName(text) : text);
+  const { name: driver = "", options = {} } = (isDirectory ? undefined : volumeOptions?.driverConfig) ?? {};
   const definition = { driver, options, labels: volumeOptions?.labels ?? {} };
-  const use = { ...definition, name: source, kind: volumeKind(definition), isPerSlot: false, isWritable: !readonly };
+  const use = {
+    ...definition,
+    name: nameOf(source),
+    target,
+    kind: volumeKind(definition),
+    isPerSlot: false,
+    isWritable: !readonly,
+  };
   if (!source.includes("{{")) return () => use;
-  const fill = filler(source);
+  const filled = filler(source);
+  const fill: typeof filled = (context) => nameOf(filled(context));
   const context = templateContextOf(sample, SAMPLE_NODE);
   const inSlot = (slot: number) => fill({ ...context, Task: { ID: "", Name: "", Slot: String(slot) } });
   const name = fill(context);

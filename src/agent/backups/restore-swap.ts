@@ -2,8 +2,8 @@
  * Puts a restored copy in the place of a node's own. That takes several renames, so the node records on its disk that it is at it, and gives the volume
  * to no task meanwhile. Whatever interrupts it, it is undone.
  */
-import { syncFolder } from "../../security/at-rest/durable-folder.js";
-import { storeFolderOf, type Volume, VolumeError } from "../volumes/contract.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import { type Volume, VolumeError } from "../volumes/contract.js";
 import { activeUsers } from "../volumes/plain-volume.js";
 import { MOVED_IN_LABEL, MOVED_OUT_LABEL, ownLabels, stagingName } from "../volumes/transfer/move-marks.js";
 import type { TransferContext } from "../volumes/transfer/transfer-context.js";
@@ -74,10 +74,11 @@ export class RestoreSwap {
   /** Containers that the cluster does not manage are always refused, because they keep a volume from being renamed. @throws VolumeError */
   async checkUsers(rule: "tasks may run" | "nothing may run"): Promise<void> {
     const { volumes, tasks } = this.#context.node;
-    const references = await volumes.references(this.#name);
+    const references = await volumes.references(this.#name, true);
     const foreign = references.filter(({ taskId }) => taskId === undefined).map(({ name }) => name);
     if (foreign.length > 0) {
-      const advice = 'remove these containers with "docker rm", or restore into a new volume with --as NAME';
+      const ending = directoryOf(this.#name) ? "stop them" : 'remove these containers with "docker rm"';
+      const advice = `${ending}, or restore into a new volume with --as NAME`;
       throw new VolumeError(`volume ${this.#name} is used by ${foreign.join(", ")}: ${advice}`, "used");
     }
     const users = rule === "tasks may run" ? [] : activeUsers(this.#name, references, tasks());
@@ -94,9 +95,7 @@ export class RestoreSwap {
   /** Removes a volume if this restore has created it. @throws VolumeError */
   async remove(name: string): Promise<void> {
     const volume = await this.#context.find(name);
-    if (!this.#isRestored(volume)) return;
-    await this.#context.node.volumes.remove(name);
-    await syncFolder(storeFolderOf(volume.mountpoint));
+    if (this.#isRestored(volume)) await this.#context.erase(volume, NEVER);
   }
 
   #isRestored(volume: Volume | undefined): volume is Volume {

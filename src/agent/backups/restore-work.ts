@@ -7,9 +7,10 @@ import type {
   RestoreStepRequest,
   RestoreStepResponse,
 } from "../../api/generated/tswarm/v1/restores.js";
+import { directoryNameReason, directoryOf } from "../../model/volume-directories.js";
 import { unavailable } from "../../rpc/status-error.js";
 import { VolumeError } from "../volumes/contract.js";
-import { notPlainReason } from "../volumes/plain-volume.js";
+import { mountPoints, notPlainReason } from "../volumes/plain-volume.js";
 import { MOVED_IN_LABEL, ownLabels, stagingName } from "../volumes/transfer/move-marks.js";
 import type { TransferContext } from "../volumes/transfer/transfer-context.js";
 import { checkSpace } from "../volumes/transfer/transfer-target.js";
@@ -79,6 +80,8 @@ export class NodeRestore {
         return this.#switch(step.value.oldCopyName);
       case "claim":
         if (!(await context.find(this.#name))) return {};
+        // It may be the very directory that was restored, on storage that the nodes share.
+        if (directoryOf(this.#name)) throw new VolumeError("a directory of the host keeps its name", "refused");
         await this.#swap.checkUsers("nothing may run");
         await context.claim();
         return { hasOldCopy: true };
@@ -96,7 +99,7 @@ export class NodeRestore {
     const { context } = this;
     context.node.volumes.checkSettled(this.#name);
     const own = await context.find(this.#name);
-    const why = own && notPlainReason(own);
+    const why = fixedReason(this.#name) ?? (own && notPlainReason(own));
     if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be replaced: ${why}`, "refused");
     await this.#swap.checkUsers("tasks may run");
     this.#state = "begun";
@@ -106,7 +109,7 @@ export class NodeRestore {
     this.#expect("begun");
     if (!repository || !snapshot) throw new VolumeError("the restore names no backup", "refused");
     const { context } = this;
-    const { nodeId, volumes, isUnit, runDir, noHostAccess } = context.node;
+    const { nodeId, isUnit, runDir, noHostAccess } = context.node;
     const { signal } = this.#over;
     const unitFolder = isUnit ? join(runDir, "backups") : undefined;
     const host = { nodeId, folder: join(context.folder, "restic"), unitFolder, noHostAccess };
@@ -114,7 +117,7 @@ export class NodeRestore {
     const backups = takesLabels ? await restic.backups(signal) : [];
     const labels = backups.find(({ id }) => id === snapshot.id)?.labels ?? given;
     const marked = { ...ownLabels({ labels }), [MOVED_IN_LABEL]: context.id.moveId };
-    const staging = await volumes.create({ name: stagingName(context.id), driver: "", options: {}, labels: marked });
+    const staging = await context.create(stagingName(context.id), marked, signal);
     const { mountpoint: path } = staging;
     await checkSpace(this.#name, staging, snapshot.bytes);
     this.#filling = { path, freeBytes: await freeBytesAt(path), totalBytes: snapshot.bytes };
@@ -143,6 +146,16 @@ export class NodeRestore {
     this.#over.signal.throwIfAborted();
     if (this.#state !== state) throw new VolumeError("its agent or the cluster was restarted meanwhile", "refused");
   }
+}
+
+/** Says why a directory of the host cannot be renamed to make room. */
+function fixedReason(name: string): string | undefined {
+  const path = directoryOf(name);
+  if (path === undefined) return undefined;
+  const reason = directoryNameReason(name);
+  if (reason !== undefined) return `${path} ${reason}`;
+  if (!mountPoints().includes(path)) return undefined;
+  return `${path} is a mount point, which cannot be moved aside: restore with --as ${name}--restored, which fills ${path}/restored, and mount that instead`;
 }
 
 async function freeBytesAt(path: string): Promise<number> {

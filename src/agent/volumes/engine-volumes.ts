@@ -3,10 +3,12 @@ import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync 
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
+import { boundDevice, cleanPath, isWithin } from "../../model/volume-directories.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { EngineError, ignoreGone, isStatus } from "../engine/engine-error.js";
+import type { EngineInfo } from "../engine/engine-types.js";
 import {
   type MoveFolder,
   noSuchVolume,
@@ -35,7 +37,9 @@ interface ContainerUse {
   readonly State?: string;
   readonly Names?: readonly string[] | null;
   readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Mounts?: readonly { readonly Type: string; readonly Name?: string }[] | null;
+  readonly Mounts?:
+    | readonly { readonly Type: string; readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
+    | null;
 }
 
 /** The limit on concurrent mounts for tasks: each creates a container, and more at once do not make an engine faster. */
@@ -48,6 +52,7 @@ export class EngineVolumes implements VolumeStore {
   readonly #nodeId: string;
   readonly #tasks: string;
   readonly #holds = new Semaphore(MAX_CONCURRENT_HOLDS);
+  #root: string | undefined;
 
   /**
    * Creates the store of a Docker Engine's volumes.
@@ -108,6 +113,26 @@ export class EngineVolumes implements VolumeStore {
   /** Lists the containers that refer to a volume. @throws VolumeError */
   async references(name: string): Promise<readonly VolumeReference[]> {
     return (await this.#containersOf(name)).map((container) => this.#referenceOf(container));
+  }
+
+  /** Lists the running containers that mount a directory of the host, or a part of it, and belong to no task. @throws VolumeError */
+  async foreignUsers(path: string, withReaders: boolean): Promise<readonly VolumeReference[]> {
+    const running = this.#client.json<readonly ContainerUse[]>({ path: "/containers/json" });
+    const [containers, volumes] = await withVolumeErrors(Promise.all([running, this.#all()]));
+    const devices = new Map(volumes.map(({ Name, Driver, Options }) => [Name, boundDevice(Driver, Options ?? {})]));
+    const mountsIt = ({ Mounts }: ContainerUse) =>
+      Mounts?.some(
+        ({ Name = "", Source = "", RW }) =>
+          (RW || withReaders) && isWithin(cleanPath(devices.get(Name) ?? Source), path),
+      );
+    const references = containers.filter(mountsIt).map((container) => this.#referenceOf(container));
+    return references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
+  }
+
+  /** Returns the directory in which the engine keeps its data. @throws VolumeError */
+  async root(): Promise<string | undefined> {
+    this.#root ??= (await withVolumeErrors(this.#client.json<EngineInfo>({ path: "/info" }))).DockerRootDir;
+    return this.#root;
   }
 
   /** Removes the containers that refer to a volume, if they belong to tasks and do not run. The caller knows that those tasks have ended. */

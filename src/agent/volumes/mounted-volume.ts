@@ -4,6 +4,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type Mount, Mount_Type as Type } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../model/labels/task-label.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import { volumeUses } from "../../model/volume-use.js";
 import { type VolumeDraft, VolumeError } from "./contract.js";
 
 /** Returns the volume of a mount of type volume. */
@@ -15,6 +17,11 @@ export function volumeDraft({ source, volumeOptions }: Mount): VolumeDraft {
 /** Returns the names of the task's volumes that hold data already, and must not be created anew. */
 export function existingVolumes(task: Task): readonly string[] {
   return task.annotations?.labels[EXISTING_VOLUMES_LABEL]?.split(",").filter((name) => name !== "") ?? [];
+}
+
+/** Returns the names of the task's volumes that are directories of the host. */
+export function pinnedDirectories(task: Task): readonly string[] {
+  return volumeUses(task).flatMap(({ name }) => (directoryOf(name) === undefined ? [] : name));
 }
 
 /** Returns whether a mount is a volume. Images are mounted as volumes too, with a driver name that stands for no driver. */

@@ -1,7 +1,10 @@
-/** The volumes of a node: its Docker Engine and its own folder share one set of names. */
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+/** The volumes of a node: its Docker Engine, its own folder and the pinned directories of its host share one set of names. */
+import { existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { unlessMissing } from "../../host/missing-file.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
 import {
@@ -12,17 +15,23 @@ import {
   VolumeError,
   type VolumeReference,
   type VolumeUser,
+  volumeInUse,
 } from "./contract.js";
+import { DirectoryVolumes } from "./directory-volumes.js";
 import { EngineVolumes, hasEntries } from "./engine-volumes.js";
 import { FolderVolumes } from "./folder-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 import { MoveClaims } from "./move-claims.js";
+import { directoryUsers } from "./plain-volume.js";
 
 export interface NodeVolumesOptions {
   readonly stateDir: string;
   readonly nodeId: string;
   /** The socket of the Docker Engine; undefined when the node has none. */
   readonly engineSocket?: string;
+  readonly noHostAccess?: boolean;
+  /** Returns the node's tasks, with their states. */
+  readonly tasks?: () => readonly Task[];
 }
 
 export interface VolumeList {
@@ -31,22 +40,45 @@ export interface VolumeList {
   readonly problem?: string;
 }
 
+export interface DirectoryList extends VolumeList {
+  /** The directories that are empty and have never been used. */
+  readonly vacant: readonly string[];
+  /** Why directories cannot be volumes, by name. */
+  readonly refusals: Readonly<Record<string, string>>;
+}
+
 /** Both folders are below the state folder. Volumes stay when the node leaves its cluster; what tasks hold is removed. */
 const VOLUMES = "volumes";
 export const TASK_VOLUMES = "task-volumes";
 /** This file records that there has been an engine: while the engine is unreachable, it still has its volumes. */
 const ENGINE_SEEN = ".engine";
+const DIRECTORIES = ".directories";
 
 export class NodeVolumes {
   readonly claims: MoveClaims;
   /** The volumes whose copies a restore is renaming, so that the name may stand for no copy, or for an empty one. */
   readonly swaps: MoveClaims;
+  readonly directories: DirectoryVolumes;
+  readonly #tasks: () => readonly Task[];
   readonly #stateDir: string;
   readonly #folder: FolderVolumes;
   readonly #client: EngineClient | undefined;
   readonly #engine: EngineVolumes | undefined;
 
-  constructor({ stateDir, nodeId, engineSocket }: NodeVolumesOptions) {
+  constructor({
+    stateDir,
+    nodeId,
+    engineSocket,
+    noHostAccess = false,
+    tasks: assigned = () => [],
+  }: NodeVolumesOptions) {
+    this.#tasks = assigned;
+    this.directories = new DirectoryVolumes({
+      records: join(stateDir, VOLUMES, DIRECTORIES),
+      noHostAccess,
+      reserved: () => this.#reserved(),
+      users: (name) => directoryUsers(name, assigned(), true).map((user) => user.name),
+    });
     this.#stateDir = stateDir;
     const tasks = join(stateDir, TASK_VOLUMES);
     this.claims = new MoveClaims(join(tasks, "claims"));
@@ -59,6 +91,13 @@ export class NodeVolumes {
 
   /** Creates a volume, unless it exists: then it stays as it is. @throws VolumeError */
   async create(draft: VolumeDraft): Promise<Volume> {
+    const path = directoryOf(draft.name);
+    if (path !== undefined) {
+      throw new VolumeError(
+        `the name ${draft.name} stands for the directory ${path}: make that on the host`,
+        "refused",
+      );
+    }
     return this.#storeOf(draft) === "folder"
       ? this.#folder.create(draft)
       : this.#withEngine((engine) => engine.create(draft));
@@ -66,6 +105,31 @@ export class NodeVolumes {
 
   /** Lists the volumes. @param name lists only this one. @throws VolumeError */
   async list(name?: string): Promise<VolumeList> {
+    const recorded = this.directories.names.filter((one) => name === undefined || one === name);
+    const [stored, directories] = await Promise.all([this.#listStored(name), this.findDirectories(recorded)]);
+    const problem = stored.problem ?? directories.problem;
+    return { volumes: [...stored.volumes, ...directories.volumes], ...(problem !== undefined && { problem }) };
+  }
+
+  /** Looks for directories of the host, listed or not. @param keeps whether to list those that are volumes from now on */
+  async findDirectories(names: readonly string[], keeps = false): Promise<DirectoryList> {
+    const found = { volumes: [] as Volume[], vacant: [] as string[], refusals: {} as Record<string, string> };
+    for (const name of names.filter((one) => directoryOf(one) !== undefined)) {
+      try {
+        const volume = await this.directories.find(name, keeps);
+        if (volume === "vacant") found.vacant.push(name);
+        else if (volume) found.volumes.push(volume);
+      } catch (error) {
+        if (!(error instanceof VolumeError)) throw error;
+        if (error.problem === "away") return { ...found, problem: error.message };
+        found.refusals[name] = error.message;
+      }
+    }
+    return found;
+  }
+
+  async #listStored(name?: string): Promise<VolumeList> {
+    if (directoryOf(name ?? "") !== undefined) return { volumes: [] };
     const own = await this.#folder.list(name);
     if (!this.#hasEngine() || (name !== undefined && own.length > 0)) return { volumes: own };
     try {
@@ -77,8 +141,14 @@ export class NodeVolumes {
     }
   }
 
-  /** Removes the volume with its data. @throws VolumeError: "missing", "used" and others */
+  /** Removes the volume with its data; a directory of the host is only taken off the list. @throws VolumeError: "missing", "used" and others */
   async remove(name: string): Promise<void> {
+    if (directoryOf(name) !== undefined) {
+      const users = directoryUsers(name, this.#tasks(), true).flatMap((user) => (user.taskId ? user.name : []));
+      if (users.length > 0) throw volumeInUse(name, users);
+      this.checkSettled(name);
+      return this.directories.forget(name);
+    }
     if (this.#folder.has(name)) return this.#folder.remove(name);
     if (!this.#hasEngine()) throw noSuchVolume(name);
     await this.#withEngine((engine) => engine.remove(name));
@@ -91,10 +161,22 @@ export class NodeVolumes {
   async checkExisting(names: readonly string[]): Promise<void> {
     for (const name of names) {
       this.checkSettled(name);
+      if (directoryOf(name) !== undefined) {
+        await this.#checkDirectory(name);
+        continue;
+      }
       if (this.#folder.has(name)) continue;
       if (this.#hasEngine() && (await this.#withEngine((engine) => engine.has(name)))) continue;
       const advice = `restore it, or start empty with "tsctl volume release ${name}"`;
       throw new VolumeError(`volume ${name} is missing on this node: ${advice}`, "missing");
+    }
+  }
+
+  /** Gives directories of the host to a task, which mounts them as its service says. None is created. @throws VolumeError */
+  async useDirectories(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      await this.#handOver(name);
+      await this.directories.use(name);
     }
   }
 
@@ -154,8 +236,19 @@ export class NodeVolumes {
     await this.#engine?.releaseAll();
   }
 
-  /** Lists the containers and tasks that refer to a volume, running or not. @throws VolumeError */
-  async references(name: string): Promise<readonly VolumeReference[]> {
+  /**
+   * Lists the containers and tasks that refer to a volume, running or not. Only those that run refer to a directory of the host.
+   * @param withReaders whether to include those that only read a directory, and do not pin it
+   * @throws VolumeError
+   */
+  async references(name: string, withReaders = false): Promise<readonly VolumeReference[]> {
+    const path = directoryOf(name);
+    if (path !== undefined) {
+      const foreign = this.#hasEngine()
+        ? await this.#withEngine((engine) => engine.foreignUsers(path, withReaders))
+        : [];
+      return [...directoryUsers(name, this.#tasks(), withReaders), ...foreign];
+    }
     if (this.#folder.has(name) || !this.#hasEngine()) return this.#folder.references(name);
     return this.#withEngine((engine) => engine.references(name));
   }
@@ -184,6 +277,20 @@ export class NodeVolumes {
 
   close(): void {
     this.#client?.close();
+  }
+
+  async #checkDirectory(name: string): Promise<void> {
+    const found = await this.directories.find(name);
+    if (typeof found === "object") return;
+    const what = `${directoryOf(name)} ${found ? "is a new, empty directory" : "does not exist"}`;
+    const advice = `mount its disk, restore it, or start empty with "tsctl volume release ${name}"`;
+    throw new VolumeError(`volume ${name} is missing on this node, where ${what}: ${advice}`, "missing");
+  }
+
+  async #reserved(): Promise<readonly string[]> {
+    const root = this.#hasEngine() ? await this.#withEngine((engine) => engine.root()) : undefined;
+    const paths = [this.#stateDir, join(this.#stateDir, VOLUMES), ...(root ? [root] : [])];
+    return paths.map((path) => unlessMissing(() => realpathSync(path)) ?? path);
   }
 
   /** From now on, no move or restore may remove or rename the volume. @throws VolumeError */

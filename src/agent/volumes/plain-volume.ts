@@ -5,7 +5,17 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
 import { taskName } from "../../model/labels/task-label.js";
+import {
+  boundDevice,
+  cleanPath,
+  directoryOf,
+  directoryVolumeName,
+  hostPathOf,
+  isWithin,
+  PIN_LABEL,
+} from "../../model/volume-directories.js";
 import { volumeUses } from "../../model/volume-use.js";
+import { readWorkload } from "../../model/workload.js";
 import { LOCAL_DRIVER, type Volume, type VolumeReference } from "./contract.js";
 
 /** Names the tasks that use a volume and have not ended, and the containers that run with it. */
@@ -23,19 +33,42 @@ export function activeUsers(
   return [...new Set([...live.map(taskName), ...references.filter((one) => one.isRunning).map((one) => one.name)])];
 }
 
+/**
+ * Lists the running tasks that mount a directory of the host, or a part of it. One whose service does not pin it is like a container of no task,
+ * because the leader does not stop it.
+ */
+export function directoryUsers(name: string, tasks: readonly Task[], withReaders: boolean): readonly VolumeReference[] {
+  const path = directoryOf(name)!;
+  return tasks.flatMap((task): readonly VolumeReference[] => {
+    if (task.status?.state !== TaskState.RUNNING) return [];
+    const user = { name: taskName(task), taskId: task.id, isRunning: true };
+    if (volumeUses(task).some((use) => use.name === name)) return [user];
+    const isUser = readWorkload(task.spec).settings.mounts.some(
+      (mount) => (withReaders || !mount.readonly) && isWithin(cleanPath(hostPathOf(mount) ?? ""), path),
+    );
+    return isUser ? [{ ...user, name: `${user.name} without the label ${PIN_LABEL}`, taskId: undefined }] : [];
+  });
+}
+
 /** Says why a volume's data is not simply what its folder holds. @returns undefined for a plain volume */
-export function notPlainReason({ driver, options, mountpoint }: Volume): string | undefined {
+export function notPlainReason({ name, driver, options, mountpoint }: Volume): string | undefined {
   if (driver !== LOCAL_DRIVER) return `its data is managed by the driver ${driver}`;
+  const device = boundDevice(driver, options);
+  if (device !== undefined) {
+    return `its driver options bind ${device}, which becomes the volume ${directoryVolumeName(device)} when its service has the label ${PIN_LABEL}=TARGET`;
+  }
   const names = Object.keys(options);
   if (names.length > 0) return `its driver options (${names.join(", ")}) determine the location of its data`;
   if (!lstatSync(mountpoint, { throwIfNoEntry: false })?.isDirectory()) return `${mountpoint} is not a directory`;
-  const home = dirname(realpathSync(mountpoint));
-  const mounted = mountPoints().find((path) => path === home || path.startsWith(`${home}/`));
+  // A directory of the host may be a disk of its own.
+  const isDirectory = directoryOf(name) !== undefined;
+  const home = isDirectory ? mountpoint : dirname(realpathSync(mountpoint));
+  const mounted = mountPoints().find((path) => isWithin(path, home) && !(isDirectory && path === home));
   return mounted === undefined ? undefined : `a file system is mounted in it, at ${JSON.stringify(mounted)}`;
 }
 
 /** The kernel writes blanks and backslashes in octal; see proc_pid_mountinfo(5). */
-function mountPoints(): readonly string[] {
+export function mountPoints(): readonly string[] {
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
   return lines.map((line) => unescapeMountPath(line.split(" ")[4] ?? ""));
 }

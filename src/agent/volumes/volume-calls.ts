@@ -28,10 +28,17 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readon
       if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };
     }),
-    unaryHandler(list, async ({ name, withUsage }) => {
-      const { volumes: found, problem = "" } = await withStatusErrors(volumes.list(name || undefined));
+    unaryHandler(list, async ({ name, withUsage, directories: question }) => {
+      const { names = [], keeps } = question ?? {};
+      const [listed, searched] = await Promise.all([
+        withStatusErrors(volumes.list(name || undefined)),
+        volumes.findDirectories(names, keeps),
+      ]);
+      const { vacant, refusals, problem = listed.problem ?? "" } = searched;
+      const found = [...listed.volumes.filter((one) => !names.includes(one.name)), ...searched.volumes];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
-      return { volumes: found.map((volume) => toNodeVolume(volume, usage?.get(volume.name))), problem };
+      const answer = found.map((volume) => toNodeVolume(volume, usage?.get(volume.name)));
+      return { volumes: answer, problem, ...(question && { directories: { vacant, refusals } }) };
     }),
     unaryHandler(remove, async ({ name }) => {
       await withStatusErrors(volumes.remove(name));

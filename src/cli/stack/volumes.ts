@@ -31,7 +31,7 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
 /** Returns a line for each pinned volume of a stack's services, which stays when they are removed. */
 export async function stayingVolumes(connection: Connection, stack: string): Promise<readonly string[]> {
   const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
-  if (!services.some(({ spec }) => namesVolumes(spec?.task))) return [];
+  if (!services.some(({ spec }) => namesVolumes(spec?.task, spec?.annotations))) return [];
   const ids = new Set(services.map(({ id }) => id));
   const { pins, uses } = await listPins(connection);
   const holders = new Map(pins.map(({ name, nodeName, nodeId }) => [name, nodeId === "" ? "" : nodeName]));

@@ -4,6 +4,7 @@ import { nodesToAsk } from "../../client/ask-each-node.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { listPins } from "../../client/volumes/pins.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { volumeNeeds } from "../../model/volume-needs.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
@@ -27,6 +28,11 @@ const removeVolumes: Action = async (invocation) => {
       const reason = isForced ? undefined : whyNeeded(name, volume.nodeId);
       if (reason !== undefined) throw refusal(volume, reason);
       await connection.call(VolumeAccessService.remove, { nodeId: volume.nodeId, name });
+      if (directoryOf(name) !== undefined) {
+        printWarnings(invocation.terminal, [
+          `the files stay in ${directoryOf(name)} on node ${volume.node}: tswarm never deletes a directory of a host`,
+        ]);
+      }
       if (pins.pins.some((pin) => pin.name === name)) await forgetCopy(invocation, connection, volume);
     } catch (error) {
       // As in docker, --force accepts that the volume does not exist.
@@ -40,7 +46,7 @@ const removeVolumes: Action = async (invocation) => {
 function refusal({ name, node, users }: LocatedVolume, reason: string): CommandError {
   if (users.length > 0) return new CommandError(`remove ${name}: volume is in use - [${users.join(", ")}]`);
   return new CommandError(
-    `volume ${name} was not removed from node ${node}: ${reason}; use --force to remove it with its data`,
+    `volume ${name} was not removed from node ${node}: ${reason}; use --force to ${directoryOf(name) ? "take it off the list" : "remove it with its data"}`,
   );
 }
 

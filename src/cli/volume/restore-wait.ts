@@ -5,6 +5,7 @@ import { timestampMs, utcText } from "../../api/time.js";
 import { hasRestoreFailed, untilRestoreDecided, untilRestoreEnded } from "../../client/backups/restores.js";
 import type { Connection } from "../../client/connection.js";
 import type { PollOptions } from "../../client/poll.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { formatRoughSize } from "../values/amount.js";
@@ -24,13 +25,14 @@ export function restoreCommands({ volume }: VolumeRestore): string {
 export function oldCopyLines({ phase, volume, nodeId: holder, oldCopies, oldCopyName }: VolumeRestore): string[] {
   return oldCopies.flatMap(({ nodeId, nodeName, isRenamed }) => {
     const name = isRenamed ? oldCopyName : volume;
-    const removal = `  to remove it: tsctl volume rm --force --node ${nodeName} ${name}`;
+    const path = directoryOf(name);
+    const removal = `  to remove it: ${path ? `delete ${path} on ${nodeName}` : `tsctl volume rm --force --node ${nodeName} ${name}`}`;
     if (!isRenamed) {
       const back = `  to go back: tsctl volume pin ${name} --node ${nodeName}`;
       return [`the copy on ${nodeName} stays there, and no task uses it`, back, removal];
     }
     const keeps = phase === Phase.DONE || nodeId === holder ? "keeps" : "will keep";
-    const back = `  to go back: mount it in the services in place of ${volume}`;
+    const back = `  to go back: mount ${path ?? "it"} in the services in place of ${directoryOf(volume) ?? volume}`;
     return [`${nodeName} ${keeps} the previous data as ${name}`, back, removal];
   });
 }

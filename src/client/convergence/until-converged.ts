@@ -86,7 +86,8 @@ async function view(
   const readyNodes = new Set<string>();
   const downNodes = new Set<string>();
   // Such a service keeps its task on a node that is down.
-  const mayStrand = namesVolumes(service.spec?.task) || atMostOneSetting(service.spec) === true;
+  const mayStrand =
+    namesVolumes(service.spec?.task, service.spec?.annotations) || atMostOneSetting(service.spec) === true;
   // For a global service, the nodes decide how many tasks are wanted.
   const isGlobal = service.spec?.mode?.$case === "global";
   if (

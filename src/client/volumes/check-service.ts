@@ -5,6 +5,7 @@ import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
@@ -29,7 +30,7 @@ export interface CheckOptions {
   declaredVolumes(image: string): Promise<readonly string[]>;
 }
 
-const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL];
+const LABELS = [VOLUME_SCOPE_LABEL, AT_MOST_ONE_LABEL, PIN_LABEL];
 
 /**
  * Returns the warnings about a change. The leader is asked only about services with volumes, or with new settings that it may not know.

@@ -210,7 +210,13 @@ export class Agent {
     this.#disk = new DiskPressure(stateDir);
     const { runDir } = options;
     const { noHostAccess = false } = containers;
-    this.#volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: containers.engineSocket });
+    this.#volumes = new NodeVolumes({
+      stateDir,
+      nodeId,
+      engineSocket: containers.engineSocket,
+      noHostAccess,
+      tasks: () => this.#worker.tasks(),
+    });
     const volumes = this.#volumes;
     this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
     if (containers.engineSocket !== undefined) {

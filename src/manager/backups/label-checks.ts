@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
   BACKUP_LABEL,
   backupLabelsOf,
@@ -15,7 +16,9 @@ import {
 } from "../../model/backups/labels.js";
 import { BackupSettingError } from "../../model/backups/setting-error.js";
 import { nodeMatches } from "../../model/constraint.js";
+import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
+import { hostPathOf, isPinnedDirectory, PIN_LABEL, pinnedTargets } from "../../model/volume-directories.js";
 import { slotUser, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
@@ -27,11 +30,13 @@ import { PINS } from "../volumes/records.js";
 import type { Survey } from "../volumes/survey.js";
 import { slotsOf } from "../volumes/users.js";
 import { backupAgentProblem } from "./node-steps.js";
-import { chosenTarget, volumePolicies, whyNotCovered } from "./policies.js";
+import { chosenTarget, type VolumePolicy, volumePolicies, whyNotCovered } from "./policies.js";
 import { wantedSubjects } from "./subjects.js";
 import { timetableProblem } from "./timetable.js";
 
 const MAX_WARNINGS = 5;
+/** The sources of bind mounts that are sockets, devices or views of the kernel. */
+const NO_DATA = /^\/(?:dev|proc|sys|run|var\/run)(?:\/|$)|\.sock$|^\/etc\/(?:localtime|timezone)$/;
 
 /** @throws StatusError */
 export function checkBackupLabels({ serviceId, spec, stored }: ServiceWrite, read: StoreReader): void {
@@ -78,11 +83,14 @@ function checkCoverage(read: StoreReader, service: Service): void {
   }
   const covered = uses.filter((use) => whyNotCovered(use, service, read) === undefined);
   const ofService = backupLabelsOf(spec?.annotations?.labels);
-  const isInVain = hasBackupLabels(ofService) && covered.length === 0;
-  const uncovered = (isInVain ? uses : labelled).find((use) => !covered.includes(use));
+  const coversNothing = hasBackupLabels(ofService) && covered.length === 0;
+  const uncovered = (coversNothing ? uses : labelled).find((use) => !covered.includes(use));
   if (uncovered) throw invalidArgument(`volume ${uncovered.name} ${whyNotCovered(uncovered, service, read)}, ${only}`);
-  if (isInVain)
-    throw invalidArgument(`label ${Object.keys(ofService)[0]}: the service has no volume of its own, ${only}`);
+  if (coversNothing) {
+    const binds = writableMounts(spec).filter((mount) => hostPathOf(mount) !== undefined);
+    const advice = binds.length > 0 ? `: ${pinAdvice(binds)}` : "";
+    throw invalidArgument(`label ${Object.keys(ofService)[0]}: the service has no volume of its own, ${only}${advice}`);
+  }
   for (const { policy, problem } of volumePolicies(read, [service]).values())
     if (!policy) throw invalidArgument(problem);
 }
@@ -125,7 +133,42 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
       `the label ${ignored[0]} of the existing volume ${name} has no effect: put it on the service, or on its mount`,
     ];
   });
-  return warnings.slice(0, MAX_WARNINGS);
+  return [...warnings.slice(0, MAX_WARNINGS), ...uncoveredMounts(read, service, policies)];
+}
+
+/** Names the writable mounts that the backups of a service leave out. A schedule that is off, or the label of a cache, says that this is meant. */
+function uncoveredMounts(
+  read: StoreReader,
+  service: Service,
+  policies: ReadonlyMap<string, VolumePolicy>,
+): readonly string[] {
+  const { id, spec } = service;
+  if (!usesBackupLabels(spec)) return [];
+  const uses = volumeUses(slotUser(id, spec, 1));
+  const left = writableMounts(spec).filter(({ target, volumeOptions }) => {
+    const use = uses.find((one) => one.target === target);
+    if (volumeOptions?.labels[BACKUP_LABEL.schedule] === NO_SCHEDULE || use?.kind === "per-node") return false;
+    return !use || !policies.has(use.name) || whyNotCovered(use, service, read) || Object.keys(use.options).length > 0;
+  });
+  if (left.length === 0) return [];
+  const binds = left.filter((mount) => hostPathOf(mount) !== undefined && !isPinnedDirectory(mount, spec?.annotations));
+  const names = left.map((mount) => `${mount.target} (${(hostPathOf(mount) ?? mount.source) || "no name"})`);
+  const advice = binds.length > 0 ? `: ${pinAdvice(binds, spec)}` : "";
+  return [`the backups do not cover the writable mount${left.length > 1 ? "s" : ""} at ${names.join(", ")}${advice}`];
+}
+
+/** Lists the mounts that may hold data. */
+function writableMounts(spec: ServiceSpec | undefined): readonly Mount[] {
+  return readWorkload(spec?.task).settings.mounts.filter((mount) => {
+    const { type, readonly, source, volumeOptions } = mount;
+    if (readonly || volumeOptions?.driverConfig?.name === IMAGE_VOLUME_DRIVER) return false;
+    return type === MountType.VOLUME || (type === MountType.BIND && !NO_DATA.test(source));
+  });
+}
+
+function pinAdvice(binds: readonly Mount[], spec?: ServiceSpec): string {
+  const targets = [...pinnedTargets(spec?.annotations), ...binds.map(({ target }) => target)];
+  return `the label ${PIN_LABEL}=${targets.join()} makes directories of the host pinned volumes`;
 }
 
 /** Returns the problem of a node that a service's constraints allow, and that makes no backups. The scheduler does not avoid it, since it may have the data. */

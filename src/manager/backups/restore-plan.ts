@@ -8,6 +8,7 @@ import { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { BEFORE_RESTORE } from "../../model/volume-needs.js";
 import { type VolumeDefinition, volumeKind } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
@@ -149,7 +150,8 @@ function chooseNode(wish: RestoreWish, { fromNodeId, slots, neighbours }: Ties, 
     const node = entry.node!;
     if (!isReady(node)) return "is not ready";
     if (isDockerNode(node.description)) return "runs Docker";
-    if (!hasFeature(node.description, "backups")) return "runs an older tswarm";
+    if (!hasFeature(node.description, directoryOf(volume) ? "pinned-directories" : "backups"))
+      return "runs an older tswarm";
     // The tasks that run there would be in their own way.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
     if (!acceptsTasks(node)) return "is drained or paused";

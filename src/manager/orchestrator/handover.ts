@@ -29,14 +29,19 @@ export function stopsFirst(slot: Slot, order: UpdateOrder, context: ClusterConte
 export function isServing(slot: Slot, task: Task, order: UpdateOrder, context: ClusterContext): boolean {
   if (stateOf(task) !== TaskState.RUNNING) return false;
   // A Docker manager that takes over starts a waiting successor at once, which would be a second writer.
-  if (namesVolumes(task.spec) && stopsFirst(slot, order, context) && context.hasDockerManager?.()) return false;
+  if (
+    namesVolumes(task.spec, task.serviceAnnotations) &&
+    stopsFirst(slot, order, context) &&
+    context.hasDockerManager?.()
+  )
+    return false;
   const condition = nodeCondition(task, context);
   if (condition !== "draining") return condition === "suitable";
   // A global service has no successor on another node, and a job serves nobody.
   if (slot.number === 0 || task.jobIteration !== undefined) return false;
   if (context.node(task.nodeId)?.status?.state === NodeState.DOWN || isExclusive(slot, context)) return false;
   // Another node may be unable to mount a volume while this one has it.
-  return order === UpdateOrder.START_FIRST || !namesVolumes(task.spec);
+  return order === UpdateOrder.START_FIRST || !namesVolumes(task.spec, task.serviceAnnotations);
 }
 
 /** Whether a task needs nothing but the word to start. A node that has just fallen silent may never hear it. */

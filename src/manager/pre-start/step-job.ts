@@ -22,6 +22,7 @@ import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js"
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
 import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
+import { directoryOf, isPinnedDirectory, PIN_LABEL } from "../../model/volume-directories.js";
 import { PER_NODE, slotUser, VOLUME_SCOPE_LABEL, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
@@ -71,7 +72,9 @@ export function stepJobName(read: StoreReader, service: Service): string {
 /** Returns the specification of the job for one step. */
 export function stepJobSpec(read: StoreReader, service: Service, step: PreStartStep): ServiceSpec {
   const labels: Record<string, string> = { [PRE_START_OF_LABEL]: service.id };
+  const directories = service.spec?.annotations?.labels[PIN_LABEL];
   if (!followsVolumes(read, service)) labels[VOLUME_SCOPE_LABEL] = PER_NODE;
+  else if (directories !== undefined) labels[PIN_LABEL] = directories;
   if (hasSocketMark(service.spec?.annotations?.labels)) labels[SOCKET_MARK_LABEL] = "tswarm";
   return {
     ...ServiceSpec.fromPartial({
@@ -138,10 +141,11 @@ function stepContainer(container: ContainerSpec, step: PreStartStep): ContainerS
 
 /** Fills in the template in a volume's name as for the service's first slot; in the job it would name another volume. */
 function withVolumeName(mount: Mount, service: Service): Mount {
-  if (mount.type !== MountType.VOLUME || !mount.source.includes("{{")) return mount;
+  const isDirectory = isPinnedDirectory(mount, service.spec?.annotations);
+  if (mount.type !== (isDirectory ? MountType.BIND : MountType.VOLUME) || !mount.source.includes("{{")) return mount;
   const spec = { ...specOf(service), runtime: onlyMount(mount) };
   const [use] = volumeUses({ ...slotUser(service.id, service.spec, 1), spec });
-  return use ? { ...mount, source: use.name } : mount;
+  return use ? { ...mount, source: directoryOf(use.name) ?? use.name } : mount;
 }
 
 function onlyMount(mount: Mount): TaskSpec["runtime"] {

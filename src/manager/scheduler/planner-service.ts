@@ -98,7 +98,7 @@ export class Planner {
         serviceId,
         without,
         startFirst: overlaps ? parallelism : undefined,
-        placeBound: namesVolumes(spec.task)
+        placeBound: namesVolumes(spec.task, spec.annotations)
           ? features.binding && boundPlacement(planned, keptSlots, view, read, features.binding)
           : undefined,
       });

@@ -14,6 +14,7 @@ import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } fro
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
 import { readWorkload, runtimeName } from "../../model/workload.js";
 
 export interface NeededPlugin {
@@ -25,6 +26,7 @@ export interface NeededPlugin {
 const LOCAL_VOLUMES = "local";
 /** Docker's own kind of generic task. Docker's nodes do not list runtimes. */
 const PLUGIN_RUNTIME = "plugin";
+const DIRECTORIES: NeededPlugin = { type: "Feature", name: "pinned-directories" satisfies Feature };
 
 /**
  * Lists what a task needs: volume drivers other than the local one, the drivers of its networks, its log driver, the runtime that runs it, and
@@ -60,6 +62,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (taskTarget(task)) needed.push({ type: "Feature", name: "http-routes" satisfies Feature });
   // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.
   if (restrictsPorts(publishingOf(task))) needed.push({ type: "Feature", name: "publish-address" satisfies Feature });
+  // It would start the task on a directory that has lost its data, and could not back it up.
+  if (task.serviceAnnotations?.labels[PIN_LABEL] !== undefined) needed.push(DIRECTORIES);
   // If the service names no log driver, the cluster's default applies.
   const log = (task.logDriver ?? task.spec?.logDriver)?.name ?? "";
   // The agent keeps the output of a process, whatever its node's engine can do.
@@ -81,6 +85,7 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 }
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
+  if (plugin === DIRECTORIES && isDockerNode(description)) return false;
   if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
   // On Docker's nodes the engine's own socket has the swarm's API.
   if (plugin.type === "Socket" && isDockerNode(description)) return true;

@@ -139,7 +139,7 @@ export function writeMove(
   const stopsFirst =
     current.spec?.update?.order !== UpdateOrder.START_FIRST || features.isExclusive(tx, current, task.slot);
   // Another node may be unable to mount a volume while this one has it.
-  if (stopsFirst && namesVolumes(task.spec)) evict(tx, task, movedReason(move.to));
+  if (stopsFirst && namesVolumes(task.spec, task.serviceAnnotations)) evict(tx, task, movedReason(move.to));
   const desiredState = stopsFirst ? TaskState.READY : TaskState.RUNNING;
   const place = { id: newObjectId(random), slot: task.slot, nodeId: "", desiredState };
   const labels = { [MOVED_FROM]: move.from, ...successorLabels(task.id, stopsFirst) };

@@ -1,10 +1,13 @@
 /** Brings pins in line with the tasks that run. A task may have been placed before an upgrade, by an older leader, or while its service was not pinned. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, VolumeCopy, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
+import { PIN_LABEL, pinnedTargets } from "../../model/volume-directories.js";
 import { namesVolumes, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { readWorkload } from "../../model/workload.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
@@ -20,7 +23,9 @@ import { pinnedFor } from "./task-demand.js";
 export async function adoptCluster(store: Store): Promise<void> {
   if (!store.view((read) => read.get("extension", PINS.kind))) await introducePins(store);
   const tasks = store.view((read) =>
-    read.all("service").flatMap(({ id, spec }) => (namesVolumes(spec?.task) ? read.find("task", "service", id) : [])),
+    read
+      .all("service")
+      .flatMap(({ id, spec }) => (namesVolumes(spec?.task, spec?.annotations) ? read.find("task", "service", id) : [])),
   );
   await store.batch(tasks, (tx, { id }) => adoptTask(tx, id));
 }
@@ -41,9 +46,11 @@ async function introducePins(store: Store): Promise<void> {
 
 /** Updates the pins of a task's volumes. */
 export function adoptTask(tx: RecordWriter, taskId: string): void {
-  const task = tx.get("task", taskId);
-  const service = task && tx.get("service", task.serviceId);
-  if (!task || !service) return;
+  const stored = tx.get("task", taskId);
+  const service = stored && tx.get("service", stored.serviceId);
+  if (!stored || !service) return;
+  const task = withPinLabel(stored, service);
+  if (task !== stored) tx.update("task", task);
   for (const use of volumeUses(task)) {
     const before = PINS.get(tx, use.name);
     const known = before ?? newPin(use.name);
@@ -51,6 +58,22 @@ export function adoptTask(tx: RecordWriter, taskId: string): void {
       followingDocker(known, use, task, service, tx) ?? (hasRun(task) && adopted(known, use, task, service, tx));
     if (pin && pin !== before) PINS.put(tx, pin);
   }
+}
+
+/**
+ * A task has its service's labels as they were when it was created, and a change of them replaces no task. So it is given the one that pins directories.
+ * A task with other mounts than its service also keeps the directories that it had, until it has been replaced.
+ */
+function withPinLabel(task: Task, { spec }: Service): Task {
+  const { serviceAnnotations: own } = task;
+  const wanted = spec?.annotations?.labels[PIN_LABEL];
+  if (!own || own.labels[PIN_LABEL] === wanted) return task;
+  const [mounts, current] = [task.spec, spec?.task].map((one) => readWorkload(one).settings.mounts);
+  const both = new Set([own, spec?.annotations].flatMap(pinnedTargets));
+  const value = isDeepStrictEqual(mounts, current) ? wanted : [...both].join();
+  const { [PIN_LABEL]: before, ...labels } = own.labels;
+  if (value !== undefined) labels[PIN_LABEL] = value;
+  return value === before ? task : { ...task, serviceAnnotations: { ...own, labels } };
 }
 
 /**

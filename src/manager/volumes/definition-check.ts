@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { isBackupLabel } from "../../model/backups/labels.js";
+import { directoryOf, PIN_LABEL } from "../../model/volume-directories.js";
 import { slotUser, VOLUME_SCOPE_LABEL, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf } from "../names.js";
@@ -25,14 +26,24 @@ export function changedDefinitions(
   stored: Service | undefined,
   read: StoreReader,
 ): readonly ChangedDefinition[] {
-  return slotsOf(service, read).flatMap(({ slot, uses }) => {
-    const earlier = stored ? volumeUses(slotUser(stored.id, stored.spec, slot)) : [];
+  const storedSpec = stored && withoutPinLabel(stored).spec;
+  return slotsOf(withoutPinLabel(service), read).flatMap(({ slot, uses }) => {
+    const earlier = stored ? volumeUses(slotUser(stored.id, storedSpec, slot)) : [];
     return uses.flatMap((use) => {
       const before = earlier.find(({ name }) => name === use.name);
       const isChanged = before ? differences(use, before).length > 0 : isDefined(use);
       return isChanged ? [{ use, before }] : [];
     });
   });
+}
+
+/** The engine mounts a volume with o=bind by its own name, also when its directory is pinned. */
+function withoutPinLabel(service: Service): Service {
+  const { spec } = service;
+  const { [PIN_LABEL]: pinned, ...labels } = spec?.annotations?.labels ?? {};
+  return pinned === undefined
+    ? service
+    : { ...service, spec: { ...spec!, annotations: { ...spec!.annotations!, labels } } };
 }
 
 /** Says why a changed definition would not take effect; undefined when it would. Values of options are not shown, because they can be passwords. */
@@ -68,6 +79,7 @@ export function definitionProblem(
 
 /** Lists the labels that a mount asks for and an existing volume does not have. Those of tswarm take effect from the mount. */
 export function missingLabels(use: VolumeUse, copy: NodeVolume): readonly string[] {
+  if (directoryOf(use.name) !== undefined) return [];
   const isOwn = (key: string) => key === VOLUME_SCOPE_LABEL || isBackupLabel(key) || key.startsWith("com.docker.");
   return Object.entries(use.labels).flatMap(([key, value]) =>
     isOwn(key) || value.includes("{{") || copy.labels[key] === value ? [] : [key],

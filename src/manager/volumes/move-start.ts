@@ -5,10 +5,11 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
-import { hostnameOf, serviceName } from "../names.js";
+import { hostnameOf, nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { plannedTask } from "../scheduler/plan-placement.js";
@@ -104,6 +105,17 @@ export function startMove(tx: RecordWriter, request: MoveRequest): VolumeMove | 
   MOVES.put(tx, move);
   for (const one of group.names) PINS.put(tx, { ...PINS.get(tx, one)!, moveId: id });
   return move;
+}
+
+/** Refuses to move a directory of a host, or a volume that has to stay with one. @throws StatusError */
+export function checkNoDirectory(read: StoreReader, name: string, toNodeId: string): void {
+  const { names } = volumeGroup(read, name);
+  const directory = names.find((one) => directoryOf(one) !== undefined);
+  if (directory === undefined || (toNodeId !== "" && PINS.get(read, name)?.nodeId === toNodeId)) return;
+  const subject = directory === name ? "is" : `shares a task with ${directory}, which is`;
+  const how = movingByRestore(directory, toNodeId === "" ? undefined : nodeNameOf(read, toNodeId));
+  const rest = names.length > 1 ? "; then move or restore the other volumes" : "";
+  throw failedPrecondition(`volume ${name} ${subject} a directory of its host and is not moved: ${how}${rest}`);
 }
 
 function movablePin(name: string, pin: VolumePin | undefined): VolumePin {

@@ -10,6 +10,7 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -44,9 +45,10 @@ export function pinTo(tx: Transaction, nodeId: string, change: PinChange): reado
   const isUnchecked = isDockerNode(node.description);
   if (!copy && !isUnchecked) {
     if (survey.silent.has(nodeId)) throw failedPrecondition(`${where} did not report whether it has volume ${name}`);
-    throw notFound(
-      `${where} has no volume ${name}: to move the data there, run "tsctl volume move ${name} --to ${hostnameOf(node)}"`,
-    );
+    const how = directoryOf(name)
+      ? movingByRestore(name, hostnameOf(node))
+      : `run "tsctl volume move ${name} --to ${hostnameOf(node)}"`;
+    throw notFound(`${where} has no volume ${name}: to move the data there, ${how}`);
   }
   if (copy && copyKind(copy) !== CopyKind.LOCAL)
     throw failedPrecondition(`volume ${name} on ${where} is remote or per-node, and is never pinned`);
@@ -92,8 +94,8 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
   for (const { id } of wanted) restartElsewhere(tx, id, `its volume ${name} was released`, change.random, change.nowMs);
   const removed = known.find(({ nodeId }) => !tx.get("node", nodeId));
   if (removed) warnings.push(mayBeWriting(removed.nodeName, name));
-  if (copies.length > 0)
-    warnings.push(`the data stays on ${copiesText(copies)}, until you remove it with "tsctl volume rm"`);
+  const removing = directoryOf(name) ? "on the host" : 'with "tsctl volume rm"';
+  if (copies.length > 0) warnings.push(`the data stays on ${copiesText(copies)}, until you remove it ${removing}`);
   PINS.put(tx, { ...pin, nodeId: "", nodeName: "", hasData: false, isReleased: true, copies });
   return warnings;
 }

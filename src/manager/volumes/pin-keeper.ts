@@ -51,7 +51,8 @@ export class PinKeeper implements Reconciler {
   }
 
   begin(read: StoreReader): void {
-    for (const { id, spec } of read.all("service")) if (namesVolumes(spec?.task)) this.#changedServices.add(id);
+    for (const { id, spec } of read.all("service"))
+      if (namesVolumes(spec?.task, spec?.annotations)) this.#changedServices.add(id);
     for (const id of KEPT_START_FIRST.all(read)) this.#changedServices.add(id);
   }
 
@@ -60,8 +61,9 @@ export class PinKeeper implements Reconciler {
     for (const event of events) {
       if (event.kind === "task") this.#noticeTask(event.object, event.previous);
       else if (event.kind === "service") {
-        const specs = [event.object.spec?.task, event.previous?.spec?.task];
-        if (specs.some(namesVolumes)) this.#changedServices.add(event.object.id);
+        const specs = [event.object.spec, event.previous?.spec];
+        if (specs.some((spec) => namesVolumes(spec?.task, spec?.annotations)))
+          this.#changedServices.add(event.object.id);
       } else if (event.kind === "node") {
         if (event.action === "update" && event.object.status?.state === event.previous?.status?.state) continue;
         for (const inquiry of this.#inquiries.values()) inquiry.dueMs = 0;
@@ -75,7 +77,7 @@ export class PinKeeper implements Reconciler {
   }
 
   #noticeTask(task: Task, previous: Task | undefined): void {
-    if (!namesVolumes(task.spec)) return;
+    if (!namesVolumes(task.spec, task.serviceAnnotations)) return;
     const state = stateOf(task);
     const isNews = !previous || (state !== stateOf(previous) && state >= TaskState.RUNNING);
     if (isNews) this.#changedTasks.add(task.id);
@@ -156,7 +158,7 @@ export class PinKeeper implements Reconciler {
   async #inquire(due: readonly (readonly [string, readonly Asker[]])[], nowMs: number): Promise<void> {
     const store = this.#store;
     const seen = store.view((read) => new Map(due.map(([name]) => [name, PINS.get(read, name)])));
-    const survey = await this.#surveyor.survey([...seen.keys()], true);
+    const survey = await this.#surveyor.survey([...seen.keys()], true, "keep");
     const isPatient = (name: string) => nowMs < (this.#inquiries.get(name)?.sinceMs ?? nowMs) + PATIENCE_MS;
     const overtaken = new Set<string>();
     await store.batch(due, (tx, [name, askers]) => {

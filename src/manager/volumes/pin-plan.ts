@@ -8,10 +8,13 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
+import { nodeMatches } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { type VolumeUse, volumeBinding, volumeKind, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, slotKey } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
+import { acceptsTasks } from "../scheduler/node-entry.js";
+import { readConstraints } from "../scheduler/requirements.js";
 import { isOnNode, isOver, stateOf } from "../task-life.js";
 import { heldBy, including, newPin } from "./records.js";
 import type { VolumeSurvey } from "./survey.js";
@@ -98,11 +101,22 @@ function located(pin: VolumePin, question: PinQuestion, read: StoreReader): Volu
     if (owner) return pinnedFor(held, owner.use, owner.service);
     if (question.askers.every((asker) => nodesThatRan(asker, read).length === 0)) return held;
   }
+  const prepared = !only && owner && preparedNode(owner, question.survey, read);
+  if (prepared) return pinnedFor(heldBy(free, read, prepared), owner.use, owner.service);
   if (pin.isReleased && !only) return { ...free, copies: copies.filter(wasGivenUp) };
   // Replicas that spread have a copy on each node, which are not worth recording.
   const isOfInterest =
     question.askers.length === 0 || owner !== undefined || pin.serviceIds.length > 0 || pin.copies.length > 0;
   return { ...free, isReleased: false, copies: isOfInterest ? copies : [] };
+}
+
+/** Chooses a node on which a new directory has been made. Where all suitable nodes have it, the choice is the scheduler's. */
+function preparedNode({ service }: Asker, { vacant }: VolumeSurvey, read: StoreReader): string | undefined {
+  const constraints = vacant?.size && readConstraints(service.spec?.task?.placement?.constraints ?? []);
+  if (!constraints) return undefined;
+  const suitable = read.all("node").filter((node) => acceptsTasks(node) && nodeMatches(constraints, node));
+  const prepared = suitable.map(({ id }) => id).filter((id) => vacant.has(id));
+  return prepared.length < suitable.length ? prepared.sort()[0] : undefined;
 }
 
 /** Lists the copies that were found, those known from before on nodes that did not answer, and the nodes that may have one. */

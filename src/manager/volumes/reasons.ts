@@ -10,13 +10,17 @@ import {
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, utcText } from "../../api/time.js";
 import { formatBytes } from "../../model/text/format.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { hostnameOf } from "../names.js";
 
 /** The limit on copies that a text lists, which keeps a task's status short. */
 const MAX_LISTED = 8;
 
 const releasing = (name: string) => `"tsctl volume release ${name}" starts empty`;
-const moving = (name: string) => `"tsctl volume move ${name} --to NODE"`;
+const moving = (name: string) =>
+  directoryOf(name) === undefined
+    ? `"tsctl volume move ${name} --to NODE"`
+    : `"tsctl volume backup ${name}" and then "tsctl volume restore ${name} --to NODE"`;
 const choosing = (name: string) => `"tsctl volume pin ${name} --node NODE"`;
 
 /**
@@ -74,6 +78,9 @@ export function remoteReason({ name, copies }: VolumePin): string {
 }
 
 export function releasedReason({ name, copies }: VolumePin): string {
+  if (directoryOf(name) !== undefined) {
+    return `volume ${name} must start empty, but no node without an old copy can run the task: move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
+  }
   const removing = `"tsctl volume rm --force --node NODE ${name}"`;
   return `volume ${name} must start empty, but no node without an old copy can run the task: remove one with ${removing}, or use one with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
 }

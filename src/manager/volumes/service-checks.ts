@@ -15,6 +15,7 @@ import type { ServiceWrite, WriteContext } from "../control/hooks.js";
 import { checkLabels, labelRegistry } from "../control/validation/service-labels.js";
 import { checkUnderDocker } from "../feature-use.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
+import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
 import { serviceWarnings } from "./service-warnings.js";
 import type { Surveyor } from "./survey.js";
 import { slotsOf } from "./users.js";
@@ -27,10 +28,18 @@ export async function checkDefinitions(
   { context: { store }, serviceId, spec, stored }: ServiceWrite,
   surveyor: Pick<Surveyor, "survey">,
 ): Promise<undefined> {
-  if (!namesVolumes(spec.task)) return;
+  if (!namesVolumes(spec.task, spec.annotations)) return;
   const changed = store.view((read) => changedDefinitions(proposed(stored, spec), stored, read));
-  if (changed.length === 0) return;
-  const survey = await surveyor.survey([...new Set(changed.map(({ use }) => use.name))]);
+  const added = store.view((read) => {
+    const known = new Set(directoriesOf(stored, read));
+    return directoriesOf(proposed(stored, spec), read).filter((name) => !known.has(name));
+  });
+  if (changed.length + added.length === 0) return;
+  const survey = await surveyor.survey([...new Set([...changed.map(({ use }) => use.name), ...added])]);
+  for (const name of added) {
+    const problem = store.view((read) => directoryProblem(serviceId, survey(name), read));
+    if (problem !== undefined) throw failedPrecondition(problem);
+  }
   for (const one of changed) {
     const problem = store.view((read) => definitionProblem(one, serviceId, survey(one.use.name), read));
     if (problem !== undefined) throw failedPrecondition(problem);
@@ -55,6 +64,7 @@ export async function checkService(
   const survey = await surveyor.survey([...new Set(names)], !stored);
   return store.view((read) => [
     ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
+    ...directoryWarnings(read, service, survey),
     ...backupWarnings(read, service, survey),
   ]);
 }

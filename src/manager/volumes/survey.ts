@@ -3,8 +3,14 @@
 import { status } from "@grpc/grpc-js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { type NodeVolume, VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import {
+  type NodeVolume,
+  VolumeAccessService,
+  type VolumeListRequest,
+  type VolumeListResponse,
+} from "../../api/generated/tswarm/v1/volumes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
@@ -16,7 +22,14 @@ export interface VolumeSurvey {
   readonly found: ReadonlyMap<string, NodeVolume>;
   /** The ids of the nodes that have not answered, could not ask their engine, or are Docker's and cannot be asked. */
   readonly silent: ReadonlySet<string>;
+  /** For a directory of the host: the ids of the nodes on which it is empty and has never been used. */
+  readonly vacant?: ReadonlySet<string>;
+  /** For a directory of the host: why it cannot be a volume, by the id of the node that says so. */
+  readonly refusals?: ReadonlyMap<string, string>;
 }
+
+/** Whether nodes report only the directories that they list as volumes, look for others too, or also list those from then on. */
+export type DirectorySearch = "listed" | "look" | "keep";
 
 /** Looks up a volume in the result of a survey. */
 export type Survey = (name: string) => VolumeSurvey;
@@ -40,11 +53,23 @@ export class Surveyor {
    * Asks each node once, however many volumes there are.
    * @param measures whether to ask again for the sizes of volumes that have several copies
    */
-  async survey(names: readonly string[], measures = false): Promise<Survey> {
+  async survey(names: readonly string[], measures = false, search: DirectorySearch = "look"): Promise<Survey> {
     const found = new Map(names.map((name) => [name, new Map<string, NodeVolume>()]));
     const silent = new Set<string>();
+    const directories = names.filter((name) => search !== "listed" && directoryOf(name) !== undefined);
+    const searched = new Map(
+      directories.map((name) => [name, { vacant: new Set<string>(), refusals: new Map<string, string>() }]),
+    );
+    const question = directories.length > 0 ? { names: directories, keeps: search === "keep" } : undefined;
+    const unsure = new Set<string>();
     const ask = (withUsage: boolean) => async (node: Node) => {
-      const { volumes, isWhole } = await this.#list(node, names.length === 1 ? names[0]! : "", withUsage);
+      const name = names.length === 1 ? names[0]! : "";
+      const request = { nodeId: node.id, name, withUsage, directories: question };
+      const { volumes, isWhole, directories: answer } = await this.#list(node, request);
+      for (const one of answer?.vacant ?? []) searched.get(one)?.vacant.add(node.id);
+      for (const [one, why] of Object.entries(answer?.refusals ?? {})) searched.get(one)?.refusals.set(node.id, why);
+      // An older node answers without having looked.
+      if (node.description && !answer && !withUsage) unsure.add(node.id);
       for (const volume of volumes) found.get(volume.name)?.set(node.id, volume);
       if (!isWhole && !withUsage) silent.add(node.id);
     };
@@ -58,22 +83,24 @@ export class Surveyor {
         ask(true),
       );
     }
-    return (name) => ({ found: found.get(name) ?? NOT_FOUND, silent });
+    return (name) => ({
+      found: found.get(name) ?? NOT_FOUND,
+      silent: searched.has(name) ? new Set([...silent, ...unsure]) : silent,
+      ...searched.get(name),
+    });
   }
 
   async #list(
     node: Node,
-    name: string,
-    withUsage: boolean,
-  ): Promise<{ readonly volumes: readonly NodeVolume[]; readonly isWhole: boolean }> {
+    request: VolumeListRequest,
+  ): Promise<Partial<VolumeListResponse> & { readonly volumes: readonly NodeVolume[]; readonly isWhole: boolean }> {
     if (node.status?.state === NodeState.DOWN || isDockerNode(node.description)) return { volumes: [], isWhole: false };
     // A node that has never connected has run nothing for this cluster, and may never come.
     if (!node.description) return { volumes: [], isWhole: true };
     try {
-      const request = { nodeId: node.id, name, withUsage };
-      const timeoutMs = withUsage ? MEASURE_TIMEOUT_MS : LIST_TIMEOUT_MS;
-      const { volumes, problem } = await this.#caller.ask(VolumeAccessService.list, request, timeoutMs);
-      return { volumes, isWhole: problem === "" };
+      const timeoutMs = request.withUsage ? MEASURE_TIMEOUT_MS : LIST_TIMEOUT_MS;
+      const answer = await this.#caller.ask(VolumeAccessService.list, request, timeoutMs);
+      return { ...answer, isWhole: answer.problem === "" };
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       // Agents of the first release have no volumes.

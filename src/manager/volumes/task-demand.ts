@@ -70,7 +70,7 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
 
 /** Whether {@link volumeDemand} can have anything to say about a task. It is cheap enough to ask for every task. */
 export function mayHaveDemand({ spec, serviceAnnotations }: Task): boolean {
-  return namesVolumes(spec) || serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined;
+  return namesVolumes(spec, serviceAnnotations) || serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined;
 }
 
 /** Finds a task that is still stopping in this slot of a removed service of the same name, as after `stack rm` and a deployment. */

@@ -35,7 +35,7 @@ export const STOP_POLL_MS = 25;
 
 export function slotsOf(service: Service, read: StoreReader): readonly SlotUses[] {
   const { id, spec } = service;
-  if (!namesVolumes(spec?.task)) return [];
+  if (!namesVolumes(spec?.task, spec?.annotations)) return [];
   const inSlot = (slot: number): SlotUses => ({ service, slot, uses: volumeUses(slotUser(id, spec, slot)) });
   const first = inSlot(1);
   const mode = spec?.mode;

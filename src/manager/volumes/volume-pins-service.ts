@@ -24,7 +24,7 @@ import type { Dependencies } from "../dependencies.js";
 import { checkManagers, outdatedManagers } from "../manager-support.js";
 import { nodeNameOf, serviceName } from "../names.js";
 import { unaryService } from "../unary-service.js";
-import { startMove, volumeGroup } from "./move-start.js";
+import { checkNoDirectory, startMove, volumeGroup } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { writeMove } from "./move-writes.js";
 import { forgetCopy, type PinChange, pinTo, release } from "./pin-changes.js";
@@ -115,7 +115,7 @@ export class VolumePins {
         return pin && (pin.nodeId === nodeId || pin.copies.some((copy) => copy.nodeId === nodeId));
       }),
     );
-    const survey = await surveyor.survey(known);
+    const survey = await surveyor.survey(known, false, "listed");
     const gone = known.filter((name) => !survey(name).found.has(nodeId) && !survey(name).silent.has(nodeId));
     await store.batch(gone, (tx, name) => forgetCopy(tx, name, nodeId), cause);
     return {};
@@ -124,7 +124,10 @@ export class VolumePins {
   async startMove({ name, toNodeId }: StartMoveRequest, cause?: Cause): Promise<StartMoveResponse> {
     const { store, random, surveyor, nodeId } = this.#options;
     checkVolumeName(name);
-    store.view((read) => checkManagers(read, nodeId, "volume-pins", "moving a volume"));
+    store.view((read) => {
+      checkManagers(read, nodeId, "volume-pins", "moving a volume");
+      checkNoDirectory(read, name, toNodeId);
+    });
     const survey = await surveyor.survey(store.view((read) => volumeGroup(read, name).names));
     const id = newObjectId(random);
     const move = await store.update((tx) => {
@@ -159,7 +162,7 @@ export class VolumePins {
     checkVolumeName(name);
     for (let attempt = 0; attempt < MAX_SURVEYS; attempt++) {
       const before = store.view((read) => whereabouts(read, name));
-      const survey = (await surveyor.survey([name]))(name);
+      const survey = (await surveyor.survey([name], false, "keep"))(name);
       // A survey waits for its slowest node, and a move may take a copy away meanwhile.
       const warnings = await store.update(
         (tx) =>

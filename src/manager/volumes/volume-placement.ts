@@ -51,7 +51,8 @@ export class VolumePlacement {
   place(task: Task, demand: VolumeDemand): VolumeDecision {
     const { waits, blocker, only, released } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
-    if (!only && !released) return (namesVolumes(task.spec) && this.#besidePredecessor(task)) || ANYWHERE;
+    if (!only && !released)
+      return (namesVolumes(task.spec, task.serviceAnnotations) && this.#besidePredecessor(task)) || ANYWHERE;
     const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
     const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);
     const placed = this.#onBest(task, entries);

@@ -55,6 +55,7 @@ export const FEATURES = [
   "schedules",
   "backups",
   "backup-checks",
+  "pinned-directories",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -15,15 +15,16 @@ type Step = NonNullable<Parameters<typeof RestoreStepRequest.fromPartial>[0]["st
 /** The restore of one volume. */
 export class BedRestore {
   readonly id = randomBytes(8).toString("hex");
-  readonly name = `data-${randomBytes(4).toString("hex")}`;
-  readonly oldCopyName = `${this.name}.before`;
+  readonly oldCopyName: string;
   readonly context: TransferContext;
   #steps: RestoreSteps;
 
   constructor(
     t: ExecutionContext,
     readonly node: BedNode,
+    readonly name = `data-${randomBytes(4).toString("hex")}`,
   ) {
+    this.oldCopyName = `${name}.before`;
     const { id: nodeId, stateDir, volumes } = node;
     const parts = { nodeId, stateDir, runDir: stateDir, isUnit: false, volumes, tasks: () => node.tasks };
     const options = { ...parts, log: (line: string) => t.log(line) } as TransferNode;

@@ -14,7 +14,7 @@ import type { ContainerDetails, EngineInfo } from "../../engine/engine-types.js"
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import type { ImageStore } from "../../images/image-store.js";
 import { forTask } from "../../volumes/contract.js";
-import { existingVolumes } from "../../volumes/mounted-volume.js";
+import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import {
   type ExecSession,
@@ -249,6 +249,7 @@ export class ContainerController implements TaskController {
     if (unfit !== undefined) throw new TaskError(`${label}: ${unfit}`, false);
     const user = { taskId: task.id, name };
     await forTask(label, this.#deps.volumes.checkExisting(existingVolumes(task)));
+    await forTask(label, this.#deps.volumes.useDirectories(pinnedDirectories(task)));
     const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
     await this.#makeFiles();

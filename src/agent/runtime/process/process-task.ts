@@ -5,7 +5,7 @@ import { taskLabel } from "../../../model/labels/task-label.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
-import { existingVolumes } from "../../volumes/mounted-volume.js";
+import { existingVolumes, pinnedDirectories } from "../../volumes/mounted-volume.js";
 import { type PayloadFile, TaskError } from "../contract.js";
 import { parseSignal, type SignalName } from "../exit-status.js";
 import { genericResourceEnv } from "../generic-resource-env.js";
@@ -31,6 +31,8 @@ export interface ProcessTask {
   readonly mounts: readonly TaskMount[];
   /** The names of the volumes that must not be created anew. */
   readonly existingVolumes?: readonly string[];
+  /** The names of its volumes that are directories of the host. */
+  readonly directories?: readonly string[];
   /** The capability bounding set, see rights.ts. */
   readonly boundingSet: string;
   readonly limitOptions: readonly string[];
@@ -71,6 +73,7 @@ export function readProcessTask(task: Task): ProcessTask {
     files: readPayloadFiles(spec.secrets, spec.configs, fail),
     mounts: readTaskMounts(spec.mounts, fail),
     existingVolumes: existingVolumes(task),
+    directories: pinnedDirectories(task),
     boundingSet: boundingSet(spec.capabilityAdd, spec.capabilityDrop, fail),
     limitOptions: limitOptions(spec.ulimits, fail),
   };

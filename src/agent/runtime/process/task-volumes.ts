@@ -17,12 +17,13 @@ export class TaskVolumes {
 
   /** Creates missing volumes. @returns the task's mounts, all with their sources. @throws TaskError */
   async mounts(): Promise<readonly TaskMount[]> {
-    const { id: taskId, label, mounts, existingVolumes = [] } = this.#task;
+    const { id: taskId, label, mounts, existingVolumes = [], directories = [] } = this.#task;
     const drafts = mounts.flatMap(({ volume }) => (volume ? [volume.draft] : []));
-    if (drafts.length === 0) return mounts;
+    if (drafts.length + directories.length === 0) return mounts;
     await this.#release?.catch(() => undefined);
     this.#mounts ??= this.#volumes
       .checkExisting(existingVolumes)
+      .then(() => this.#volumes.useDirectories(directories))
       .then(() => this.#volumes.hold({ taskId, name: `${label}.${taskId}` }, drafts))
       .then((sources) => withVolumes(mounts, sources));
     try {

@@ -4,9 +4,12 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Log } from "../../../log/log.js";
+import { directoryOf } from "../../../model/volume-directories.js";
+import { syncFolder } from "../../../security/at-rest/durable-folder.js";
 import type { TlsIdentity } from "../../../security/tls/tls-identity.js";
 import { quote, SETUP_PATH } from "../../shell.js";
-import { type Volume, VolumeError } from "../contract.js";
+import { storeFolderOf, type Volume, VolumeError } from "../contract.js";
+import type { RunScript } from "../directory-volumes.js";
 import { type NodeVolumes, TASK_VOLUMES } from "../node-volumes.js";
 import { type TransferId, transferKey } from "./move-marks.js";
 import type { PeerNetwork } from "./peer-connections.js";
@@ -73,6 +76,10 @@ export class TransferContext {
 
   /** Looks up a volume. @returns undefined when there is none @throws VolumeError when that is not known */
   async find(name: string): Promise<Volume | undefined> {
+    if (directoryOf(name) !== undefined) {
+      const found = await this.node.volumes.directories.find(name);
+      return found === "vacant" ? undefined : found;
+    }
     const { volumes, problem } = await this.node.volumes.list(name);
     if (problem !== undefined) throw new VolumeError(problem, "away");
     return volumes[0];
@@ -104,11 +111,34 @@ export class TransferContext {
     await this.scripts.check(`write volume ${this.id.volume} to the disk`, { text: `sync -f ${quote(path)}` }, signal);
   }
 
+  /** Creates a plain volume to fill. @throws VolumeError */
+  create(name: string, labels: Record<string, string>, signal: AbortSignal): Promise<Volume> {
+    const { volumes } = this.node;
+    const path = directoryOf(name);
+    if (path === undefined) return volumes.create({ name, driver: "", options: {}, labels });
+    return volumes.directories.make(name, labels, this.#asRoot(`create ${path}`, signal));
+  }
+
+  /** Deletes a volume that {@link create} has made, durably. @throws VolumeError */
+  async erase({ name, mountpoint }: Volume, signal: AbortSignal): Promise<void> {
+    const { volumes } = this.node;
+    if (directoryOf(name) !== undefined)
+      return volumes.directories.erase(name, this.#asRoot(`remove ${mountpoint}`, signal));
+    await volumes.remove(name);
+    await syncFolder(storeFolderOf(mountpoint));
+  }
+
   /** Renames a volume within its store; see {@link NodeVolumes.rename}. */
   async rename(from: string, to: string, labels: Record<string, string>, signal: AbortSignal): Promise<void> {
+    const run = this.#asRoot(`rename volume ${from} to ${to}`, signal);
+    if (directoryOf(from) !== undefined) return this.node.volumes.directories.rename(from, to, labels, run);
     await this.node.volumes.rename(from, to, labels, async (source, target) => {
       const text = `mv -T -- ${quote(source)} ${quote(target)}\nsync -- ${quote(join(source, ".."))} ${quote(join(target, ".."))}`;
-      await this.scripts.check(`rename volume ${from} to ${to}`, { text, isPrivileged: true }, signal);
+      await run(text);
     });
+  }
+
+  #asRoot(what: string, signal: AbortSignal): RunScript {
+    return (text) => this.scripts.check(what, { text, isPrivileged: true }, signal);
   }
 }

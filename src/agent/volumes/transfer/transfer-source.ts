@@ -3,6 +3,7 @@ import { existsSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
+import { directoryOf } from "../../../model/volume-directories.js";
 import { quote } from "../../shell.js";
 import { type Volume, VolumeError } from "../contract.js";
 import { activeUsers, notPlainReason } from "../plain-volume.js";
@@ -146,7 +147,7 @@ export class TransferSource {
   async #movable(): Promise<Volume> {
     const volume = await this.#context.find(this.#name);
     if (!volume) throw new VolumeError(`volume ${this.#name} is missing on this node`, "missing");
-    const why = notPlainReason(volume);
+    const why = directoryOf(this.#name) ? "it is a directory of the host" : notPlainReason(volume);
     if (why !== undefined) throw new VolumeError(`volume ${this.#name} cannot be moved: ${why}`, "refused");
     return volume;
   }

@@ -1,0 +1,18 @@
+/** Directories of hosts as pinned volumes. The feature of volumes treats them as any other; this one checks the label, and keeps it from older managers. */
+import { harmful } from "../../model/docker-limits.js";
+import { serviceLabel } from "../../model/labels/label.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
+import { CHOSEN } from "../control/hooks.js";
+import type { Feature } from "../feature.js";
+import { checkPinLabel } from "./directory-checks.js";
+
+const LIMIT = harmful("node", `the label ${PIN_LABEL}`, "Docker starts the task on any node that has such a directory");
+
+export const HOST_DIRECTORIES: Feature = {
+  labels: [serviceLabel(PIN_LABEL, "the bind mounts that are pinned volumes", "their targets, separated by commas")],
+  use: {
+    capability: "pinned-directories",
+    byService: ({ spec }) => spec?.annotations?.labels[PIN_LABEL] !== undefined && LIMIT,
+  },
+  admission: [{ paths: CHOSEN, check: checkPinLabel }],
+};
