@@ -122,6 +122,34 @@ for (const [answer, status, confirmed] of [
   });
 }
 
+test("at a terminal, a choice among backups is asked for, and then the consent", async (t) => {
+  script(t, { phase: Phase.DONE });
+  const { peer } = t.context;
+  const planned = peer.overrides.get("startRestore")!;
+  const choice = { reason: "it has shrunk", candidates: [{ snapshot: RESTORE.snapshot, note: "the newest" }] };
+  peer.overrides.set("startRestore", (request: StartRestoreRequest) =>
+    request.snapshotId === "" ? { risks: [], warnings: [], choice } : planned(request as never),
+  );
+  const env = { PATH: process.env.PATH, SWARM_SOCKET: peer.socket, NODE: process.execPath, MAIN };
+  const answering = async (answer: string) => {
+    const terminal = spawn("script", ["-qec", '"$NODE" "$MAIN" volume restore rows', "/dev/null"], { env });
+    let shown = "";
+    terminal.stdout.on("data", (text) => {
+      shown += text;
+      if (shown.endsWith("to restore: ")) terminal.stdin.write(`${answer}\n`);
+      if (shown.endsWith("Go on? [y/N] ")) terminal.stdin.write("y\n");
+    });
+    const [status] = await once(terminal, "close");
+    t.regex(shown, /it has shrunk\s+ID .*\s+0a1b2c3d .* the newest/);
+    return status;
+  };
+  t.deepEqual(await Promise.all(["", "1", "0a1b"].map(answering)), [1, 1, 0]);
+  t.deepEqual(
+    peer.requests("startRestore").flatMap(({ snapshotId }) => snapshotId || []),
+    ["0a1b", "0a1b2c3d"],
+  );
+});
+
 test("wrong command lines, and a leader of an earlier release, get one line", async (t) => {
   const cases: readonly (readonly [line: string, status: number, message: RegExp])[] = [
     ["rows --at yesterday", 2, /--at: "yesterday" is not a valid time/],

@@ -5,7 +5,12 @@ import { timestampOf } from "../../src/api/time.js";
 import type { HostInterface } from "../../src/daemon/addresses/interfaces.js";
 import { type DaemonCommand, daemonProgram } from "../../src/daemon/options.js";
 import type { Membership } from "../../src/daemon/state/membership.js";
-import { backupAt, restoredMembership, storeEnvironment } from "../../src/daemon/state/restore-plan.js";
+import {
+  backupAt,
+  checkOneCluster,
+  restoredMembership,
+  storeEnvironment,
+} from "../../src/daemon/state/restore-plan.js";
 
 const BACKUPS = [1500, 5500].map((ms) => Snapshot.fromPartial({ id: String(ms), time: timestampOf(ms) }));
 
@@ -16,6 +21,22 @@ test("the newest backup up to a time is chosen, by the whole seconds that lists 
   );
   t.throws(() => backupAt(BACKUPS, 999), { message: /the oldest is of 1970-01-01T00:00:01Z/ });
   t.throws(() => backupAt([]), { message: /has no backup/ });
+});
+
+test("the newest backup is not taken for granted when earlier ones are of another cluster", (t) => {
+  const check = (...rows: readonly (readonly [cluster: string, bytes: number])[]) =>
+    checkOneCluster(
+      rows.map(([cluster, bytes], seconds) => ({
+        ...Snapshot.fromPartial({ time: { seconds }, bytes, nodeName: `host-${cluster}` }),
+        labels: Object.fromEntries(cluster === "" ? [] : [["cluster", cluster]]),
+      })),
+    );
+  t.notThrows(() => check());
+  t.notThrows(() => check(["", 900], ["a", 900], ["a", 50]), "an upgrade, and a log that was compacted");
+  t.throws(() => check(["a", 90], ["a", 90], ["b", 90], ["b", 90]), {
+    message: /with --at 1970-01-01T00:00:03Z \(host-b, 90 bytes\) or --at 1970-01-01T00:00:01Z \(host-a, 90 bytes\)$/,
+  });
+  t.throws(() => check(["", 900], ["b", 50], ["b", 50]), { message: /or --at 1970-01-01T00:00:00Z/ });
 });
 
 test("only the store's variables are taken from the environment", (t) => {

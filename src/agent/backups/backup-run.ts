@@ -53,6 +53,7 @@ export interface BackupNode {
   /** Returns the node's tasks, with their states. */
   readonly tasks: () => readonly Task[];
   readonly controller: (taskId: string) => TaskController | undefined;
+  readonly clusterId?: string | undefined;
   /** Writes the state of this node's manager to a file. @throws Error with one line */
   readonly writeState?: ((path: string, signal: AbortSignal) => Promise<void>) | undefined;
   readonly log: Log;
@@ -218,10 +219,10 @@ export class BackupRun {
   }
 
   async #copyState(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
-    const { writeState } = this.#node;
+    const { writeState, clusterId } = this.#node;
     if (!writeState) throw new Error("this node cannot back up the cluster's state: it is not a manager");
     const write = (path: string) => writeState(path, signal);
-    return this.#saveFile(restic, { file: STATE_FILE, labels: {}, write }, signal);
+    return this.#saveFile(restic, { file: STATE_FILE, labels: clusterId ? { cluster: clusterId } : {}, write }, signal);
   }
 
   async #prune(restic: Restic, { retention, keepsBefore }: Prune, signal: AbortSignal): Promise<void> {

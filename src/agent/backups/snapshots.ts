@@ -14,7 +14,7 @@ export interface SnapshotFacts {
   readonly timeMs: number;
   readonly bytes: number;
   readonly nodeName: string;
-  /** The volume's labels. */
+  /** The volume's labels. A backup of the state has the cluster's id as "cluster", unless an earlier release made it. */
   readonly labels: Readonly<Record<string, string>>;
 }
 

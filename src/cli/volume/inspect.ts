@@ -1,4 +1,4 @@
-import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import { findKnownVolumes } from "../../client/volumes/find-volumes.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
@@ -48,7 +48,7 @@ const inspectVolumes: Action = async (invocation) => {
       Labels: new Map(Object.entries(labels)),
       Options: new Map(Object.entries(options)),
     }),
-    describe: async (volume) => describe(volume, others.get(volume.name) ?? [], backups, nowMs),
+    describe: async (volume) => describe(volume, others.get(volume.name) ?? [], overview, nowMs),
   });
 };
 
@@ -66,10 +66,10 @@ export const VOLUME_INSPECT_COMMAND: CommandDefinition = {
 function describe(
   volume: KnownVolume,
   others: readonly KnownVolume[],
-  backups: ReadonlyMap<string, BackupStatus>,
+  overview: BackupOverview | undefined,
   nowMs: number,
 ): string {
-  const backup = statusOfCopy(backups, volume);
+  const backup = statusOfCopy(volumeStatuses(overview), volume);
   const copyText = (copy: KnownVolume) =>
     [copy.node, copy.state, sizeText(copy), timeAgo(copy.usage?.changedAt, nowMs)].filter(Boolean).join(", ");
   return renderSections([
@@ -85,7 +85,7 @@ function describe(
     ["Used by", volume.users],
     ["Other copies", others.map(copyText)],
     ["Backup", backup ? [["Target", backup.target], ...statusSections(backup, nowMs)] : ""],
-    ["Problems", problemLines([volume, ...others], nowMs, backups)],
+    ["Problems", problemLines([volume, ...others], nowMs, overview)],
     ["Labels", labelLines(volume.labels)],
     ["Driver options", labelLines(volume.options)],
   ]);

@@ -69,7 +69,7 @@ const listVolumes: Action = async (invocation) => {
   });
   printWarnings(invocation.terminal, [...problems, ...(asked?.warnings ?? [])]);
   const troubles = troubleLines([...new Set(rows.flatMap((volume) => backupOf(volume) ?? []))]);
-  printRemarks(invocation, [...problemLines(rows, nowMs, backups), ...troubles], "tsctl volume ls");
+  printRemarks(invocation, [...problemLines(rows, nowMs, asked?.overview), ...troubles], "tsctl volume ls");
   const nobodyAnswered =
     !volumes.some(({ isListed }) => isListed) && nodes.length > 0 && problems.length >= nodes.length;
   return nobodyAnswered ? ExitCode.failure : ExitCode.success;

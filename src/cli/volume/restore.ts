@@ -3,6 +3,7 @@ import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import {
   RestoresService,
   type StartRestoreRequest,
+  type StartRestoreResponse,
   type VolumeRestore,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs, utcText } from "../../api/time.js";
@@ -19,6 +20,7 @@ import { parseSince } from "../logs/since.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { tell } from "./follow-operation.js";
+import { Answers, askForBackup } from "./restore-questions.js";
 import { oldCopyLines, restoreCommands, restoreText, waitForRestore } from "./restore-wait.js";
 import { volumeArgument } from "./volume-argument.js";
 
@@ -33,18 +35,19 @@ const restoreVolume: Action = async (invocation) => {
     return cancelRestore(invocation, volume);
   }
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
-  const wishes = {
+  const request = {
     volume,
     target: flags.value("--target", nonEmpty) ?? "",
     at: flags.value("--at", (text, flag) => parseSince(text, flag, invocation.terminal.now())),
     snapshotId: flags.value("--backup", nonEmpty) ?? "",
     newName: flags.value("--as", volumeName) ?? "",
     isConfirmed: flags.isSet("--force"),
+    canChoose: true,
   };
   const node = flags.value("--to", nonEmpty);
   const connection = await invocation.connect();
   const nodeId = node === undefined ? "" : (await findNode(connection, node)).id;
-  let restore = await startRestore(invocation, connection, { ...wishes, nodeId });
+  let restore = await startRestore(invocation, connection, { ...request, nodeId });
   if (flags.isSet("--detach")) tell(invocation, restoreCommands(restore));
   else {
     restore = await waitForRestore(invocation, connection, restore);
@@ -60,7 +63,7 @@ function volumeName(text: string, flag: string): string {
   return text;
 }
 
-/** Says which backup goes where, and asks for consent if that has risks. @throws CommandError without consent */
+/** Says which backup goes where. It asks which one if that is not obvious, and for consent if there are risks. @throws CommandError without an answer */
 async function startRestore(
   invocation: Invocation,
   connection: Connection,
@@ -70,17 +73,32 @@ async function startRestore(
   const timeoutMs = Math.max(settings.longTimeoutMs, START_TIMEOUT_MS);
   const start = (asked: StartRestoreRequest) =>
     requireSupport("restoring a volume", connection.call(RestoresService.startRestore, asked, timeoutMs));
-  const { restore: plan, risks, warnings } = await start(request);
+  const answers = terminal.input.isTerminal ? new Answers(terminal) : undefined;
+  try {
+    return await agree(invocation, start, request, answers);
+  } finally {
+    await answers?.close();
+  }
+}
+
+async function agree(
+  invocation: Invocation,
+  start: (request: StartRestoreRequest) => Promise<StartRestoreResponse>,
+  request: StartRestoreRequest,
+  answers: Answers | undefined,
+): Promise<VolumeRestore> {
+  const { terminal } = invocation;
+  const { restore: plan, risks, warnings, choice } = await start(request);
+  if (choice) {
+    const snapshotId = await askForBackup(terminal, request.volume, choice, answers);
+    return agree(invocation, start, { ...request, at: undefined, snapshotId }, answers);
+  }
   const { id, snapshot, nodeId } = plan!;
   tell(invocation, restoreText(plan!), id === "");
   printWarnings(terminal, [...risks, ...warnings]);
   if (id !== "") return plan!;
-  if (!terminal.input.isTerminal) throw new UsageError("nothing was changed: add --force to go on without a terminal");
-  terminal.writeError("Go on? [y/N] ");
-  const input = terminal.input.bytes()[Symbol.asyncIterator]();
-  const { value: answer } = await input.next();
-  await input.return?.();
-  if (!/^y(es)?$/i.test(String(answer).trim())) throw new CommandError("nothing was changed");
+  if (!answers) throw new UsageError("nothing was changed: add --force to go on without a terminal");
+  if (!/^y(es)?$/i.test(await answers.ask("Go on? [y/N] "))) throw new CommandError("nothing was changed");
   // The consent is for this backup and this node, whatever has happened while the question was open.
   const agreed = await start({ ...request, at: undefined, snapshotId: snapshot!.id, nodeId, isConfirmed: true });
   const news = agreed.risks.filter((risk) => !risks.includes(risk));
@@ -138,6 +156,8 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
   },
   helpText: `
 The newest backup is restored into a new volume while the services run. Then they stop, and start on the restored data. The previous data is kept under another name. The backup of a dump command can only be restored with --as.
+
+If the newest backup is damaged, or follows a loss of the data, the command lists the candidates and asks which one to use. Without a terminal, choose with --backup or --at; --force makes no choice.
 
 Examples:
   tsctl volume restore shop_data --to host2

@@ -1,9 +1,10 @@
 /** Describes the states of volumes for people, with the commands that help. */
 
-import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { VolumeMove_Phase as Phase } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
-import { restoreCommand } from "../../client/backups/wording.js";
+import { restorableVolume } from "../../client/backups/restores.js";
+import { restoreCommand, volumeStatuses } from "../../client/backups/wording.js";
 import type { KnownVolume } from "../../client/volumes/volume-states.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import { timeAgo } from "../render/time-ago.js";
@@ -44,11 +45,11 @@ export function stateText(volume: KnownVolume, nowMs: number): string {
   }
 }
 
-/** Returns a line for each volume name that needs the operator. @param backups by the names of the volumes */
+/** Returns a line for each volume name that needs the operator. */
 export function problemLines(
   volumes: readonly KnownVolume[],
   nowMs: number,
-  backups?: ReadonlyMap<string, BackupStatus>,
+  overview?: BackupOverview,
 ): readonly string[] {
   const undecided = new Map<string, KnownVolume[]>();
   for (const volume of volumes) {
@@ -58,7 +59,9 @@ export function problemLines(
     ([name, copies]) =>
       `volume ${name} is undecided between ${copies.map((copy) => copyText(copy, nowMs)).join(" and ")}: choose with "tsctl volume pin ${name} --node NODE"`,
   );
-  return [...choices, ...volumes.flatMap((volume) => absenceText(volume, backups?.get(volume.name)) ?? [])];
+  const statuses = volumeStatuses(overview);
+  const commandOf = (name: string) => restoreCommand(statuses.get(name)) ?? restorableVolume(overview, name)?.command;
+  return [...choices, ...volumes.flatMap((volume) => absenceText(volume, commandOf(volume.name)) ?? [])];
 }
 
 function copyText(copy: KnownVolume, nowMs: number): string {
@@ -67,8 +70,7 @@ function copyText(copy: KnownVolume, nowMs: number): string {
   return facts.length === 0 ? copy.node : `${copy.node} (${facts.join(", ")})`;
 }
 
-function absenceText({ state, name, node }: KnownVolume, backup: BackupStatus | undefined): string | undefined {
-  const command = restoreCommand(backup);
+function absenceText({ state, name, node }: KnownVolume, command: string | undefined): string | undefined {
   const restore = command ? `restore its backup with "${command}", ` : "";
   const release = `start empty with "tsctl volume release ${name}"`;
   const choose = `choose another copy with "tsctl volume pin ${name} --node NODE"`;

@@ -5,6 +5,7 @@ import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/tim
 import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
+import { restorableVolume } from "../backups/restores.js";
 import { type BackupTrouble, backupCommand, backupTrouble, restoreCommand, runWarnings } from "../backups/wording.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -142,7 +143,10 @@ export function restoreAdvice(
     .filter((one) => one.volume === volume)
     .sort((a, b) => compareTimes(b.last?.time, a.last?.time))[0];
   const command = restoreCommand(status);
-  if (!status?.last || !command) return undefined;
+  if (!status?.last || !command) {
+    const listed = restorableVolume(snapshot.backups, volume);
+    return listed && { command: listed.command, backup: `its backup on target ${listed.target}` };
+  }
   const kind = status.last.consistency === Consistency.CONSISTENCY_DUMP ? "dump" : "backup";
   return { command, backup: `its ${kind} of ${utcText(timestampMs(status.last.time))}` };
 }

@@ -16,6 +16,7 @@ import { createdMs } from "../objects.js";
 import { serviceBackupProblems } from "./backup-problems.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { Description } from "./description.js";
+import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import type { Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
@@ -79,6 +80,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...routeWayProblems(snapshot, routes, nowMs),
       ...problemsOf(moveProblems(snapshot, nowMs), id),
       ...serviceBackupProblems(the),
+      ...emptyVolumeProblems(snapshot, id),
       ...serviceLabelProblems(service),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],

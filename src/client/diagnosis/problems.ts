@@ -6,6 +6,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
 import { backupProblems } from "./backup-problems.js";
+import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { ingressProblems } from "./ingress-problems.js";
 import { labelProblems, nodeLabelProblems, serviceLabelProblems } from "./label-problems.js";
 import { moveProblems } from "./move-problems.js";
@@ -74,6 +75,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
     ...[...snapshot.nodes.values()].flatMap(nodeLabelProblems),
     ...moveProblems(snapshot, nowMs),
     ...backupProblems(snapshot, nowMs),
+    ...emptyVolumeProblems(snapshot),
     ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),
     ...own,
   ]);

@@ -13,6 +13,7 @@ const OUTDATED: ReadonlyMap<string, readonly Answer[]> = new Map([
   ["tswarm.volume-move", ["pins"]],
   ["tswarm.ingress-settings", ["ingress"]],
   ["tswarm.backup", ["backups"]],
+  ["tswarm.backup-catalog", ["backups"]],
   ["tswarm.backup-target", ["backups"]],
   ["tswarm.backup-run", ["backups"]],
   ["tswarm.schedule", ["schedules"]],

@@ -2,7 +2,9 @@
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type NodeSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { RestorableVolume } from "../../api/generated/tswarm/v1/restores.js";
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volume-use.js";
+import { findBackups } from "../backups/calls.js";
 import type { Connection } from "../connection.js";
 import { listServices, listTasks, nodeName, serviceName } from "../objects.js";
 import { listPins } from "../volumes/pins.js";
@@ -56,6 +58,9 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
   const lines = volumeLines(held, name, "will wait, because the volume stays pinned to the removed node");
   if (held.length > 0) {
     const volume = argumentFor(held);
+    const backups = (await findBackups(connection))?.restorable?.volumes ?? [];
+    const saved = backups.filter((backup) => held.some((one) => one.name === backup.volume));
+    lines.push(...restoreLines(saved));
     lines.push(
       `to keep the data, use "tsctl volume move ${volume} --to NODE" while the node is up and in the cluster; "tsctl volume release ${volume}" starts empty`,
     );
@@ -69,6 +74,17 @@ export async function strandedByRemoval(connection: Connection, node: Node): Pro
     );
   }
   return lines;
+}
+
+function restoreLines(volumes: readonly RestorableVolume[]): readonly string[] {
+  const lines = volumes
+    .slice(0, MAX_LINES)
+    .map(
+      ({ volume, target, command }) =>
+        `volume ${volume} has backups on target ${target}: if the node is lost, run "${command}"`,
+    );
+  const more = volumes.length - MAX_LINES;
+  return more > 0 ? [...lines, `${more} more have backups: see "tsctl backup ls"`] : lines;
 }
 
 /** Returns the names of the services with at most one task in a slot that may still have a task on the node. */

@@ -46,6 +46,7 @@ export interface AgentOptions {
   readonly onRegistered: (registered: boolean) => void;
   /** Called with the reason why no dispatcher has registered the node. */
   readonly onBroken: (reason: string) => void;
+  readonly clusterId?: string | undefined;
   /** Writes the state of this node's manager to a file, for a backup. @throws Error with a message of one line */
   readonly writeState?: (path: string, signal: AbortSignal) => Promise<void>;
   readonly version: string;

@@ -265,6 +265,7 @@ export class Agent {
     this.#backups = new ResticSteps({
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
       isUnit: isUnitProcess(),
+      clusterId: options.clusterId,
       writeState: options.writeState,
       tasks: () => this.#worker.tasks(),
       controller: (taskId) => this.#worker.controller(taskId),

@@ -236,6 +236,7 @@ export class ClusterNode {
         this.#onRegistered();
       },
       onBroken: (reason) => this.#onSessionError(reason),
+      clusterId: this.#identity?.clusterId,
       writeState: (path, signal) => writeState(state.path, sockets.control, path, signal),
       version: version(),
       log,

@@ -1,11 +1,14 @@
 /** Decides which backup of the cluster's state is restored, and what the manager keeps of its former host. Pure. */
+import type { Backup } from "../../agent/backups/snapshots.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { formatBytes } from "../../model/text/format.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import type { HostInterface } from "../addresses/interfaces.js";
 import { importedAddresses } from "./import-addresses.js";
 import type { Membership } from "./membership.js";
 
+const MAX_CANDIDATES = 5;
 /** The variables with which restic's back ends get their credentials. Others, such as RESTIC_PASSWORD, are meant for another repository. */
 const STORE_VARIABLE = /^(AWS|AZURE|B2|GOOGLE|OS|ST|RCLONE|RESTIC_REST)_|^(HTTPS?|NO)_PROXY$/i;
 
@@ -26,6 +29,29 @@ export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POS
   const chosen = backups.findLast(({ time }) => Math.floor(timestampMs(time) / 1000) * 1000 <= atMs);
   if (chosen) return chosen;
   throw new Error(`--at: no backup is that old; the oldest is of ${utcText(timestampMs(oldest.time))}`);
+}
+
+/**
+ * Refuses to take the newest backup for granted when earlier ones are of another cluster: one that was created after a disaster may have used the target.
+ * @param backups the oldest first
+ * @throws Error with a message of one line
+ */
+export function checkOneCluster(backups: readonly Backup[]): void {
+  const candidates = backups.filter((one, at) => !backups[at + 1] || isOfOtherCluster(one, backups[at + 1]!));
+  if (candidates.length <= 1) return;
+  const texts = candidates
+    .slice(-MAX_CANDIDATES)
+    .reverse()
+    .map(({ time, nodeName, bytes }) => `--at ${utcText(timestampMs(time))} (${nodeName}, ${formatBytes(bytes)})`);
+  throw new Error(
+    `the newest backup may be of another cluster than earlier ones: choose among the last of each with ${texts.join(" or ")}`,
+  );
+}
+
+/** Without the clusters' ids, only a state that has shrunk to a tenth shows it. */
+function isOfOtherCluster(earlier: Backup, later: Backup): boolean {
+  const [one, other] = [earlier.labels.cluster, later.labels.cluster];
+  return one && other ? one !== other : later.bytes * 10 < earlier.bytes;
 }
 
 /** Returns the "HOST:PORT" at which the other nodes knew a manager. */

@@ -16,7 +16,7 @@ import { hostInterfaces } from "../addresses/interfaces.js";
 import { writeMembership } from "./membership.js";
 import { startCommands, unpackState } from "./restore.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
-import { backupAt, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
+import { backupAt, checkOneCluster, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
 import { checkUnused, openStopped, readFlagFile, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 import { TARGET_ARCHIVE_KEY } from "./target-backup.js";
@@ -56,7 +56,9 @@ async function restore(stateDir: string, flags: TargetRestoreFlags): Promise<str
       repository,
       "",
     );
-    const backup = backupAt(await restic.backups(interrupted.signal).catch(explain), flags.atMs);
+    const backups = await restic.backups(interrupted.signal).catch(explain);
+    if (flags.atMs === undefined) checkOneCluster(backups);
+    const backup = backupAt(backups, flags.atMs);
     await restic.read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal);
     return await stageNode(stateDir, (folder) => unpack(archive, folder, backup, flags));
   } finally {
@@ -104,7 +106,7 @@ async function unpack(archive: string, folder: string, backup: Snapshot, flags: 
     `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` Other nodes knew it at ${former}, so those that are left must leave and join again.`}`,
     "Never start one of the former managers with its old state directory. Next, run:",
     commands.map((command) => `    ${command}`).join("\n"),
-    'Then remove the lost nodes, join new ones, and restore each volume with "tsctl volume restore". Services wait for their volumes until then.',
+    'Then remove the lost nodes, join new ones, and restore each volume with "tsctl backup restore". Services wait for their volumes until then. "tsctl backup ls" also lists the volumes that are newer than this backup.',
   ];
   return wrapText(paragraphs.join("\n\n"));
 }

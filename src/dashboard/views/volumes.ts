@@ -1,6 +1,7 @@
 /** The list of volumes: what the cluster has pinned, joined with what the nodes last said that they have. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { restorableVolume } from "../../client/backups/restores.js";
 import { restoreCommand, statusOfCopy, volumeStatuses } from "../../client/backups/wording.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { NO_PINS } from "../../client/volumes/pins.js";
@@ -122,7 +123,10 @@ export function volumesData(snapshot: ClusterSnapshot, answers: Answers | undefi
     driver: volume.driver,
     sizeBytes: volume.usage?.sizeBytes,
     services: volume.services.slice(0, MAX_NAMED).map((name) => ({ id: serviceIds.get(name) ?? "", name })),
-    advice: adviceOf(volume, restoreCommand(backups.get(volume.name))),
+    advice: adviceOf(
+      volume,
+      restoreCommand(backups.get(volume.name)) ?? restorableVolume(snapshot.backups, volume.name)?.command,
+    ),
     backup: backupOf(volume),
   }));
   return {

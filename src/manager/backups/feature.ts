@@ -21,6 +21,7 @@ import { restoreEvents } from "./restore-events.js";
 import { RESTORES } from "./restore-records.js";
 import { LeaderRestores } from "./restore-service.js";
 import { checkNoTargetSecret, checkSecretRemoval } from "./target-secrets.js";
+import { VolumeCatalog } from "./volume-catalog.js";
 
 const LABELLED = harmful("node", "a label of backups", "Docker makes no backups");
 const HAS_TARGET = "Docker's managers make no backups, and would give its recovery key to any service";
@@ -30,6 +31,7 @@ const IS_SCHEDULED =
 interface Leader extends LeaderPart {
   readonly backups: LeaderBackups;
   readonly restores: LeaderRestores;
+  readonly catalog: VolumeCatalog;
 }
 
 export const BACKUPS: Feature<Leader> = {
@@ -64,12 +66,14 @@ export const BACKUPS: Feature<Leader> = {
   ],
   secretUsers: checkSecretRemoval,
   leader(context) {
-    const [backups, restores] = [new LeaderBackups(context), new LeaderRestores(context)];
+    const catalog = new VolumeCatalog(context);
+    const [backups, restores] = [new LeaderBackups({ ...context, catalog }), new LeaderRestores(context)];
+    const parts = [backups, restores, catalog];
     const start = (): void => {
-      backups.start();
-      restores.start();
+      for (const part of parts) part.start();
     };
-    return { backups, restores, start, stop: async () => void (await Promise.all([backups.stop(), restores.stop()])) };
+    const stop = async () => void (await Promise.all(parts.map((part) => part.stop())));
+    return { backups, restores, catalog, start, stop };
   },
   rpcs: [
     {
@@ -83,8 +87,9 @@ export const BACKUPS: Feature<Leader> = {
     {
       definition: RestoresService,
       callers: "users",
+      reads: ["listVolumes"],
       purpose: "restoring a volume",
-      onLeader: ({ restores }) => restores.service(),
+      onLeader: ({ restores, catalog }) => restores.service(catalog),
     },
   ],
   events({ action, object, previous }, tx) {

@@ -41,8 +41,11 @@ import { writeRun } from "./run-writes.js";
 import type { Now } from "./schedule-plan.js";
 import { putTarget, removeTarget } from "./targets.js";
 import { verifyBackups } from "./verification.js";
+import type { VolumeCatalog } from "./volume-catalog.js";
 
-export type LeaderBackupsOptions = StepDependencies & Dependencies<"causeOf">;
+export interface LeaderBackupsOptions extends StepDependencies, Dependencies<"causeOf"> {
+  readonly catalog?: VolumeCatalog;
+}
 
 export class LeaderBackups {
   readonly #options: LeaderBackupsOptions & Dependencies<"clock">;
@@ -88,7 +91,10 @@ export class LeaderBackups {
   }
 
   async putTarget(request: PutTargetRequest, cause?: Cause): Promise<PutTargetResponse> {
-    return { warnings: await putTarget(this.#options, request, cause) };
+    const warnings = await putTarget(this.#options, request, cause);
+    // A deployment that follows at once is warned of volumes that have backups there.
+    const listed = await this.#options.catalog?.listVolumes({ target: request.target!.name });
+    return { warnings: listed?.problem ? [...warnings, listed.problem] : warnings };
   }
 
   async removeTarget(request: RemoveTargetRequest, cause?: Cause): Promise<object> {

@@ -4,10 +4,11 @@
  */
 import type { BackupRecord, BackupRun, Shrinkage } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
-import { compareTimes } from "../../api/time.js";
+import { compareTimes, timestampOf } from "../../api/time.js";
 import type { RecordWriter } from "../resource-records.js";
 import { PINS } from "../volumes/records.js";
 import { BACKUPS, recordOf, TARGETS } from "./records.js";
+import { targetsWithBackups } from "./restorable.js";
 
 /** A volume that has shrunk to this share was emptied in a way that its pin does not show, as by hand. */
 const EMPTIED_SHARE = 0.1;
@@ -45,8 +46,11 @@ export function noteLineage(tx: RecordWriter, run: BackupRun, snapshot: Snapshot
   const pin = PINS.get(tx, run.volume);
   const lineage = run.volume === "" ? "cluster" : (pin?.lineage ?? run.id);
   const keepsBefore = isOfOtherData(record, snapshot, lineage) ? snapshot.time : record.keepsBefore;
-  BACKUPS.put(tx, { ...record, lineage, keepsBefore });
-  if (pin) PINS.put(tx, { ...pin, lineage });
+  const sameSince = record.keepsBefore ? (record.lineageSince ?? record.keepsBefore) : timestampOf(0);
+  const lineageSince = record.lineage === lineage ? sameSince : snapshot.time;
+  const hasStartedEmpty = pin?.hasStartedEmpty && targetsWithBackups(tx, run.volume).length > 0;
+  BACKUPS.put(tx, { ...record, lineage, keepsBefore, lineageSince });
+  if (pin) PINS.put(tx, { ...pin, lineage, hasStartedEmpty });
 }
 
 /**

@@ -26,7 +26,7 @@ export type Step = NonNullable<ResticStepRequest["step"]>;
 export type StepDependencies = MoveDependencies & Dependencies<"nodeId" | "clock">;
 
 /** How long the steps take at most for which a client waits. restic tries an unreachable server for about a minute. */
-const ERRAND_LIMIT_MS = 120_000;
+const STEPS_LIMIT_MS = 120_000;
 
 /** Says why a node cannot run restic for the leader; undefined when it can. */
 export function backupNodeProblem(node: Node): string | undefined {
@@ -61,7 +61,7 @@ export async function listSnapshots(
   const { store } = dependencies;
   const nodeId = onNodeId ?? store.view((read) => readyHolder(read, volume)) ?? dependencies.nodeId;
   const repository = store.view((read) => repositoryOf(read, target, volume));
-  return (await runErrand(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }])).snapshots;
+  return (await runSteps(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }])).snapshots;
 }
 
 export function readyHolder(read: StoreReader, volume: string): string | undefined {
@@ -70,19 +70,19 @@ export function readyHolder(read: StoreReader, volume: string): string | undefin
 }
 
 /**
- * Has a node take steps for a client's call. They are not recorded, because the client asks again when the leader changes.
+ * Has a node take short steps. They are not recorded, because a client or the next leader asks again.
  * @returns the answer to the last
  * @throws StatusError (FAILED_PRECONDITION)
  */
-export async function runErrand(
+export async function runSteps(
   { store, caller, random, log }: StepDependencies,
   place: { readonly nodeId: string; readonly volume: string; readonly repository: Repository },
   steps: readonly Step[],
 ): Promise<ResticStepResponse> {
   const request = { ...place, runId: newObjectId(random), damagedIds: [] as string[] };
   const nodeName = store.view((read) => nodeNameOf(read, place.nodeId));
-  const limitMs = store.clock.now() + ERRAND_LIMIT_MS;
-  const late = `the repository did not answer within ${ERRAND_LIMIT_MS / 1000} s: check that the node reaches it`;
+  const limitMs = store.clock.now() + STEPS_LIMIT_MS;
+  const late = `the repository did not answer within ${STEPS_LIMIT_MS / 1000} s: check that the node reaches it`;
   try {
     let answer: ResticStepResponse | undefined;
     for (const step of steps) {

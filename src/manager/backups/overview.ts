@@ -11,6 +11,7 @@ import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "../volumes/records.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
+import { restorableVolumes } from "./restorable.js";
 import { isOverdue, type Now, nextRun } from "./schedule-plan.js";
 import { type WantedSubject, wantedSubjects } from "./subjects.js";
 import { nextTimeMs, scheduleKey } from "./timetable.js";
@@ -28,6 +29,7 @@ export function backupOverview(read: StoreReader, now: Now): BackupOverview {
     targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
     statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),
     volumesWithoutBackups: TARGETS.all(read).length === 0 ? [] : volumesWithoutBackups(read, statuses),
+    restorable: { volumes: restorableVolumes(read, now.hostMs) },
   };
 }
 

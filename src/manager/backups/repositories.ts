@@ -8,7 +8,8 @@ import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { orInvalid } from "../refusals.js";
 import { chosenTarget, volumePolicies } from "./policies.js";
-import { BACKUPS, TARGETS } from "./records.js";
+import { TARGETS } from "./records.js";
+import { targetsWithBackups } from "./restorable.js";
 
 /**
  * Returns the target that is asked for; else the one that the volume's labels name, the only one that has its backups, or the only one.
@@ -16,9 +17,9 @@ import { BACKUPS, TARGETS } from "./records.js";
  * @throws StatusError
  */
 export function targetFor(read: StoreReader, volume: string, asked = ""): BackupTarget {
-  const used = BACKUPS.all(read).filter((record) => record.volume === volume && record.last);
+  const used = targetsWithBackups(read, volume);
   const labelled = volumePolicies(read).get(volume)?.labels[BACKUP_LABEL.target]?.trim();
-  const named = asked || labelled || (used.length === 1 ? used[0]!.target : "");
+  const named = asked || labelled || (used.length === 1 ? used[0]! : "");
   const { target, problem } = chosenTarget(read, named);
   if (problem === "") return TARGETS.get(read, target)!;
   throw named === "" ? failedPrecondition(problem) : notFound(problem);

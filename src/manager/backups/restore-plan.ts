@@ -23,12 +23,14 @@ import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
 import { trialPlacement } from "../volumes/volume-placement.js";
+import { recordOf } from "./records.js";
+import { isDamaged } from "./restore-choice.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_RESTORES = 16;
 
-export interface RestoreWish {
+export interface RestoreOrder {
   /** The volume whose backup it is. */
   readonly source: string;
   /** The volume that gets the data. */
@@ -50,8 +52,8 @@ export interface RestorePlan {
 }
 
 /** @throws StatusError */
-export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
-  const { source, volume, target, snapshot, survey, nowMs } = wish;
+export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan {
+  const { source, volume, target, snapshot, survey, nowMs } = order;
   checkUnlocked(read, volume);
   if (RESTORES.all(read).filter(isRestoring).length >= MAX_RESTORES) {
     throw resourceExhausted(`${MAX_RESTORES} restores are already in progress: try again when one has finished`);
@@ -60,14 +62,14 @@ export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
   const current = currentNodeIds(pin, survey);
   const slots = allSlots(read).filter(({ uses }) => uses.some(({ name }) => name === volume));
   const mounts = slots.flatMap(({ uses }) => uses.filter(({ name }) => name === volume));
-  if (source !== volume) checkNew(wish, pin, read);
+  if (source !== volume) checkNew(order, pin, read);
   checkPlain(volume, [...mounts, ...survey.found.values()]);
   const tied = slots.filter(({ service, uses }) =>
     uses.some((use) => use.name === volume && isTiedTo(use, service, read)),
   );
   const fromNodeId = current.length === 1 ? current[0]! : "";
   const neighbours = neighboursOf(volume, tied, read);
-  const node = chooseNode(wish, { fromNodeId, slots: tied, neighbours }, read);
+  const node = chooseNode(order, { fromNodeId, slots: tied, neighbours }, read);
   const problem = whyNoSwitch(read, volume, node, current);
   if (problem !== undefined) throw failedPrecondition(problem);
   const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
@@ -81,7 +83,10 @@ export function planRestore(wish: RestoreWish, read: StoreReader): RestorePlan {
   const warnings = neighbours
     .filter(({ nodeId }) => nodeId !== node.id)
     .map((other) => splitWarning(other, node, read));
-  return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, wish, read) ?? []), warnings };
+  if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
+    warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
+  }
+  return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, order, read) ?? []), warnings };
 }
 
 /**
@@ -112,7 +117,7 @@ export function isReady(node: Node | undefined): boolean {
   return node?.status?.state === NodeState.READY;
 }
 
-function checkNew({ volume, survey }: RestoreWish, pin: VolumePin | undefined, read: StoreReader): void {
+function checkNew({ volume, survey }: RestoreOrder, pin: VolumePin | undefined, read: StoreReader): void {
   const [nodeId] = [...survey.found.keys(), ...currentNodeIds(pin, survey)];
   if (nodeId === undefined) return;
   throw failedPrecondition(
@@ -142,8 +147,8 @@ interface Ties {
   readonly neighbours: readonly VolumePin[];
 }
 
-function chooseNode(wish: RestoreWish, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
-  const { source, volume, nodeId, survey, nowMs } = wish;
+function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
+  const { source, volume, nodeId, survey, nowMs } = order;
   const { state, placement } = trialPlacement(read, nowMs);
   const tasks = plannedTasks(slots, read);
   const refusal = (entry: NodeEntry): string | undefined => {
@@ -174,7 +179,7 @@ function chooseNode(wish: RestoreWish, { fromNodeId, slots, neighbours }: Ties, 
 }
 
 /** A node that was removed has been declared lost already, and one without a copy has nothing to lose. */
-function riskOn(nodeId: string, { volume, survey }: RestoreWish, read: StoreReader): string | undefined {
+function riskOn(nodeId: string, { volume, survey }: RestoreOrder, read: StoreReader): string | undefined {
   const node = read.get("node", nodeId);
   if (!node) return undefined;
   if (!isReady(node)) return mayBeWriting(hostnameOf(node), volume);

@@ -1,6 +1,7 @@
 /** Serves tswarm.v1.Restores, and runs the recorded restores, while this manager leads. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import {
+  type BackupChoice,
   type CancelRestoreRequest,
   type GetRestoreRequest,
   type GetRestoreResponse,
@@ -25,11 +26,12 @@ import type { LeaderBackupsOptions } from "./leader-backups.js";
 import { listSnapshots } from "./node-steps.js";
 import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
-import { chooseBackup } from "./restore-choice.js";
-import { isReady, planRestore, type RestoreWish } from "./restore-plan.js";
+import { choiceText, chooseBackup } from "./restore-choice.js";
+import { isReady, planRestore, type RestoreOrder } from "./restore-plan.js";
 import { RESTORES } from "./restore-records.js";
 import { askRestoreStep, RestoreRun } from "./restore-run.js";
 import { beginRestore, writeRestore } from "./restore-writes.js";
+import type { VolumeCatalog } from "./volume-catalog.js";
 
 /** How often a node is asked whether a restore can begin. Each call waits a second for its engine. */
 const BEGIN_ATTEMPTS = 15;
@@ -44,28 +46,33 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     this.#options = options;
   }
 
-  service(): UntypedServiceImplementation {
+  service(catalog: VolumeCatalog): UntypedServiceImplementation {
     return unaryService(RestoresService, this.#options, {
       startRestore: (request, cause) => this.startRestore(request, cause),
       getRestore: (request) => this.getRestore(request),
       cancelRestore: (request, cause) => this.cancelRestore(request, cause),
+      listVolumes: (request) => catalog.listVolumes(request),
     });
   }
 
   async startRestore(request: StartRestoreRequest, cause?: Cause): Promise<StartRestoreResponse> {
     const { store, random } = this.#options;
-    const wish = await this.#wishOf(request);
-    const running = store.view((read) => restoreOf(read, wish.volume));
-    const isSame = running?.snapshot?.id === wish.snapshot.id && ["", running.nodeId].includes(wish.nodeId);
+    const order = await this.#orderOf(request);
+    if ("candidates" in order) {
+      if (!request.canChoose) throw failedPrecondition(choiceText(order));
+      return { restore: undefined, risks: [], warnings: [], choice: order };
+    }
+    const running = store.view((read) => restoreOf(read, order.volume));
+    const isSame = running?.snapshot?.id === order.snapshot.id && ["", running.nodeId].includes(order.nodeId);
     if (isSame) return { restore: running, risks: [], warnings: [] };
-    const plan = store.view((read) => planRestore(wish, read));
+    const plan = store.view((read) => planRestore(order, read));
     if (plan.risks.length > 0 && !request.isConfirmed) return plan;
     const restore = { ...plan.restore, id: newObjectId(random) };
     await this.#beginOnNode(restore);
     await store.update((tx) => {
-      const now = planRestore({ ...wish, nodeId: restore.nodeId }, tx);
+      const now = planRestore({ ...order, nodeId: restore.nodeId }, tx);
       if (now.restore.fromNodeId !== restore.fromNodeId || now.risks.join() !== plan.risks.join()) {
-        throw failedPrecondition(`volume ${wish.volume} or its node has just changed: try again`);
+        throw failedPrecondition(`volume ${order.volume} or its node has just changed: try again`);
       }
       beginRestore(tx, restore);
     }, cause);
@@ -95,7 +102,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   }
 
   /** The backups are read from the repository: after a disaster, the store knows nothing of the newest ones. */
-  async #wishOf(request: StartRestoreRequest): Promise<RestoreWish> {
+  async #orderOf(request: StartRestoreRequest): Promise<RestoreOrder | BackupChoice> {
     const { store, caller } = this.#options;
     const { volume: source, newName, nodeId } = request;
     const volume = newName || source;
@@ -107,9 +114,10 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     });
     // A repository in a folder is not on every node.
     const readerId = store.view((read) => (isReady(read.get("node", nodeId)) ? nodeId : undefined));
-    const { last } = store.view((read) => recordOf(read, { volume: source, target: target.name }));
+    const record = store.view((read) => recordOf(read, { volume: source, target: target.name }));
     const snapshots = await listSnapshots(this.#options, target, source, readerId);
-    const snapshot = chooseBackup(request, target.name, snapshots, last);
+    const snapshot = chooseBackup(request, target.name, snapshots, record, this.#options.clock.now());
+    if ("candidates" in snapshot) return snapshot;
     const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
     return { source, volume, target: target.name, snapshot, nodeId, survey, nowMs: store.clock.now() };
   }

@@ -1,5 +1,6 @@
 /** Records the progress of a restore, in one transaction with what that means for its pin and tasks. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
@@ -80,8 +81,11 @@ function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, mome
     .filter((id) => id !== nodeId && tx.get("node", id) && !oldCopies.some((copy) => copy.nodeId === id))
     .map((id) => ({ nodeId: id, nodeName: nodeNameOf(tx, id), isRenamed: false }));
   RESTORES.put(tx, { ...restore, oldCopies: [...oldCopies, ...left] });
-  PINS.put(tx, { ...unlocked(heldBy(pin, tx, nodeId)), hasData: true });
+  PINS.put(tx, { ...unlocked(heldBy(pin, tx, nodeId)), hasData: true, hasStartedEmpty: undefined });
   if (source === volume) noteRestored(tx, volume, target, snapshot!);
+  // A dump is loaded into the volume that has started empty, which is all that the cluster sees of that.
+  const dumped = snapshot!.consistency === Consistency.CONSISTENCY_DUMP && PINS.get(tx, source);
+  if (dumped) PINS.put(tx, { ...dumped, hasStartedEmpty: undefined });
 }
 
 function giveBack(tx: Transaction, pin: VolumePin): void {

@@ -21,10 +21,11 @@ import type { Transaction } from "../../store/transaction.js";
 import { checkManagers } from "../manager-support.js";
 import { orInvalid } from "../refusals.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
-import { checkBackupNode, runErrand, type StepDependencies } from "./node-steps.js";
+import { checkBackupNode, runSteps, type StepDependencies } from "./node-steps.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, RUNS, subjectKey, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
+import { CATALOGS } from "./restore-records.js";
 import { failed } from "./run-plan.js";
 import { writeRun } from "./run-writes.js";
 import { wantedSubjects } from "./subjects.js";
@@ -49,7 +50,7 @@ export async function putTarget(
   // A repository that has vanished is not created again: without it, nothing would notice another key.
   const open = { $case: "open", value: { creates: isNewPlace } } as const;
   const steps = isNewPlace ? ([open, { $case: "list", value: {} }] as const) : [open];
-  const { snapshots } = await runErrand(dependencies, { nodeId, volume: "", repository }, steps);
+  const { snapshots } = await runSteps(dependencies, { nodeId, volume: "", repository }, steps);
   return store.update((tx) => {
     const isSame = isDeepStrictEqual(checkAgainstCluster(tx, target, isUpdate, nodeId), repository);
     if (!isSame || TARGETS.get(tx, target.name) !== before) {
@@ -160,4 +161,5 @@ export function removeTarget(tx: Transaction, { name, force }: RemoveTargetReque
 
 function forgetRecords(tx: RecordWriter, name: string): void {
   for (const record of BACKUPS.all(tx)) if (record.target === name) BACKUPS.remove(tx, subjectKey(record));
+  CATALOGS.remove(tx, name);
 }

@@ -34,8 +34,8 @@ export function writeMove(
   for (const name of names) {
     const pin = PINS.get(tx, name);
     if (pin?.moveId !== move.id) continue;
-    const held =
-      move.phase === Phase.SWITCHED ? { ...heldBy(pin, tx, move.toNodeId), hasData: true, lineage: pin.lineage } : pin;
+    const ofData = { hasData: true, lineage: pin.lineage, hasStartedEmpty: pin.hasStartedEmpty };
+    const held = move.phase === Phase.SWITCHED ? { ...heldBy(pin, tx, move.toNodeId), ...ofData } : pin;
     const isFrozen = move.phase === Phase.STOPPING || move.phase === Phase.FINISHING;
     PINS.put(tx, { ...held, isFrozen, moveId: isUnderWay(move) ? move.id : "" });
   }

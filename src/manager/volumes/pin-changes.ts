@@ -15,6 +15,7 @@ import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import type { RandomBytes } from "../../store/object-id.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { restorable } from "../backups/restorable.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
 import { existing } from "../refusals.js";
 import type { RecordWriter } from "../resource-records.js";
@@ -96,6 +97,8 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
   if (removed) warnings.push(mayBeWriting(removed.nodeName, name));
   const removing = directoryOf(name) ? "on the host" : 'with "tsctl volume rm"';
   if (copies.length > 0) warnings.push(`the data stays on ${copiesText(copies)}, until you remove it ${removing}`);
+  const backup = restorable(tx, name);
+  if (backup) warnings.push(`target ${backup.target} has backups of volume ${name}: "${backup.command}" restores one`);
   PINS.put(tx, { ...pin, nodeId: "", nodeName: "", hasData: false, isReleased: true, copies });
   return warnings;
 }

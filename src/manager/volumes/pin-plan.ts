@@ -38,6 +38,8 @@ export interface PinQuestion {
   readonly isPatient: boolean;
 }
 
+/** The most that a folder without entries takes on the usual file systems. */
+const EMPTY_FOLDER_BYTES = 4096;
 const KINDS = { local: CopyKind.LOCAL, remote: CopyKind.REMOTE, "per-node": CopyKind.PER_NODE } as const;
 
 export function copyKind(volume: NodeVolume): CopyKind {
@@ -97,7 +99,9 @@ function located(pin: VolumePin, question: PinQuestion, read: StoreReader): Volu
   const [only, ...others] = candidates;
   const owner = question.askers.find(isPinned);
   if (only?.kind === CopyKind.LOCAL && others.length === 0) {
-    const held = { ...heldBy(free, read, only.nodeId), nodeName: only.nodeName, hasData: true };
+    const usage = question.survey.found.get(only.nodeId)?.usage;
+    const hasStartedEmpty = usage && usage.sizeBytes <= EMPTY_FOLDER_BYTES;
+    const held = { ...heldBy(free, read, only.nodeId), nodeName: only.nodeName, hasData: true, hasStartedEmpty };
     if (owner) return pinnedFor(held, owner.use, owner.service);
     if (question.askers.every((asker) => nodesThatRan(asker, read).length === 0)) return held;
   }

@@ -21,8 +21,8 @@ export function newPin(name: string): VolumePin {
 
 /** Returns the pin with a node as its holder. Another node's copy is other data. */
 export function heldBy(pin: VolumePin, read: StoreReader, nodeId: string): VolumePin {
-  const lineage = nodeId === pin.nodeId ? pin.lineage : undefined;
-  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, lineage };
+  const ofData = nodeId === pin.nodeId ? {} : { lineage: undefined, hasStartedEmpty: undefined };
+  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, ...ofData };
 }
 
 /** Returns the list with the item, which it then has once. */

@@ -7,6 +7,7 @@ import type { CheckServiceRequest } from "../../api/generated/tswarm/v1/volume_p
 import { labelsOfService } from "../../model/labels/label-faults.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import { emptyVolumeWarnings } from "../backups/empty-volume-warnings.js";
 import { backupWarnings } from "../backups/label-checks.js";
 import { checkWrite } from "../control/admission.js";
 import type { ControlContext } from "../control/context.js";
@@ -64,6 +65,7 @@ export async function checkService(
   const survey = await surveyor.survey([...new Set(names)], !stored);
   return store.view((read) => [
     ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
+    ...emptyVolumeWarnings(read, service, survey, store.clock.now()),
     ...directoryWarnings(read, service, survey),
     ...backupWarnings(read, service, survey),
   ]);

@@ -19,6 +19,7 @@ import {
 import { readWorkload } from "../../model/workload.js";
 import { Overlay } from "../../store/overlay.js";
 import type { StoreReader } from "../../store/tables.js";
+import { restorable } from "../backups/restorable.js";
 import { nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode } from "../task-life.js";
@@ -144,7 +145,9 @@ function dataWarning(volume: TriedVolume, service: Service, read: StoreReader): 
   const { before, pin, holder, survey } = volume;
   const { name, nodeId } = pin;
   if (pin.hasData && !survey.found.has(nodeId) && !survey.silent.has(nodeId) && read.get("node", nodeId)) {
-    return `volume ${name} is missing on node ${holder}, so no task can start: restore it, or start empty with "tsctl volume release ${name}"`;
+    const backup = restorable(read, name);
+    const restore = backup ? `restore it with "${backup.command}"` : "restore it";
+    return `volume ${name} is missing on node ${holder}, so no task can start: ${restore}, or start empty with "tsctl volume release ${name}"`;
   }
   if (pin.copies.length > 0) return undefined;
   const start = holder ? `the copy on node ${holder} is used` : "it starts empty";

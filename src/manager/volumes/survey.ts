@@ -15,6 +15,8 @@ import { StatusError } from "../../rpc/status-error.js";
 import type { Store } from "../../store/store.js";
 import type { NodeCaller } from "../access/own-call.js";
 import { forEachNode } from "../access/own-call.js";
+import { targetsWithBackups } from "../backups/restorable.js";
+import { PINS } from "./records.js";
 
 /** What the nodes have said about one volume. */
 export interface VolumeSurvey {
@@ -51,7 +53,7 @@ export class Surveyor {
 
   /**
    * Asks each node once, however many volumes there are.
-   * @param measures whether to ask again for the sizes of volumes that have several copies
+   * @param measures whether to ask again for the sizes of volumes that have several copies, or backups and no holder
    */
   async survey(names: readonly string[], measures = false, search: DirectorySearch = "look"): Promise<Survey> {
     const found = new Map(names.map((name) => [name, new Map<string, NodeVolume>()]));
@@ -76,8 +78,10 @@ export class Surveyor {
     const nodes = names.length === 0 ? [] : this.#store.view((read) => read.all("node"));
     await forEachNode(nodes, ask(false));
     if (measures) {
-      const several = [...found.values()].filter((copies) => copies.size > 1);
-      const nodeIds = new Set(several.flatMap((copies) => [...copies.keys()]));
+      const mayNeedRestore = (name: string) =>
+        this.#store.view((read) => !PINS.get(read, name)?.nodeId && targetsWithBackups(read, name).length > 0);
+      const measured = [...found].filter(([name, copies]) => copies.size > 1 || mayNeedRestore(name));
+      const nodeIds = new Set(measured.flatMap(([, copies]) => [...copies.keys()]));
       await forEachNode(
         nodes.filter(({ id }) => nodeIds.has(id)),
         ask(true),

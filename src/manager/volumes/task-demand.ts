@@ -168,7 +168,8 @@ export function claimVolumes(
   for (const { use, pin } of demand.volumes) {
     if (pin.hasData) existing.push(pin.name);
     if (pin.nodeId !== "" || (pin.copies.length > 0 && !pin.isReleased)) continue;
-    PINS.put(tx, pinnedFor(heldBy(pin, tx, nodeId), use, tx.get("service", task.serviceId)!));
+    const held = { ...heldBy(pin, tx, nodeId), hasStartedEmpty: true };
+    PINS.put(tx, pinnedFor(held, use, tx.get("service", task.serviceId)!));
   }
   const labels: Record<string, string> = {};
   if (existing.length > 0) labels[EXISTING_VOLUMES_LABEL] = existing.join();

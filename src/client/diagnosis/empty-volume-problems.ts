@@ -1,0 +1,23 @@
+/** Finds volumes that have started empty although their names have backups. This module is pure. */
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import type { Problem } from "./problem.js";
+import { serviceSubject } from "./wording.js";
+
+/** Each volume has a command of its own, so they are not joined into one problem. @param serviceId limits them to those of one service */
+export function emptyVolumeProblems(snapshot: ClusterSnapshot, serviceId?: string): readonly Problem[] {
+  return (snapshot.backups?.restorable?.volumes ?? []).flatMap(({ volume, target, command, hasStartedEmpty }) => {
+    const uses = hasStartedEmpty ? (snapshot.pins?.uses ?? []).filter((use) => use.volume === volume) : [];
+    const services = [...new Set(uses.flatMap((use) => snapshot.services.get(use.serviceId) ?? []))];
+    if (!services.some(({ id }) => serviceId === undefined || id === serviceId)) return [];
+    return {
+      key: `volume/${volume}/started-empty`,
+      severity: "warning",
+      subject: { kind: "volume", id: volume, name: volume },
+      affected: services.map(serviceSubject),
+      summary: "it has started empty",
+      cause: `target ${target} has earlier backups of volume ${volume}, and none of them was restored`,
+      command,
+      sinceMs: undefined,
+    } as const;
+  });
+}

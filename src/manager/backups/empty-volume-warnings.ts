@@ -1,0 +1,35 @@
+/** Warns before a deployment that a volume starts empty although its name has backups. It reads the store and changes nothing. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { BACKUP_LABEL } from "../../model/backups/labels.js";
+import type { StoreReader } from "../../store/tables.js";
+import { planPin } from "../volumes/pin-plan.js";
+import { PINS } from "../volumes/records.js";
+import type { Survey } from "../volumes/survey.js";
+import { slotsOf } from "../volumes/users.js";
+import { whyNotCovered } from "./policies.js";
+import { hasLatelyStartedEmpty, restorable } from "./restorable.js";
+
+const MAX_WARNINGS = 10;
+
+/** @param service as it would be */
+export function emptyVolumeWarnings(
+  read: StoreReader,
+  service: Service,
+  survey: Survey,
+  nowMs: number,
+): readonly string[] {
+  const uses = new Map(slotsOf(service, read).flatMap((slot) => slot.uses.map((use) => [use.name, use])));
+  const warnings = [...uses].flatMap(([name, use]) => {
+    const backup = restorable(read, name, BACKUP_LABEL.dump in { ...service.spec?.annotations?.labels, ...use.labels });
+    const before = PINS.get(read, name);
+    if (!backup || before?.operation === "restore" || whyNotCovered(use, service, read)) return [];
+    const pin = planPin({ name, pin: before, askers: [], survey: survey(name), isPatient: false }, read);
+    const isNew = pin.nodeId === "" && (pin.isReleased || pin.copies.length === 0);
+    if (!isNew && !hasLatelyStartedEmpty(read, pin, nowMs)) return [];
+    const starts = !isNew && before?.hasData ? "has started" : "starts";
+    return `volume ${name} ${starts} empty, but target ${backup.target} has earlier backups of it: to get their data, run "${backup.command}"`;
+  });
+  const more = warnings.length - MAX_WARNINGS;
+  if (more <= 0) return warnings;
+  return [...warnings.slice(0, MAX_WARNINGS), `${more} more empty volumes have backups: see "tsctl backup ls"`];
+}
