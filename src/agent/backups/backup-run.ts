@@ -31,6 +31,8 @@ import { ownLabels } from "../volumes/transfer/move-marks.js";
 import { ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { writeDump } from "./dump-file.js";
 import { Restic, type SaveRequest } from "./restic.js";
+import { type CheckResult, RepositoryCheck } from "./restic-check.js";
+import { isProblem } from "./restic-errors.js";
 import {
   backupsOf,
   DUMP_FILE,
@@ -67,6 +69,8 @@ export type StepResult = Partial<Pick<ResticStepResponse, "damage" | "volumes">>
 };
 
 const MAX_WARNINGS = 20;
+/** First passes pile up in an append-only store, and restic looks up each before it learns that it cannot remove one. */
+const MAX_PASSES_REMOVED = 50;
 
 /** Returns the folder in which all runs of a node work. It is emptied when the agent starts. */
 export function backupsFolder(stateDir: string): string {
@@ -86,6 +90,9 @@ export class BackupRun {
   /** What the repository had when it was opened, the oldest first. */
   #found: readonly StoredSnapshot[] | undefined;
   readonly #made: StoredSnapshot[] = [];
+  #damagedIds: readonly string[] = [];
+  /** What this run's check has found. */
+  #checked: CheckResult | undefined;
 
   /** @param key identifies the run in names of units @param volume empty for the cluster's state */
   constructor(node: BackupNode, key: string, volume: string) {
@@ -97,11 +104,17 @@ export class BackupRun {
   }
 
   /** @throws Error with one line */
-  async perform(step: WorkStep, repository: Repository, signal: AbortSignal): Promise<StepResult> {
+  async perform(
+    step: WorkStep,
+    repository: Repository,
+    damagedIds: readonly string[],
+    signal: AbortSignal,
+  ): Promise<StepResult> {
     const { nodeId, noHostAccess } = this.#node;
     const host = { nodeId, noHostAccess, folder: this.#ownFolder, unitFolder: this.#unitFolder };
     const restic = new Restic(host, repository, this.#name);
     this.progress = { bytes: 0, totalBytes: 0 };
+    this.#damagedIds = damagedIds;
     switch (step.$case) {
       case "open":
         if (this.#name !== "") await this.#volume();
@@ -121,6 +134,11 @@ export class BackupRun {
       case "prune":
         await this.#prune(restic, step.value, signal);
         return {};
+      case "check": {
+        const uncached = new Restic({ ...host, folder: join(host.folder, "check") }, repository, this.#name);
+        this.#checked = await new RepositoryCheck(uncached, this.#onProgress, signal).run(step.value);
+        return { damage: this.#checked?.damage };
+      }
       case "list":
         return { snapshots: await restic.backups(signal) };
       case "noteVolumes":
@@ -128,14 +146,16 @@ export class BackupRun {
         return {};
       case "listVolumes":
         return { volumes: [...(await restic.volumes(signal))] };
-      default:
-        throw new Error("the node's tswarm does not support this step of a backup: upgrade it");
     }
   }
 
   async removeFolder(): Promise<void> {
     if (this.#folder !== undefined) await rm(this.#folder, { recursive: true, force: true });
   }
+
+  readonly #onProgress = (progress: ResticProgress) => {
+    this.progress = progress;
+  };
 
   #warn(line: string): void {
     if (this.warnings.size < MAX_WARNINGS) this.warnings.add(line);
@@ -225,11 +245,39 @@ export class BackupRun {
     return this.#saveFile(restic, { file: STATE_FILE, labels: clusterId ? { cluster: clusterId } : {}, write }, signal);
   }
 
-  async #prune(restic: Restic, { retention, keepsBefore }: Prune, signal: AbortSignal): Promise<void> {
+  async #prune(restic: Restic, { retention, keepsBefore, removesDamaged }: Prune, signal: AbortSignal): Promise<void> {
+    const { damage, otherIds = [] } = this.#checked ?? {};
+    if (damage?.remedy) {
+      if (removesDamaged) throw new Error(`no backup was removed, because a repair may heal them: ${damage.remedy}`);
+      return;
+    }
     // This run's backup counts as the newest, even if the node's clock is behind.
     const snapshots = [...(await this.#earlier(restic, signal)), ...this.#made];
-    const ids = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore)).map(({ id }) => id);
-    await restic.prune(ids, signal);
+    const expired = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore), this.#damagedIds);
+    const isUnwanted = ({ id }: StoredSnapshot) => removesDamaged && this.#damagedIds.includes(id);
+    const backups = snapshots.filter((one) => one.kind !== "prepare" && (expired.includes(one) || isUnwanted(one)));
+    const passes = expired.filter(({ kind }) => kind === "prepare").slice(-MAX_PASSES_REMOVED);
+    const ids = [...backups, ...passes].map(({ id }) => id);
+    ids.push(...(await restic.renewNotes(otherIds, signal)));
+    // restic refuses to prune while a snapshot lacks data.
+    const left = [...this.#damagedIds, ...otherIds].filter((id) => !ids.includes(id));
+    try {
+      await restic.forget(ids, left.length === 0, signal);
+    } catch (error) {
+      if (!isProblem(error, "append-only") || removesDamaged) throw error;
+      const remedy = "set keep=all, and remove old backups on the store's side";
+      if (backups.length > 0) this.#warn(`the retention is not applied, because ${error.message}: ${remedy}`);
+      return;
+    }
+    const foreign = left.filter((id) => !snapshots.some((one) => one.id === id));
+    if (foreign.length > 0) {
+      const text = `no space is freed in ${restic.name} until these damaged snapshots are removed by hand: ${foreign.slice(0, 10).join(" ")}`;
+      if (removesDamaged) throw new Error(text);
+      this.#warn(text);
+    } else if (left.length > 0 && backups.length > 0) {
+      const remedy = 'remove them with "tsctl backup verify --remove-damaged"';
+      this.#warn(`no space is freed in ${restic.name} until its damaged backups expire: ${remedy}`);
+    }
   }
 
   async #saveFile(restic: Restic, { file, labels, write }: OneFile, signal: AbortSignal) {
@@ -249,10 +297,7 @@ export class BackupRun {
   async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
     const { bytes, labels, ...request } = content;
     const facts = { kind, timeMs, bytes, labels, nodeName: this.#node.nodeName };
-    const onProgress = (progress: ResticProgress) => {
-      this.progress = progress;
-    };
-    const snapshot = await restic.save({ ...request, facts, onProgress }, signal);
+    const snapshot = await restic.save({ ...request, facts, onProgress: this.#onProgress }, signal);
     this.#made.push(snapshot);
     if (bytes > 0) this.progress = { bytes, totalBytes: bytes };
     return backupsOf([snapshot]);
@@ -264,7 +309,8 @@ export class BackupRun {
   }
 
   async #newest(restic: Restic, kinds: readonly SnapshotKind[], signal: AbortSignal): Promise<string | undefined> {
-    return (await this.#earlier(restic, signal)).findLast(({ kind }) => kinds.includes(kind))?.id;
+    const earlier = await this.#earlier(restic, signal);
+    return earlier.findLast(({ id, kind }) => kinds.includes(kind) && !this.#damagedIds.includes(id))?.id;
   }
 
   async #listFiles(text: string, signal: AbortSignal): Promise<void> {

@@ -1,10 +1,18 @@
 /** Turns what restic writes to its standard error into one line with a remedy. The texts are those of restic 0.12 to 0.18. Pure. */
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
-import { localFolderOf } from "../../model/backups/repository-settings.js";
+import { backendOf, localFolderOf, RESTIC_REMEDY } from "../../model/backups/repository-settings.js";
 import { NO_REPOSITORY, NO_TARGET, REPOSITORY_PATH } from "./restic-scripts.js";
 
 /** "missing" means that the repository surely does not exist. */
-export type ResticProblem = "missing" | "password" | "locked" | "full" | "unreachable" | "other";
+export type ResticProblem =
+  | "missing"
+  | "password"
+  | "locked"
+  | "full"
+  | "unreachable"
+  | "append-only"
+  | "damaged"
+  | "other";
 
 export class ResticError extends Error {
   override readonly name = "ResticError";
@@ -16,8 +24,23 @@ export class ResticError extends Error {
   }
 }
 
+export function isProblem(error: unknown, problem: ResticProblem): error is ResticError {
+  return error instanceof ResticError && error.problem === problem;
+}
+
+/** The exit statuses of restic 0.17 and later. */
+const STATUS = { missing: 10, locked: 11, password: 12 };
 const MISSING =
   /The specified bucket does not exist|unable to open config file: .*(no such file or directory|(file|key|<config\/\w*>) does not exist|(object|bucket) doesn't exist|(Object|Container) Not Found|(Blob|Container)NotFound|(b2_\w+:|Error|StatusCode=) ?404\b)/;
+/** Azure's errors have several lines from restic 0.15 on. */
+const MISSING_ON_AZURE = /unable to open config file: .*\nERROR CODE: (Blob|Container)NotFound/s;
+const REFUSED_REMOVAL =
+  /^Remove\(<(?!lock).*(forbidden|access denied|permission denied|not permitted|unauthorized|\(40[135]\))/i;
+const LOST_DATA = /^Load\(<data\/.*(no such file|does not exist|doesn't exist|not ?found|\(404\))/i;
+const DAMAGED =
+  /ciphertext verification failed|invalid data returned|not found in (the )?(index|repository)|repository could be damaged|Unknown blob|file is too short/;
+/** A connection that breaks looks the same, unless restic reports more about it. */
+const CUT_SHORT = /ReadFull.*: (unexpected )?EOF/;
 const FULL =
   /no space left|quota exceeded|exceeded.* quota|insufficient storage|StorageFull|minimum free (disk|drive)|cap exceeded|\(507\)/i;
 /** SFTP version 3 has no status for a full disk. */
@@ -37,15 +60,19 @@ export function retriedRequest(line: string): string | undefined {
   return RETRY.exec(line)?.[1];
 }
 
-/** Whether a line shows that restic's retries will not help: the repository is full, or its very first request has failed. */
+/** Whether a line shows that restic's retries will not help: the repository is full or append-only, a file is gone, or the very first request has failed. */
 export function isHopeless(line: string): boolean {
+  if (REFUSED_REMOVAL.test(line)) return true;
   const request = retriedRequest(line);
-  return request !== undefined && (FULL.test(line) || REFUSED_WRITE.test(line) || request.startsWith("Stat(<config"));
+  return (
+    request !== undefined &&
+    ([FULL, REFUSED_WRITE, LOST_DATA].some((pattern) => pattern.test(line)) || request.startsWith("Stat(<config"))
+  );
 }
 
-/** Whether a line shows that restic could not list the snapshots. It then prints an empty list, and exits with status 0. */
-export function isUnlisted(line: string): boolean {
-  return line.startsWith("could not load snapshots:");
+/** Whether a line shows a failure after which restic may exit with status 0: it could not list the snapshots, or remove one. */
+export function isIgnoredFailure(line: string): boolean {
+  return /^(could not load snapshots:|unable to remove <?snapshot)/.test(line);
 }
 
 /** Returns a location without its password. */
@@ -53,8 +80,13 @@ export function shownLocation(location: string): string {
   return location.replace(/(\/\/[^/:@]*):[^/]*@/, "$1:***@");
 }
 
-/** @param lines restic's messages. @param fallback the cause if they name none */
-export function resticFailure(repository: Repository, lines: readonly string[], fallback: ResticError): ResticError {
+/** @param lines restic's messages. @param fallback the cause if they name none @param status restic's, if it has ended by itself */
+export function resticFailure(
+  repository: Repository,
+  lines: readonly string[],
+  fallback: ResticError,
+  status?: number,
+): ResticError {
   const name = `repository ${shownLocation(repository.location)}`;
   const find = (pattern: RegExp) => lines.find((line) => pattern.test(line));
   const cause = (line: string) => causeOf(repository, line);
@@ -62,18 +94,32 @@ export function resticFailure(repository: Repository, lines: readonly string[], 
     const remedy = "mount or create it, at the same path on all nodes";
     return new ResticError(`cannot reach ${name}: the target's folder is missing or empty: ${remedy}`, "unreachable");
   }
-  if (lines.includes(NO_REPOSITORY) || find(MISSING)) {
+  const text = lines.join("\n");
+  if (status === STATUS.missing || lines.includes(NO_REPOSITORY) || find(MISSING) || MISSING_ON_AZURE.test(text)) {
     return new ResticError(`${name} does not exist: check the target's location`, "missing");
   }
-  if (find(/wrong password or no key found/)) {
+  if (find(/unsupported repository version/)) {
+    return new ResticError(
+      `this node's restic is too old for ${name}, which a newer one has created: ${RESTIC_REMEDY}`,
+    );
+  }
+  if (find(/parsing repository location failed: invalid backend/)) {
+    const lacks = `this node's restic was built without the ${backendOf(repository.location)} back end`;
+    return new ResticError(`${lacks}, so it cannot open ${name}: ${RESTIC_REMEDY}`);
+  }
+  if (status === STATUS.password || find(/wrong password or no key found/)) {
     const remedy = "use the recovery key with which it was created, or another location";
     return new ResticError(`wrong password for ${name}: ${remedy}`, "password");
   }
-  const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(lines.join("\n"))?.[1];
-  if (holder !== undefined) {
+  const holder = /already locked (?:exclusively )?by (PID \d+ on \S+)/.exec(text)?.[1];
+  if (status === STATUS.locked || holder !== undefined) {
     const remedy = "try again when that restic has ended; if it was killed, its lock expires within 30 minutes";
-    return new ResticError(`${name} is locked by ${cause(holder)}: ${remedy}`, "locked");
+    return new ResticError(`${name} is locked by ${cause(holder ?? "another restic")}: ${remedy}`, "locked");
   }
+  if (find(REFUSED_REMOVAL))
+    return new ResticError(`${name} is append-only: its store refuses to delete files`, "append-only");
+  const damage = find(LOST_DATA) ?? find(DAMAGED) ?? (find(UNREACHABLE) ? undefined : find(CUT_SHORT));
+  if (damage !== undefined) return new ResticError(`${name} is damaged: ${cause(damage)}`, "damaged");
   const full = find(FULL);
   if (full !== undefined) {
     return OWN_FOLDER.test(full)

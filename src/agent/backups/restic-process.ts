@@ -3,7 +3,14 @@ import type { Readable, Writable } from "node:stream";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
 import { jsonOf } from "../../model/text/decode.js";
 import type { ScriptRunner } from "../volumes/transfer/script-runner.js";
-import { isHopeless, isUnlisted, ResticError, resticFailure, retriedRequest, shownLocation } from "./restic-errors.js";
+import {
+  isHopeless,
+  isIgnoredFailure,
+  ResticError,
+  resticFailure,
+  retriedRequest,
+  shownLocation,
+} from "./restic-errors.js";
 import { type Confinement, GRACE_SECONDS, IO_LINE, resticInput, resticScript } from "./restic-scripts.js";
 
 /** A line of restic's JSON output. */
@@ -27,6 +34,10 @@ export interface ResticCommand {
   readonly read?: (output: Readable) => Promise<void>;
   /** Called for a file that restic cannot read. @returns the error that ends the command; undefined to go on */
   readonly onUnreadable?: (message: ResticMessage) => ResticError | undefined;
+  /** Called with each line of the standard error. @returns true for one that the caller has understood, and that is no cause of a failure */
+  readonly onLine?: ((line: string) => boolean) | undefined;
+  /** Called now and then with the bytes that restic has read. */
+  readonly onRead?: ((bytes: number) => void) | undefined;
 }
 
 /** Less than this is what restic's own reports and locks amount to. */
@@ -42,7 +53,7 @@ export async function runRestic(
   scripts: ScriptRunner,
   confinement: Confinement,
   repository: Repository,
-  { args, stallMs, read, onUnreadable }: ResticCommand,
+  { args, stallMs, read, onUnreadable, onLine: takes, onRead }: ResticCommand,
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
@@ -70,7 +81,7 @@ export async function runRestic(
   };
   const stall = setTimeout(giveUp, stallMs);
   const onText = (line: string) => {
-    if (line.trim() === "") return;
+    if (line.trim() === "" || takes?.(line)) return;
     if (lines.push(line) > MAX_LINES) lines.splice(MAX_LINES / 2, 1);
     const request = retriedRequest(line);
     if (request === undefined) return;
@@ -83,6 +94,7 @@ export async function runRestic(
     if (io && Number(io[1]) + Number(io[2]) >= movedBytes + MIN_PROGRESS_BYTES) {
       movedBytes = Number(io[1]) + Number(io[2]);
       stall.refresh();
+      onRead?.(Number(io[1]));
     }
     if (line.startsWith("tswarm: io")) return;
     const message = parseMessage(line);
@@ -113,8 +125,8 @@ export async function runRestic(
     const status = await scripts.run(script, kill.signal);
     await reading;
     if (verdict) throw verdict;
-    if (!isCutOff && !lines.some(isUnlisted) && (status === 0 || (status === INCOMPLETE && hasSkipped))) return;
-    throw resticFailure(repository, lines, new ResticError(`restic failed on ${name} with status ${status}`));
+    if (!isCutOff && !lines.some(isIgnoredFailure) && (status === 0 || (status === INCOMPLETE && hasSkipped))) return;
+    throw resticFailure(repository, lines, new ResticError(`restic failed on ${name} with status ${status}`), status);
   } finally {
     signal.removeEventListener("abort", onAbort);
     clearTimeout(stall);

@@ -4,7 +4,7 @@
  */
 import { posix } from "node:path";
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
-import { type FilePurpose, localFolderOf } from "../../model/backups/repository-settings.js";
+import { type FilePurpose, localFolderOf, RESTIC_PATH } from "../../model/backups/repository-settings.js";
 import { quote } from "../shell.js";
 import { hostProgramsLines } from "../volumes/transfer/rsync-scripts.js";
 
@@ -92,6 +92,9 @@ export function resticScript(confinement: Confinement): string {
     `echo ${quote(hostname)} >proc/sys/kernel/hostname`,
     "mount -o remount,bind,ro,nosuid,nodev,noexec proc",
     ...hostProgramsLines(),
+    "! mountpoint -q /usr/local || mount --bind -o ro /usr/local usr/local",
+    // It may be a link to a folder that is not mounted here.
+    `: >restic; mount --bind -o ro "$(PATH=${RESTIC_PATH}; command -v restic)" restic`,
     `for name in ${HOST_FILES.join(" ")}; do [ ! -e /etc/$name ] || cp -L /etc/$name etc; done`,
     `for path in ${CERTIFICATE_FOLDERS.join(" ")}; do`,
     "  [ ! -d $path ] || { mkdir -p .$path; mount --bind -o ro $path .$path; }",
@@ -126,7 +129,14 @@ export function resticInput(repository: Repository, args: readonly string[]): st
   const environment = {
     ...repository.environment,
     ...Object.fromEntries(given(FILE_VARIABLES)),
-    ...{ HOME: "/root", TMPDIR: "/tmp", TZ: "UTC", RESTIC_CACHE_DIR: "/cache", RESTIC_PROGRESS_FPS: "2" },
+    ...{
+      PATH: RESTIC_PATH,
+      HOME: "/root",
+      TMPDIR: "/tmp",
+      TZ: "UTC",
+      RESTIC_CACHE_DIR: "/cache",
+      RESTIC_PROGRESS_FPS: "2",
+    },
     RESTIC_REPOSITORY: localFolderOf(location) === undefined ? location : REPOSITORY_PATH,
     RESTIC_PASSWORD_FILE: fileOf("password"),
   };
@@ -139,10 +149,11 @@ export function resticInput(repository: Repository, args: readonly string[]): st
     `printf %s ${Buffer.from(content).toString("base64")}'' | base64 -d >/root/${name}; echo >>/root/${name}`;
   // The braces keep the shell from running input that was cut off.
   const text = [
-    "{ set -e; umask 077",
+    // "restic repair packs" saves copies in its working directory.
+    "{ set -e; umask 077; cd /tmp",
     ...Object.entries({ ...files, password: Buffer.from(password) }).map(write),
     ...Object.entries(environment).map(([name, value]) => `export ${name}=${quote(value)}`),
-    `exec restic ${[...flags, ...args].map(quote).join(" ")}`,
+    `exec /restic ${[...flags, ...args].map(quote).join(" ")}`,
     "}\n",
   ].join("\n");
   return `${Buffer.byteLength(text)}\n${text}`;

@@ -66,7 +66,7 @@ export class ResticSteps {
     if (!step) throw invalidArgument("the node's tswarm does not support this step of a backup: upgrade it");
     if (runId === "") throw invalidArgument("the backup has no ID");
     const key = createHash("sha256").update(runId).digest("hex").slice(0, 16);
-    const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request.repository);
+    const result = step.$case === "end" ? this.#end(key) : this.#start(key, volume, step, request);
     try {
       const done = await within(WAIT_MS, result);
       const { progress, warnings = [] } = this.#runs.get(key)?.work ?? {};
@@ -82,7 +82,7 @@ export class ResticSteps {
     if (this.#isStopped) throw unavailable("the node's agent is stopping");
   }
 
-  #start(key: string, volume: string, step: WorkStep, repository: ResticStepRequest["repository"]): Result {
+  #start(key: string, volume: string, step: WorkStep, { repository, damagedIds }: ResticStepRequest): Result {
     const problem = volume === "" && !VOLUME_STEPS.includes(step.$case) ? undefined : volumeNameProblem(volume);
     if (problem !== undefined) throw invalidArgument(problem);
     if (!repository?.password) throw invalidArgument("the step has no repository, or no password");
@@ -94,7 +94,7 @@ export class ResticSteps {
     const { signal } = run.over;
     const perform = async () => {
       signal.throwIfAborted();
-      return run.work.perform(step, repository, signal);
+      return run.work.perform(step, repository, damagedIds, signal);
     };
     // The final pass never waits, because its service is stopped.
     const isFinal = step.$case === "copy" && !step.value.isLive;

@@ -6,23 +6,26 @@ import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { getSystemErrorMap } from "node:util";
 import type { Repository, ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
+import { pause } from "../../async/timeout.js";
 import {
   backendOf,
   localFolderOf,
+  RESTIC_PATH,
   repositoryHostAccess,
   settingsProblem,
 } from "../../model/backups/repository-settings.js";
 import { hostAccessRefusal } from "../../model/host-access.js";
-import { SETUP_PATH } from "../shell.js";
 import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
-import { ResticError, shownLocation } from "./restic-errors.js";
+import { isProblem, ResticError, resticFailure, shownLocation } from "./restic-errors.js";
 import { parseMessage, type ResticCommand, type ResticMessage, runRestic } from "./restic-process.js";
 import { type Confinement, DATA_PATH } from "./restic-scripts.js";
 import {
   type Backup,
   backupsOf,
+  faultTags,
   noteTags,
   readNotedVolumes,
+  readNotes,
   readSnapshots,
   type SnapshotFacts,
   type StoredSnapshot,
@@ -59,10 +62,15 @@ type Command = Omit<ResticCommand, "stallMs"> &
 const STALL_MS = 120_000;
 /** While a service is stopped, and while somebody waits for a list. */
 const SHORT_STALL_MS = 45_000;
-/** restic plans a prune without any I/O. */
-const PRUNE_STALL_MS = 600_000;
+/** restic plans a prune without any I/O, and its listing of a local repository counts as none. */
+const LONG_STALL_MS = 600_000;
+/** How long a command waits for the lock of another step, such as the repair after a check. */
+const LOCK_WAIT_MS = 60_000;
+const LOCK_RETRY_MS = 3000;
 /** The removal of a bad snapshot goes on after its step was stopped, and an agent that stops waits for it. */
 const DISCARD_MS = 15_000;
+/** The start of the host name in the locks of all nodes. */
+const HOST_PREFIX = "tswarm-";
 const MAX_LIST_BYTES = 64 << 20;
 /** The kernel limits the size of an argument to 128 KiB. */
 const MAX_TAG_LENGTH = 100_000;
@@ -116,17 +124,18 @@ export class Restic {
     return this.#list(readNotedVolumes, signal);
   }
 
-  /** In the cluster's repository: notes the volumes that are not noted yet, in the tags of a snapshot of an empty folder. @throws ResticError */
+  /** In the cluster's repository: notes the volumes that are not noted yet. @throws ResticError */
   async noteVolumes(names: readonly string[], signal: AbortSignal): Promise<void> {
     const noted = new Set(await this.volumes(signal));
     const added = [...new Set(names)].filter((name) => !noted.has(name));
-    const data = { path: join(this.#host.folder, "empty"), access: "ro" } as const;
-    mkdirSync(data.path, { recursive: true });
-    while (added.length > 0) {
-      const tags = noteTags(added.splice(0, MAX_NAMES_IN_NOTE)).map((tag) => `--tag=${tag}`);
-      const args = ["backup", "--quiet", "--host=tswarm", "--force", ...tags, DATA_PATH];
-      await this.#runLocking({ args, data, stallMs: SHORT_STALL_MS }, signal);
-    }
+    while (added.length > 0) await this.#note(noteTags(added.splice(0, MAX_NAMES_IN_NOTE)), signal);
+  }
+
+  /** Writes the notes among some snapshots again. @returns the ids of those, which are no longer needed @throws ResticError */
+  async renewNotes(ids: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    const notes = ids.length === 0 ? [] : (await this.#list(readNotes, signal)).filter(({ id }) => ids.includes(id));
+    for (const { tags } of notes) await this.#note(tags, signal);
+    return notes.map(({ id }) => id);
   }
 
   /** Lists the snapshots, after creating the repository if it surely does not exist. @throws ResticError */
@@ -141,7 +150,18 @@ export class Restic {
   }
 
   /** Makes a snapshot. Files may vanish meanwhile if its kind is "live" or "prepare"; any other failure leaves no snapshot. @throws ResticError */
-  async save({ data, facts, parent, onProgress, verify }: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
+  async save(request: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
+    try {
+      return await this.#save(request, signal);
+    } catch (error) {
+      if (!isProblem(error, "damaged")) throw error;
+      // A damaged index or parent would fail every backup, so that no check would ever follow one.
+      await this.repair(["rebuild-index"], signal);
+      return this.#save({ ...request, parent: undefined }, signal);
+    }
+  }
+
+  async #save({ data, facts, parent, onProgress, verify }: SaveRequest, signal: AbortSignal): Promise<StoredSnapshot> {
     const tags = tagsOf(facts);
     if (tags.some(({ length }) => length > MAX_TAG_LENGTH)) {
       throw new ResticError(`the labels of volume ${this.#volume} are too large to keep with a backup`);
@@ -163,15 +183,17 @@ export class Restic {
       const path = relative(DATA_PATH, message.item ?? DATA_PATH);
       const cause = causeOf(message);
       if (isInUse && hasVanished(join(data, path), cause, facts.timeMs)) return undefined;
-      const remedy = cause === undefined ? 'check the file, and the repository with "restic check"' : "check the file";
       const what = `${JSON.stringify(path)} in volume ${this.#volume}`;
-      return new ResticError(`cannot read ${what}: ${cause === undefined ? "" : `${cause}: `}${remedy}`);
+      // Before 0.17, restic names no cause when it is the parent that it cannot read.
+      const mayBeParent = parent !== undefined && /^$|repository/.test(message.error?.message ?? cause ?? "");
+      const text = `cannot read ${what}: ${cause === undefined ? "" : `${cause}: `}check the file`;
+      return new ResticError(text, mayBeParent ? "damaged" : "other");
     };
     const isFinal = facts.kind === "stopped";
     const limits = { isBackground: !isFinal, stallMs: isFinal ? SHORT_STALL_MS : STALL_MS };
     try {
       await this.#runLocking({ args, data: { path: data, access: "ro" }, read, onUnreadable, ...limits }, signal);
-      if (id === undefined) throw new ResticError(`restic has reported no snapshot in ${this.#name}`);
+      if (id === undefined) throw new ResticError(`restic has reported no snapshot in ${this.name}`);
       await verify?.();
       return { ...facts, id };
     } catch (error) {
@@ -180,26 +202,54 @@ export class Restic {
     }
   }
 
-  /** Removes snapshots, and the data that no other one has. @throws ResticError */
-  async prune(ids: readonly string[], signal: AbortSignal): Promise<void> {
+  /** Removes snapshots. @param prunes whether the data that no other one has goes too @throws ResticError */
+  async forget(ids: readonly string[], prunes: boolean, signal: AbortSignal): Promise<void> {
     if (ids.length === 0) return;
-    const args = ["forget", "--quiet", "--prune", "--", ...ids];
-    await this.#runLocking({ args, isBackground: true, stallMs: PRUNE_STALL_MS }, signal);
+    const args = ["forget", "--quiet", ...(prunes ? ["--prune"] : []), "--", ...ids];
+    await this.#runLocking({ args, isBackground: true, stallMs: LONG_STALL_MS }, signal);
+  }
+
+  /** Runs a command that only reads, without a lock. @param command its onLine gets the lines of both outputs @throws ResticError */
+  async inspect(
+    { args, onLine, onRead }: Pick<Command, "args" | "onLine" | "onRead">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const read = (output: Readable) => readLines(output, (line) => onLine?.(line));
+    const limits = { isBackground: true, stallMs: LONG_STALL_MS };
+    await this.#run({ args: [...args, "--no-lock"], read, onLine, onRead, ...limits }, signal);
+  }
+
+  /** Runs a command that repairs. @returns why it has failed, if it has @throws ResticError when the store cannot be reached */
+  async repair(args: readonly string[], signal: AbortSignal): Promise<ResticError | undefined> {
+    // It reports the damage that it comes across, which is not why it fails.
+    const onLine = (line: string) => /^(removing|reindexing|adding|failed to load blob|Command ")/.test(line);
+    try {
+      await this.#runLocking({ args, onLine, stallMs: LONG_STALL_MS }, signal);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ResticError) || error.problem === "unreachable") throw error;
+      return error;
+    }
+  }
+
+  /** Returns the error for one of restic's lines. */
+  failureOf(line: string): ResticError {
+    return resticFailure(this.#repository, [line], new ResticError(`restic failed on ${this.name}`));
   }
 
   /** Fills an empty folder from a snapshot. It takes no lock, so it works on a full or read-only repository too. @throws ResticError */
   async restore(id: string, folder: string, signal: AbortSignal): Promise<void> {
     const args = ["restore", "--no-lock", "--target=/", "--", id];
-    await this.#run({ args, data: { path: folder, access: "rw" } }, signal);
+    await this.#readBackup(id, { args, data: { path: folder, access: "rw" } }, signal);
   }
 
   /** Writes one file of a snapshot to a stream, and ends it. What it has written is valid only if it resolves. @throws ResticError */
   async read(id: string, file: string, to: Writable, signal: AbortSignal): Promise<void> {
     const args = ["dump", "--no-lock", "--", id, `${DATA_PATH}/${file}`];
-    await this.#run({ args, read: (output) => pipeline(output, to) }, signal);
+    await this.#readBackup(id, { args, read: (output) => pipeline(output, to) }, signal);
   }
 
-  get #name(): string {
+  get name(): string {
     return `repository ${shownLocation(this.#repository.location)}`;
   }
 
@@ -208,37 +258,71 @@ export class Restic {
     const read = async (output: Readable) => {
       for await (const part of output.setEncoding("utf8")) {
         json += part;
-        if (json.length > MAX_LIST_BYTES) throw new ResticError(`${this.#name} has too many snapshots to list`);
+        if (json.length > MAX_LIST_BYTES) throw new ResticError(`${this.name} has too many snapshots to list`);
       }
     };
     await this.#run({ args: ["snapshots", "--json", "--no-lock"], read, stallMs: SHORT_STALL_MS }, signal);
     try {
       return parse(json);
     } catch (error) {
-      throw new ResticError(`cannot read the list of snapshots of ${this.#name}: ${(error as Error).message}`);
+      throw new ResticError(`cannot read the list of snapshots of ${this.name}: ${(error as Error).message}`);
     }
   }
 
-  async #discard(id: string, cause: Error): Promise<void> {
-    try {
-      await this.#runLocking({ args: ["forget", "--quiet", id] }, AbortSignal.timeout(DISCARD_MS));
-    } catch {
-      const remedy = `do not restore it, and remove it with "restic forget ${id}"`;
-      throw new ResticError(`${cause.message}; the faulty backup ${id} is still in ${this.#name}: ${remedy}`);
-    }
-  }
-
-  /** Runs a command that takes a lock. If another lock is in its way, stale locks are removed, and it is tried once more. */
-  async #runLocking(command: Command, signal: AbortSignal): Promise<void> {
-    const { location } = this.#repository;
-    locking.push(location);
+  async #readBackup(id: string, command: Command, signal: AbortSignal): Promise<void> {
     try {
       await this.#run(command, signal);
     } catch (error) {
-      // restic would take the lock of another command of this node for stale.
-      if (!isProblem(error, "locked") || locking.filter((one) => one === location).length > 1) throw error;
-      await this.#run({ args: ["unlock"], stallMs: SHORT_STALL_MS }, signal);
-      await this.#run(command, signal);
+      if (!isProblem(error, "damaged")) throw error;
+      const remedy = 'choose another backup; "tsctl backup verify" finds those that are whole';
+      throw new ResticError(`backup ${id} cannot be restored, because ${error.message}: ${remedy}`, "damaged");
+    }
+  }
+
+  /** Keeps tags in a snapshot of an empty folder, which works on an append-only store too. */
+  async #note(tags: readonly string[], signal: AbortSignal): Promise<void> {
+    const data = { path: join(this.#host.folder, "empty"), access: "ro" } as const;
+    mkdirSync(data.path, { recursive: true });
+    const args = ["backup", "--quiet", "--host=tswarm", "--force", ...tags.map((tag) => `--tag=${tag}`), DATA_PATH];
+    await this.#runLocking({ args, data, stallMs: SHORT_STALL_MS }, signal);
+  }
+
+  async #discard(id: string, cause: Error): Promise<void> {
+    const signal = AbortSignal.timeout(DISCARD_MS);
+    try {
+      await this.#runLocking({ args: ["forget", "--quiet", id], waitMs: 0 }, signal).catch(() =>
+        this.#note(faultTags(id), signal),
+      );
+    } catch {
+      const remedy = `do not restore it, and remove it with "restic forget ${id}"`;
+      throw new ResticError(`${cause.message}; the faulty backup ${id} is still in ${this.name}: ${remedy}`);
+    }
+  }
+
+  /** Runs a command that takes a lock. If another lock is in its way, stale locks are removed, and that of another step is waited for. */
+  async #runLocking(
+    { waitMs = LOCK_WAIT_MS, ...command }: Command & { readonly waitMs?: number },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { location } = this.#repository;
+    const limitMs = performance.now() + waitMs;
+    let hasUnlocked = false;
+    locking.push(location);
+    try {
+      for (;;) {
+        try {
+          return await this.#run(command, signal);
+        } catch (error) {
+          if (!isProblem(error, "locked")) throw error;
+          // restic would take the lock of another command of this node for stale.
+          if (!hasUnlocked && locking.filter((one) => one === location).length === 1) {
+            hasUnlocked = true;
+            await this.#run({ args: ["unlock"], stallMs: SHORT_STALL_MS }, signal);
+          } else if (error.message.includes(` on ${HOST_PREFIX}`) && performance.now() < limitMs) {
+            await pause(LOCK_RETRY_MS, signal);
+          } else throw error;
+        }
+      }
     } finally {
       locking.splice(locking.indexOf(location), 1);
     }
@@ -249,7 +333,7 @@ export class Restic {
     for (const name of ["root", "cache", "tmp"]) mkdirSync(join(folder, name), { recursive: true, mode: 0o700 });
     const path = localFolderOf(this.#repository.location);
     const confinement: Confinement = {
-      ...{ folder, data, isBackground, hostname: `tswarm-${nodeId}`, isTrusted: !noHostAccess },
+      ...{ folder, data, isBackground, hostname: `${HOST_PREFIX}${nodeId}`, isTrusted: !noHostAccess },
       local: path === undefined ? undefined : { path, proof: this.#proofOf(path), creates: command.args[0] === "init" },
       judgesLocks: command.args[0] === "unlock",
     };
@@ -262,17 +346,13 @@ export class Restic {
   }
 }
 
-function isProblem(error: unknown, problem: ResticError["problem"]): boolean {
-  return error instanceof ResticError && error.problem === problem;
-}
-
 function missingProgram({ location, options }: Repository): string | undefined {
   const helper = HELPERS[backendOf(location)];
   const needed = [
     { program: "restic", packageName: "restic" },
     ...(helper && !(helper.option in options) ? [helper] : []),
   ];
-  const missing = needed.find(({ program }) => !SETUP_PATH.split(":").some((path) => existsSync(join(path, program))));
+  const missing = needed.find(({ program }) => !RESTIC_PATH.split(":").some((path) => existsSync(join(path, program))));
   return missing && `${missing.program} is not installed: install the package ${missing.packageName} on this node`;
 }
 

@@ -6,7 +6,7 @@ import { timestampOf } from "../../api/time.js";
 export const DUMP_FILE = "dump";
 export const STATE_FILE = "state";
 
-/** "prepare" is what a first pass leaves, which is no backup. */
+/** "prepare" is no backup: it is what a first pass leaves, or a snapshot that is noted as faulty. */
 export type SnapshotKind = "stopped" | "live" | "dump" | "prepare";
 
 export interface SnapshotFacts {
@@ -34,6 +34,7 @@ const CONSISTENCIES = {
 };
 const NOTE_TAG = "tswarm=volumes";
 const VOLUME_TAG = "volume=";
+const FAULT_TAG = "tswarm=faulty";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** The period of a time, in UTC, for each rule. Weeks begin on Monday; 1 January 1970 was a Thursday. */
@@ -60,6 +61,18 @@ export function noteTags(volumes: readonly string[]): readonly string[] {
   return [NOTE_TAG, ...volumes.map((name) => `${VOLUME_TAG}${encodeURIComponent(name)}`)];
 }
 
+/** Returns the tags of a snapshot that notes that another one is no backup, for a store that does not let that be removed. */
+export function faultTags(id: string): readonly string[] {
+  return [FAULT_TAG, `snapshot=${id}`];
+}
+
+/** Reads the notes of both kinds in the output of `restic snapshots --json`. @throws Error */
+export function readNotes(json: string): readonly { readonly id: string; readonly tags: readonly string[] }[] {
+  return listedIn(json).flatMap(({ id, tags = [] }) =>
+    tags.includes(NOTE_TAG) || tags.includes(FAULT_TAG) ? [{ id: shortId(id), tags }] : [],
+  );
+}
+
 /** Reads the names that are noted in the output of `restic snapshots --json`. @returns them sorted @throws Error */
 export function readNotedVolumes(json: string): readonly string[] {
   const tags = listedIn(json).flatMap(({ tags = [] }) => (tags.includes(NOTE_TAG) ? tags : []));
@@ -73,9 +86,11 @@ function listedIn(json: string): readonly { id: string; time: string; tags?: rea
 
 /** Reads the output of `restic snapshots --json`, without the snapshots that others have made. @returns the oldest first @throws Error */
 export function readSnapshots(json: string): readonly StoredSnapshot[] {
-  const snapshots = listedIn(json).flatMap(({ id, time, tags = [] }): StoredSnapshot[] => {
+  const listed = listedIn(json);
+  const faults = new Set(listed.flatMap(({ tags = [] }) => (tags.includes(FAULT_TAG) ? tags : [])));
+  const snapshots = listed.flatMap(({ id, time, tags = [] }): StoredSnapshot[] => {
     const tag = (name: string) => tags.find((one) => one.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
-    const kind = tag("tswarm");
+    const kind = faults.has(`snapshot=${shortId(id)}`) ? "prepare" : tag("tswarm");
     if (kind !== "prepare" && !Object.hasOwn(CONSISTENCIES, kind)) return [];
     const labels = JSON.parse(Buffer.from(tag("labels"), "base64url").toString() || "{}");
     const facts = { bytes: Number(tag("bytes")) || 0, nodeName: decodeURIComponent(tag("node")), labels };
@@ -97,12 +112,24 @@ export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup
  * copies of files are counted apart, since neither can replace the other. A retention without rules keeps all backups.
  * @param snapshots the oldest first
  * @param keepsBeforeMs older backups are kept whatever the rules are
+ * @param damagedIds these take the place of no other backup, and expire as if they were whole
  */
 export function expiredSnapshots(
   snapshots: readonly StoredSnapshot[],
   retention: Retention | undefined,
   keepsBeforeMs = 0,
+  damagedIds: readonly string[] = [],
 ): readonly StoredSnapshot[] {
+  const whole = snapshots.filter(({ id }) => !damagedIds.includes(id));
+  const kept = new Set([snapshots, whole].flatMap((some) => [...keptBackups(some, retention, keepsBeforeMs)]));
+  return snapshots.filter((snapshot) => !kept.has(snapshot));
+}
+
+function keptBackups(
+  snapshots: readonly StoredSnapshot[],
+  retention: Retention | undefined,
+  keepsBeforeMs: number,
+): ReadonlySet<StoredSnapshot> {
   const rules = (Object.keys(PERIODS) as (keyof Retention)[]).filter((rule) => (retention?.[rule] ?? 0) > 0);
   const backups = snapshots.filter(({ kind }) => kind !== "prepare").reverse();
   const kept = new Set(backups.filter(({ timeMs }) => rules.length === 0 || timeMs < keepsBeforeMs));
@@ -118,5 +145,5 @@ export function expiredSnapshots(
       }
     }
   }
-  return snapshots.filter((snapshot) => !kept.has(snapshot));
+  return kept;
 }

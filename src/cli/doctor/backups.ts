@@ -1,11 +1,13 @@
 /** Checks whether the cluster's backups are made, and whether this host can make them. The node works without them, so nothing here is a failure. */
+import { spawnSync } from "node:child_process";
 import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { knownBackups } from "../../client/backups/calls.js";
 import { backupTrouble, subjectText } from "../../client/backups/wording.js";
 import { ClientError } from "../../client/failure.js";
+import { backendOf, RESTIC_PATH, RESTIC_REMEDY } from "../../model/backups/repository-settings.js";
 import type { Invocation } from "../invocation.js";
 import type { Finding } from "./report.js";
-import { AGENT_PATH, findProgram } from "./volumes.js";
+import { findProgram } from "./volumes.js";
 
 /** How many problems are listed; `tsctl why` has the others. */
 const MAX_LISTED = 10;
@@ -15,11 +17,34 @@ const NAME = "backups";
 export async function checkBackups(invocation: Invocation, hasManager: boolean): Promise<readonly Finding[]> {
   try {
     const overview = hasManager ? await knownBackups(await invocation.connect()) : undefined;
-    return assessBackups(overview, findProgram(AGENT_PATH, "restic"));
+    const restic = findProgram(RESTIC_PATH, "restic");
+    return assessBackups(overview, restic, restic === undefined ? undefined : buildOf(restic));
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return [{ name: NAME, state: "unknown", reason: error.message, remedy: "" }];
   }
+}
+
+/** What "restic version" and "restic options" print. */
+export interface ResticBuild {
+  readonly version: string;
+  readonly options: string;
+}
+
+function buildOf(restic: string): ResticBuild {
+  const output = (command: string) => spawnSync(restic, [command], { encoding: "utf8", timeout: 10_000 }).stdout ?? "";
+  return { version: output("version"), options: output("options") };
+}
+
+/** Says which repositories this restic cannot open; undefined for none. */
+function buildProblem({ version, options }: ResticBuild, overview: BackupOverview | undefined): string | undefined {
+  const [, major, minor] = /^restic (\d+)\.(\d+)/.exec(version) ?? [];
+  if (major === undefined) return "does not run";
+  if (major === "0" && Number(minor) < 14)
+    return `is ${major}.${minor}, and cannot open the repositories that restic 0.14 and later create`;
+  // Each back end has options.
+  const target = overview?.targets.find(({ repository }) => !options.includes(` ${backendOf(repository)}.`));
+  return target && `has no ${backendOf(target.repository)} back end, which target ${target.name} needs`;
 }
 
 /**
@@ -27,12 +52,18 @@ export async function checkBackups(invocation: Invocation, hasManager: boolean):
  * @param overview undefined where the cluster cannot be asked, as on a worker
  * @param restic its path on this host, if it is installed
  */
-export function assessBackups(overview: BackupOverview | undefined, restic: string | undefined): readonly Finding[] {
+export function assessBackups(
+  overview: BackupOverview | undefined,
+  restic: string | undefined,
+  build?: ResticBuild,
+): readonly Finding[] {
   if (overview && overview.targets.length + overview.statuses.length === 0) return [];
   const missing = { reason: "not installed, so nothing on this host can be backed up", remedy: "apt install restic" };
-  const program: Finding = restic
-    ? { name: "restic", state: "pass", reason: restic, remedy: "" }
-    : { name: "restic", state: overview ? "warn" : "note", ...missing };
+  const problem = build && buildProblem(build, overview);
+  const fault = restic ? problem && { reason: `${restic} ${problem}`, remedy: RESTIC_REMEDY } : missing;
+  const program: Finding = fault
+    ? { name: "restic", state: overview ? "warn" : "note", ...fault }
+    : { name: "restic", state: "pass", reason: restic!, remedy: "" };
   if (!overview) return [program];
   const problems = overview.statuses.flatMap((status): readonly Finding[] => {
     const trouble = backupTrouble(status);

@@ -11,6 +11,11 @@ export const FILE_PURPOSES = {
 } as const;
 export type FilePurpose = keyof typeof FILE_PURPOSES;
 
+/** Where a node looks for restic and its helpers. The project's own build in /usr/local/bin comes before the distribution's. */
+export const RESTIC_PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/** What helps when a distribution's restic is too old, or lacks a back end. */
+export const RESTIC_REMEDY = "install an official build of restic, 0.14 or later, as /usr/local/bin/restic";
+
 export interface RepositorySettings {
   readonly location: string;
   readonly environment: Readonly<Record<string, string>>;

@@ -43,6 +43,8 @@ export class ResticBed {
   repository = Repository.fromPartial({ location: join(this.target, "volume-data"), password: "it's $ecret-0123" });
   /** The tasks that the node's worker has. */
   tasks: readonly Task[] = [];
+  /** The backups that the leader knows to be damaged. */
+  damagedIds: readonly string[] = [];
   steps: ResticSteps;
   readonly #node: BackupNode;
 
@@ -85,7 +87,8 @@ export class ResticBed {
   }
 
   request(runId: string, step: Step): ResticStepRequest {
-    return ResticStepRequest.fromPartial({ runId, volume: this.volume, repository: this.repository, step });
+    const { volume, repository, damagedIds } = this;
+    return ResticStepRequest.fromPartial({ runId, volume, repository, damagedIds, step });
   }
 
   /** Asks for a step until it is done. */

@@ -1,6 +1,7 @@
 /** The pure parts of running restic: its settings, its errors, and the retention. */
 import test from "ava";
 import { isHopeless, ResticError, resticFailure } from "../../../src/agent/backups/restic-errors.js";
+import { Findings } from "../../../src/agent/backups/restic-findings.js";
 import { expiredSnapshots, type SnapshotKind, type StoredSnapshot } from "../../../src/agent/backups/snapshots.js";
 import { Repository, Retention } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { repositoryHostAccess, settingsProblem } from "../../../src/model/backups/repository-settings.js";
@@ -71,11 +72,66 @@ test("a repository counts as missing only when its store says so, and no error s
     ["Stat(<config/>) returned error, retrying after 1s: Stat: The specified bucket does not exist", "missing"],
     ['Fatal: unable to save snapshot: Write: sftp: "Failure" (SSH_FX_FAILURE)', "full"],
     ["Fatal: unable to save snapshot: write /tmp/restic-temp-pack-1: no space left on device", "other"],
+    [
+      `${unopened} blob.GetProperties: HEAD https://a.blob.example/c/config\nRESPONSE 404: 404\nERROR CODE: BlobNotFound`,
+      "missing",
+    ],
+    ["Remove(<snapshot/1>) failed: unexpected HTTP response (403): 403 Forbidden", "append-only"],
+    ["Remove(<snapshot/1>) returned error, retrying after 1s: client.RemoveObject: Access Denied.", "append-only"],
+    ["Remove(<lock/1>) failed: unexpected HTTP response (403): 403 Forbidden", "other"],
+    ["Load(<data/1>, 9, 0) returned error, retrying after 1s: The specified key does not exist.", "damaged"],
+    ["Load(<data/1>, 9, 0) returned error, retrying after 1s: dial tcp: lookup host: no such host", "unreachable"],
   ];
   for (const [line, problem] of cases) {
     const error = resticFailure(repository(settings), [line], new ResticError("no cause"));
     t.is(error.problem, problem, line);
     t.notRegex(error.message, /ssword|key-of|no cause/);
+  }
+});
+
+test("the exit statuses of newer restics count, and a restic that is too old or lacks a back end is named", (t) => {
+  const failure = (line: string, status: number) =>
+    resticFailure(repository({ location: "azure:c:/x" }), [line], new ResticError("no cause"), status);
+  t.deepEqual(
+    [10, 11, 12, 1].map((status) => failure("Fatal: new words", status).problem),
+    ["missing", "locked", "password", "other"],
+  );
+  t.regex(
+    failure("Fatal: config cannot be loaded: unsupported repository version", 1).message,
+    /restic is too old for .*: install .* 0\.14 or later, as \/usr\/local\/bin\/restic$/,
+  );
+  t.regex(
+    failure("Fatal: parsing repository location failed: invalid backend", 1).message,
+    /built without the azure back end.*: install /,
+  );
+});
+
+test("a check tells damage from what it could not read, in the words of restic 0.12 to 0.18", (t) => {
+  const tree = "error for tree 4a475c9e:\n  ";
+  const cases: readonly [string, string][] = [
+    ["pack 6c240667: does not exist", "1 data file is missing or cut short"],
+    ["pack 6c240667: unexpected file size: got 1000, expected 307305", "1 data file is missing or cut short"],
+    ["Pack ID does not match, want 6c240667, got c799af3c", "1 data file is corrupt"],
+    ["pack 6c240667 contains 2 errors: [blob efbab1c1: decrypting blob <data/efbab1c1>]", "1 data file is corrupt"],
+    [
+      "error: error loading index cb44b50a: LoadRaw(<index/cb44b50a75>): invalid data returned",
+      "an index file is corrupt",
+    ],
+    [
+      `${tree}tree 4a475c9e: file "download error" blob efbab1c1 not found in index`,
+      "data that backups need is missing",
+    ],
+    [`${tree}id 4a475c9e not found in repository`, "data that backups need is missing"],
+    ["pack 6c240667: not referenced in any index\npack 6c240667 contained in several indexes: {a b}", "sound"],
+    ["pack 6c240667 contains 1 errors: [partial download error: unexpected EOF]", "unread"],
+    ["pack 6c240667 failed to download: StreamPack: connection reset by peer", "unread"],
+    ["error: error loading index cb44b50a: unexpected HTTP response (503)", "unread"],
+    [`${tree}ReadFull(<data/2fa8b7d97f>): unexpected HTTP response (503)`, "unread"],
+  ];
+  for (const [text, expected] of cases) {
+    const found = new Findings();
+    for (const line of text.split("\n")) found.read(line);
+    t.is(found.unread ? "unread" : found.hasDamage ? found.cause : "sound", expected, text);
   }
 });
 
@@ -117,4 +173,9 @@ test("a retention keeps the newest backup of each period, of dumps and of copies
     );
     t.is(expired.map(({ id }) => id).join(""), expected, JSON.stringify(rules));
   }
+  const keepTwo = (damaged: string) =>
+    expiredSnapshots(snapshots, Retention.fromPartial({ last: 2 }), 0, [...damaged])
+      .map(({ id }) => id)
+      .join("");
+  t.deepEqual(["f", "ef", "c"].map(keepTwo), ["acp", "ap", "acdp"], "a damaged backup displaces no whole one");
 });

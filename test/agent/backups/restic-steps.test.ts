@@ -53,3 +53,11 @@ test("the names of volumes are noted once, in snapshots that are no backups", as
   t.is(readdirSync(join(bed.repository.location, "snapshots")).length, 1);
   t.deepEqual(await bed.run(LIST), []);
 });
+
+test("a backup that needs a deleted file of the store is reported as damaged", async (t) => {
+  const bed = await ResticBed.of(t, "head -c 300K /dev/urandom >table");
+  const [made] = await bed.run(CREATE, COPY);
+  shell(bed.repository.location, "find data -type f -size +100k -delete");
+  const { damage } = await bed.answer("check", { $case: "check", value: {} });
+  t.like(damage, { snapshotIds: [made!.id], remedy: "" });
+});

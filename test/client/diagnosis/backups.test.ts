@@ -207,6 +207,16 @@ test("doctor misses restic only where backups may need it, and notes a state wit
   t.deepEqual(found({ ...overview(), targets }, "/usr/bin/restic"), ["pass restic", "pass backups", "note backups"]);
 });
 
+test("doctor names a restic that is too old, or that lacks the back end of a target", (t) => {
+  const targets = overview().targets.map((target) => ({ ...target, repository: "azure:container:/path" }));
+  const reason = (version: string, options: string) =>
+    assessBackups({ ...overview(), targets }, "restic", { version, options })[0]!.reason;
+  t.is(reason("restic 0.14.0 compiled", "  azure.connections  set a limit"), "restic");
+  t.regex(reason("restic 0.12.1 compiled", "  azure.connections  set a limit"), /^restic is 0.12, and cannot open/);
+  t.regex(reason("restic 0.18.0 compiled", "  b2.connections  set a limit"), /^restic has no azure back end/);
+  t.is(reason("", ""), "restic does not run");
+});
+
 test("doctor does not pass backups of which the leader has said nothing", async (t) => {
   const connection = { call: () => Promise.reject(new ClientError("no answer")) };
   const invocation = { connect: async () => connection } as unknown as Invocation;
