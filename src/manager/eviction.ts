@@ -8,14 +8,16 @@ import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL } from "../model/labels/task-label.js";
 import type { Transaction } from "../store/transaction.js";
 
+type Labels = Readonly<Record<string, string>>;
+
 /** Why the task was evicted from its node; undefined when it was not. */
 export function evictionReason(task: Task): string | undefined {
   return task.annotations?.labels[EVICTED_LABEL];
 }
 
-/** Stops a task at once. */
-export function evict(tx: Transaction, task: Task, reason: string): void {
-  if (task.desiredState < TaskState.SHUTDOWN) write(tx, task, TaskState.SHUTDOWN, reason);
+/** Stops a task at once. @param labels further labels that the task gets */
+export function evict(tx: Transaction, task: Task, reason: string, labels: Labels = {}): void {
+  if (task.desiredState < TaskState.SHUTDOWN) write(tx, task, TaskState.SHUTDOWN, reason, labels);
 }
 
 /** Leaves it to the orchestrator to stop a task, which it does when the task's successor is ready. */
@@ -23,7 +25,7 @@ export function evictInOrder(tx: Transaction, task: Task, reason: string): void 
   if (evictionReason(task) === undefined) write(tx, task, task.desiredState, reason);
 }
 
-function write(tx: Transaction, task: Task, desiredState: TaskState, reason: string): void {
+function write(tx: Transaction, task: Task, desiredState: TaskState, reason: string, labels: Labels = {}): void {
   const { annotations, status } = task;
   tx.update("task", {
     ...task,
@@ -31,7 +33,7 @@ function write(tx: Transaction, task: Task, desiredState: TaskState, reason: str
     annotations: {
       name: annotations?.name ?? "",
       indices: annotations?.indices ?? [],
-      labels: { ...annotations?.labels, [EVICTED_LABEL]: reason },
+      labels: { ...annotations?.labels, ...labels, [EVICTED_LABEL]: reason },
     },
     ...(status ? { status: { ...status, message: reason } } : {}),
   });

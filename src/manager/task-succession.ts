@@ -3,6 +3,7 @@
  * survive a change of leader.
  */
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { compareTimes } from "../api/time.js";
 import { isWanted } from "./task-life.js";
 
 /** Holds the id of the predecessor, which stops before this task starts. */
@@ -15,6 +16,8 @@ export const LEAVING_SINCE = "tswarm.leaving-since";
 export const MOVED_FROM = "tswarm.moved-from";
 /** Marks a task that rebalancing created and gave up, so that its predecessor stayed. */
 export const MOVE_FAILED = "tswarm.move-failed";
+/** Marks a task that was stopped for an operation on a volume, and whose anonymous volumes pass to its replacement on the same node. */
+export const PASSES_VOLUMES = "tswarm.passes-volumes";
 
 export function successorLabels(predecessorId: string, stopsFirst: boolean): Readonly<Record<string, string>> {
   return { [stopsFirst ? STARTS_AFTER : STARTS_BESIDE]: predecessorId };
@@ -39,6 +42,16 @@ export function leavingSinceMs(task: Task): number | undefined {
 /** Whether the task is meant to run where it is, and not only until its successor is ready. */
 export function isStaying(task: Task): boolean {
   return isWanted(task) && task.annotations?.labels[LEAVING_SINCE] === undefined;
+}
+
+/** Finds the task whose anonymous volumes the slot's next task gets: the last one that has started, if it passes them on. */
+export function volumeDonor(slot: readonly Task[]): Task | undefined {
+  let last: Task | undefined;
+  for (const task of slot) {
+    if (task.status?.runtimeStatus && (!last || compareTimes(task.meta?.createdAt, last.meta?.createdAt) >= 0))
+      last = task;
+  }
+  return last?.annotations?.labels[PASSES_VOLUMES] === undefined ? undefined : last;
 }
 
 export function isMove(task: Task): boolean {

@@ -41,6 +41,7 @@ import {
   STATE_FILE,
   type StoredSnapshot,
 } from "./snapshots.js";
+import { uncoveredData } from "./uncovered-data.js";
 
 export interface BackupNode {
   readonly nodeId: string;
@@ -115,6 +116,9 @@ export class BackupRun {
     const restic = new Restic(host, repository, this.#name);
     this.progress = { bytes: 0, totalBytes: 0 };
     this.#damagedIds = damagedIds;
+    if (step.$case === "prepare" || (step.$case === "copy" && step.value.isLive)) {
+      for (const line of await uncoveredData(this.#node, this.#name, step.$case === "prepare")) this.#warn(line);
+    }
     switch (step.$case) {
       case "open":
         if (this.#name !== "") await this.#volume();

@@ -124,6 +124,14 @@ export interface ProcessTable {
   readonly rows: readonly (readonly string[])[];
 }
 
+/** A volume without a name, which belongs to its task. */
+export interface AnonymousVolume {
+  /** Where the task has it mounted. */
+  readonly target: string;
+  /** Its folder on the host. */
+  readonly path: string;
+}
+
 export interface TaskController {
   /**
    * Prepares everything that does not depend on the task's sandbox, such as an image, folders and cgroups, and checks that the task can run
@@ -166,6 +174,8 @@ export interface TaskController {
   usage?(): Promise<TaskUsage>;
   /** Lists the task's processes. @throws TaskError when the task is not running */
   processes?(): Promise<ProcessTable>;
+  /** Lists the anonymous volumes of a running task, including those that its image declares. */
+  anonymousVolumes?(): Promise<readonly AnonymousVolume[]>;
 }
 
 /** What a node reports about a runtime to the managers. */

@@ -6,6 +6,7 @@ import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec
 import { boundDevice, cleanPath, isWithin } from "../../model/volume-directories.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
+import { keepAnonymousVolumes } from "../engine/anonymous-volumes.js";
 import type { EngineClient } from "../engine/engine-client.js";
 import { EngineError, ignoreGone, isStatus } from "../engine/engine-error.js";
 import type { EngineInfo } from "../engine/engine-types.js";
@@ -140,6 +141,7 @@ export class EngineVolumes implements VolumeStore {
     for (const container of await this.#containersOf(name)) {
       const { taskId, isRunning } = this.#referenceOf(container);
       if (taskId === undefined || isRunning) continue;
+      if (container.Labels?.[TASK_LABEL]) await withVolumeErrors(keepAnonymousVolumes(this.#client, container.Id));
       const request = { method: "DELETE", path: `/containers/${container.Id}`, query: { v: "1", force: "1" } } as const;
       await this.#client.json(request).catch((error: unknown) => {
         if (!isStatus(error, 404)) throw volumeError(error);

@@ -6,6 +6,7 @@ import { hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js"
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
+import { findDirectories } from "./local-directories.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
 
@@ -44,6 +45,7 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readon
       await withStatusErrors(volumes.remove(name));
       return {};
     }),
+    unaryHandler(VolumeAccessService.findDirectories, ({ paths }) => findDirectories(noHostAccess ? [] : paths)),
   ];
 }
 

@@ -11,6 +11,7 @@ import { NO_HOST_ACCESS } from "../../model/host-access.js";
 import {
   ADDRESSES_LABEL,
   ALGORITHMS_LABEL,
+  ANONYMOUS_DATA_LABEL,
   CLUSTER_CHOICE_LABEL,
   DISK_PRESSURE_LABEL,
   ENCRYPTION_LABEL,
@@ -42,6 +43,8 @@ export interface AgentFacts {
   readonly listeners: string;
   /** The value of {@link DISK_PRESSURE_LABEL}; undefined while the disk has room. */
   readonly diskPressure: string | undefined;
+  /** The value of {@link ANONYMOUS_DATA_LABEL}; undefined when no task has such data. */
+  readonly anonymousData?: string | undefined;
   readonly noHostAccess?: boolean | undefined;
 }
 
@@ -70,6 +73,7 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
       [ADDRESSES_LABEL]: formatAddresses(interfaceAddresses()),
       [ROUTES_LABEL]: formatRoutes(hostRoutes(GATEWAY_BRIDGE)),
       ...(diskPressure === undefined ? {} : { [DISK_PRESSURE_LABEL]: diskPressure }),
+      ...(agent.anonymousData === undefined ? {} : { [ANONYMOUS_DATA_LABEL]: agent.anonymousData }),
       ...(ports.length === 0 ? {} : { [SSH_PORTS_LABEL]: ports.join() }),
       ...Object.assign({}, ...runtimes.map(({ labels }) => labels)),
     },

@@ -44,6 +44,7 @@ import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import { Managers } from "../../agent/session/managers.js";
 import { describeNode } from "../../agent/session/node-description.js";
 import { NodeTraffic } from "../../agent/traffic/node-traffic.js";
+import { AnonymousData } from "../../agent/volumes/anonymous-data.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import { nodeIngress } from "../../agent/volumes/transfer/node-ingress.js";
 import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.js";
@@ -101,6 +102,7 @@ export class Agent {
   readonly #ports: PortsInUse;
   readonly #logs: LogListener;
   readonly #disk: DiskPressure;
+  readonly #anonymous: AnonymousData;
   #isLeaving = false;
   #facts: DataPlaneFacts;
 
@@ -246,6 +248,8 @@ export class Agent {
       },
       log,
     });
+    const assigned = { tasks: () => this.#worker.tasks(), controller: (id: string) => this.#worker.controller(id) };
+    this.#anonymous = new AnonymousData({ ...assigned, onChange: () => this.describeAnew(), log });
     this.#managers = new Managers({
       identity: options.identity,
       list: options.managers,
@@ -264,11 +268,7 @@ export class Agent {
     this.#restores = new RestoreSteps(transferNode);
     this.#backups = new ResticSteps({
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
-      isUnit: isUnitProcess(),
-      clusterId: options.clusterId,
-      writeState: options.writeState,
-      tasks: () => this.#worker.tasks(),
-      controller: (taskId) => this.#worker.controller(taskId),
+      ...{ ...assigned, isUnit: isUnitProcess(), clusterId: options.clusterId, writeState: options.writeState },
     });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),
@@ -301,10 +301,9 @@ export class Agent {
       onLoadBalancer: options.onLoadBalancer,
       log,
     });
-    const tasks = taskAccess((taskId) => this.#worker.controller(taskId));
     this.#calls = new CallServer(
       [
-        ...tasks,
+        ...taskAccess(assigned.controller),
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...this.#transfers.handlers,
@@ -327,10 +326,7 @@ export class Agent {
       this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
     this.tasks = new LocalTasks({
       ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => directory.view() },
-      tasks: () => this.#worker.tasks(),
-      controller: (taskId) => this.#worker.controller(taskId),
-      peers: () => this.#gossip.view(),
-      logsOf,
+      ...{ ...assigned, peers: () => this.#gossip.view(), logsOf },
     });
     this.#logs = new LogListener({
       nodeId,
@@ -415,6 +411,7 @@ export class Agent {
     this.#session.stop();
     this.#link.stop();
     this.traffic.stop();
+    this.#anonymous.stop();
     await this.#gossip.stop(this.#isLeaving);
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
@@ -447,6 +444,7 @@ export class Agent {
     for (const { logs } of this.#executors) await logs?.start?.();
     await this.#worker.start();
     await this.#gossip.start();
+    void this.#anonymous.start();
     const taskIds = this.#worker.tasks().map((task) => task.id);
     await this.#network.keepOnly(new Set([...taskIds, ...(this.attachments?.sandboxIds ?? [])]));
     // So a new node is ready for containers once it is ready. One with tasks must not risk being taken for dead.
@@ -484,7 +482,7 @@ export class Agent {
     return describeAgent({
       ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
       ...{ executors: this.#executors, listeners: this.#ports.hostListeners, diskPressure: this.#disk.check() },
-      noHostAccess: settings.containers.noHostAccess,
+      ...{ anonymousData: this.#anonymous.report, noHostAccess: settings.containers.noHostAccess },
     });
   }
 

@@ -8,6 +8,7 @@ import { scrubbed } from "../events/wording.js";
 import { CALL_RETRY_MS, CALL_TIMEOUT_MS, isPassing, nodeError, type Operation } from "../volumes/operation-driver.js";
 import { damagedIds, noteCheck } from "./checks.js";
 import { notEndedText, type Step, type StepDependencies } from "./node-steps.js";
+import { checkKeepsAnonymous } from "./older-agents.js";
 import { isRunning, RUNS, recordOf, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 import { advanced, failed, planRun, type RunAction } from "./run-plan.js";
@@ -68,6 +69,7 @@ export class BackupRunner implements Operation {
     const { store, caller, clock } = this.#deps;
     const { id: runId, nodeId, volume } = run;
     try {
+      if (step.$case === "open") await checkKeepsAnonymous(run, this.#deps);
       const repository = store.view((read) => repositoryOf(read, TARGETS.get(read, run.target)!, volume));
       const record = store.view((read) => recordOf(read, run));
       const request = { nodeId, runId, volume, repository, step, damagedIds: damagedIds(record) };

@@ -2,6 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isOver, isWanted, stateOf } from "../task-life.js";
+import { volumeDonor } from "../task-succession.js";
 import { restartRules, restarts } from "./restart.js";
 import { newestTask, type Slot } from "./slot.js";
 import { hasFailedIn, isMadeBy } from "./task-marks.js";
@@ -33,11 +34,13 @@ function surplusHistory(slot: Slot, historyLimit: number, update: string | undef
   // Tasks that were moved, or that lost their nodes, may lie between those that count.
   const attempts = maxAttempts > 0 ? restarts(slot, newest).slice(-maxAttempts) : [];
   const counted = new Set(attempts.map(({ ended }) => ended));
+  // Its container is all that holds the anonymous volumes until the next task has started.
+  const donor = volumeDonor(slot.tasks);
   return slot.tasks
     .slice(0, slot.tasks.length - Math.max(limit, least))
     .filter((task) => isOver(task) && isPast(task) && task.desiredState !== TaskState.REMOVE && !counted.has(task))
     .filter((task) => update === undefined || !(isMadeBy(task, update) || hasFailedIn(task, update)))
-    .filter((task) => !completesSlot(task, newest))
+    .filter((task) => task !== donor && !completesSlot(task, newest))
     .map(({ id }) => id);
 }
 

@@ -14,6 +14,7 @@ import {
   type RebalanceResponse,
 } from "../../api/generated/tswarm/v1/planner.js";
 import { withKnownImages } from "../../model/service-images.js";
+import { bindsData } from "../../model/unpinned-data.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { partialService } from "../../rpc/partial-service.js";
 import { unary } from "../../rpc/server-call.js";
@@ -98,9 +99,10 @@ export class Planner {
         serviceId,
         without,
         startFirst: overlaps ? parallelism : undefined,
-        placeBound: namesVolumes(spec.task, spec.annotations)
-          ? features.binding && boundPlacement(planned, keptSlots, view, read, features.binding)
-          : undefined,
+        placeBound:
+          namesVolumes(spec.task, spec.annotations) || bindsData(spec.task)
+            ? features.binding && boundPlacement(planned, keptSlots, view, read, features.binding)
+            : undefined,
       });
     });
     const { nodes, unplaced, reason = "" } = plan;

@@ -5,6 +5,7 @@
 
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { anonymousData } from "../../model/unpinned-data.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { RandomBytes } from "../../store/object-id.js";
@@ -173,12 +174,18 @@ export class Rebalancer implements Reconciler {
         reason: `its tasks stay with their volumes: "tsctl volume move ${pinned} --to NODE" moves one`,
       };
     }
-    const { movable } = rebalanceStatus(service, tasks, sinceMs, this.#clock.now());
+    const steady = rebalanceStatus(service, tasks, sinceMs, this.#clock.now()).movable;
+    const movable = this.#store.view((read) =>
+      steady.filter((task) => anonymousData(task, read.get("node", task.nodeId), service).length === 0),
+    );
     const sample = { ...plannedTask(service), networks: movable[0]?.networks ?? [] };
     const rules = rulesOf(sample);
     const ranking = this.#scheduler.rankingOf(requirementsOf(sample, strategy), rules);
     while (!ranking.advance(new WorkBudget(SLICE_UNITS))) await this.#store.turns.next();
-    return { moves: planRebalance(state, ranking, rules, movable, { moves: Math.min(limit, MAX_MOVES) }) };
+    const moves = planRebalance(state, ranking, rules, movable, { moves: Math.min(limit, MAX_MOVES) });
+    if (moves.length > 0 || movable.length === steady.length) return { moves };
+    const isUneven = planRebalance(state, ranking, rules, steady, { moves: 1 }).length > 0;
+    return isUneven ? { moves, reason: HOLDS_FILES } : { moves };
   }
 
   #startAll(): void {
@@ -208,6 +215,7 @@ export class Rebalancer implements Reconciler {
   }
 }
 
+const HOLDS_FILES = "the tasks that would move have files in anonymous volumes, which a move would discard";
 const BUSY = "the scheduler is still processing recent changes";
 
 /** Whether the reason is temporary, so that the service is checked again when it no longer applies. */

@@ -57,7 +57,7 @@ export const VOLUMES: Feature<LeaderVolumes> = {
         })),
   },
   admission: [{ paths: CHOSEN, prepare: (write, leader) => checkDefinitions(write, leader?.surveyor ?? NO_SURVEYOR) }],
-  tasks: { isExclusive, slotVolumes, replaceTask: restartElsewhere, binding: BINDING },
+  tasks: { isExclusive, slotVolumes, replaceTask: (...stop) => restartElsewhere(...stop, false), binding: BINDING },
   leader: (context) => new LeaderVolumes(context),
   rpcs: [
     {

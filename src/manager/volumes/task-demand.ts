@@ -2,7 +2,13 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
-import { EXCLUSIVE_LABEL, EXISTING_VOLUMES_LABEL, taskLabel } from "../../model/labels/task-label.js";
+import {
+  EXCLUSIVE_LABEL,
+  EXISTING_VOLUMES_LABEL,
+  taskLabel,
+  VOLUMES_FROM_LABEL,
+} from "../../model/labels/task-label.js";
+import { bindsData } from "../../model/unpinned-data.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -11,10 +17,11 @@ import {
   volumeBinding,
   volumeUses,
 } from "../../model/volume-use.js";
-import { nameKey, type StoreReader } from "../../store/tables.js";
+import { nameKey, type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
+import { volumeDonor } from "../task-succession.js";
 import { formerTaskReason, frozenReason, lockedReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
 import { heldBy, including, MOVES, newPin, PINS } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
@@ -70,7 +77,11 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
 
 /** Whether {@link volumeDemand} can have anything to say about a task. It is cheap enough to ask for every task. */
 export function mayHaveDemand({ spec, serviceAnnotations }: Task): boolean {
-  return namesVolumes(spec, serviceAnnotations) || serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined;
+  return (
+    namesVolumes(spec, serviceAnnotations) ||
+    bindsData(spec) ||
+    serviceAnnotations?.labels[AT_MOST_ONE_LABEL] !== undefined
+  );
 }
 
 /** Finds a task that is still stopping in this slot of a removed service of the same name, as after `stack rm` and a deployment. */
@@ -174,6 +185,8 @@ export function claimVolumes(
   const labels: Record<string, string> = {};
   if (existing.length > 0) labels[EXISTING_VOLUMES_LABEL] = existing.join();
   if (demand.isExclusive) labels[EXCLUSIVE_LABEL] = "true";
+  const donor = volumeDonor(tx.find("task", "slot", taskSlotKey(task)));
+  if (donor?.nodeId === nodeId) labels[VOLUMES_FROM_LABEL] = donor.id;
   return labels;
 }
 

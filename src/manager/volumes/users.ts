@@ -15,6 +15,7 @@ import { taskSource } from "../pre-start/task-source.js";
 import { hasRuns } from "../schedules/records.js";
 import { newRunTask } from "../schedules/run-task.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { PASSES_VOLUMES } from "../task-succession.js";
 import { PINS } from "./records.js";
 import { isUnpinned } from "./slot-rules.js";
 import { roleOf } from "./task-demand.js";
@@ -85,18 +86,22 @@ export function followsVolumes(task: Task, names: readonly string[], read: Store
   return volumeUses(task).every((use) => !names.includes(use.name) || isTiedTo(use, service, read));
 }
 
-/** Stops a task, and gives its slot another one whatever its restart policy says. The new task starts when this one has ended. */
+/**
+ * Stops a task, and gives its slot another one whatever its restart policy says. The new task starts when this one has ended.
+ * @param passesVolumes whether the new task gets this one's anonymous volumes, if it runs on the same node
+ */
 export function restartElsewhere(
   tx: Transaction,
   taskId: string,
   reason: string,
   random: RandomBytes,
   nowMs: number,
+  passesVolumes = true,
 ): void {
   const task = tx.get("task", taskId);
   const service = task && tx.get("service", task.serviceId);
   if (!task || !isWanted(task)) return;
-  evict(tx, task, reason);
+  evict(tx, task, reason, passesVolumes ? { [PASSES_VOLUMES]: "true" } : {});
   if (!service || tx.find("task", "service", service.id).some((other) => other.slot === task.slot && isWanted(other))) {
     return;
   }

@@ -1,8 +1,9 @@
-/** Finds nodes for tasks that name volumes: the node that holds them, or else that of the task's predecessor. */
+/** Finds nodes for tasks with volumes or bind mounts: the node that holds their volumes, or else that of the task's predecessor. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { compareTimes } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { bindsData } from "../../model/unpinned-data.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { TARGETS } from "../backups/records.js";
@@ -51,8 +52,10 @@ export class VolumePlacement {
   place(task: Task, demand: VolumeDemand): VolumeDecision {
     const { waits, blocker, only, released } = demand;
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
-    if (!only && !released)
-      return (namesVolumes(task.spec, task.serviceAnnotations) && this.#besidePredecessor(task)) || ANYWHERE;
+    if (!only && !released) {
+      const mayHaveData = namesVolumes(task.spec, task.serviceAnnotations) || bindsData(task.spec);
+      return (mayHaveData && this.#besidePredecessor(task)) || ANYWHERE;
+    }
     const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
     const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);
     const placed = this.#onBest(task, entries);

@@ -11,6 +11,7 @@ import { nodeLimits } from "../../model/docker-limits.js";
 import { engineVersionOf } from "../../model/labels/node-labels.js";
 import { TASK_LABEL } from "../../model/labels/spec-labels.js";
 import { localSockets } from "../../model/local-sockets.js";
+import { ANONYMOUS_NAME } from "../../model/unpinned-data.js";
 import { readWorkload } from "../../model/workload.js";
 import { hostOrder, hostsOf } from "../order.js";
 import { dockerUnlockKey } from "../own-manager.js";
@@ -131,8 +132,6 @@ interface ListedContainer {
   readonly Mounts: readonly { readonly Name?: string; readonly Source?: string }[] | null;
 }
 
-/** The name that an engine gives an anonymous volume. */
-const ANONYMOUS = /^[0-9a-f]{64}$/;
 const ENGINE_SOCKET = /^(?:\/var)?\/run\/docker\.sock$/;
 
 async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<HostContainers> {
@@ -141,7 +140,7 @@ async function containersOf({ engine }: ThisHost, { tasks }: Survey): Promise<Ho
   const withImageVolumes = listed.flatMap(({ Labels, Mounts }) => {
     const taskId = Labels?.[TASK_LABEL] ?? "";
     const named = readWorkload(specs.get(taskId)).settings.mounts.map(({ source }) => source);
-    return Mounts?.some(({ Name = "" }) => ANONYMOUS.test(Name) && !named.includes(Name)) ? [taskId] : [];
+    return Mounts?.some(({ Name = "" }) => ANONYMOUS_NAME.test(Name) && !named.includes(Name)) ? [taskId] : [];
   });
   const nameOf = ({ Id, Names }: ListedContainer) => Names?.[0]?.slice(1) ?? Id;
   const withSocket = listed.filter(

@@ -29,6 +29,9 @@ export const ENGINE_UNPROVEN = "the Docker Engine has not run a test container y
 /** What the node's disk has left, "less than 64 MiB free", while that is too little for tasks to start; absent otherwise. */
 export const DISK_PRESSURE_LABEL = "tswarm.disk-pressure";
 
+/** The running tasks whose anonymous volumes hold files, as JSON: {"TASK-ID":["/data"]}; absent where there are none. */
+export const ANONYMOUS_DATA_LABEL = "tswarm.anonymous-data";
+
 /** The TCP ports by which the host's sshd is reached, "22" or "22,2222"; absent where there are none. */
 export const SSH_PORTS_LABEL = "tswarm.ssh-ports";
 
@@ -56,6 +59,7 @@ export const FEATURES = [
   "backups",
   "backup-checks",
   "pinned-directories",
+  "anonymous-volumes",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -9,6 +9,8 @@ export const NOT_RESTARTED_LABEL = "tswarm.not-restarted";
 export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
 /** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */
 export const EXCLUSIVE_LABEL = "tswarm.exclusive";
+/** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
+export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 
 /**
  * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its

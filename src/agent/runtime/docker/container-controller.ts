@@ -3,9 +3,16 @@ import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
+import { VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
+import {
+  anonymousVolumesOf,
+  type EngineAnonymousVolume,
+  inheritedLabel,
+  removeUnused,
+} from "../../engine/anonymous-volumes.js";
 import type { ContainerFiles } from "../../engine/container-files.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
@@ -35,7 +42,7 @@ import { containerConfig, hostPorts } from "./container-config.js";
 import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
-import { mountProblem } from "./container-mounts.js";
+import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
 import { killStrays } from "./container-strays.js";
 import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
@@ -82,6 +89,7 @@ export class ContainerController implements TaskController {
   #mayStartLate = false;
   /** True once the engine has said that the container has exited, which stays true if the engine stops next. */
   #hasExited = false;
+  #anonymous: readonly EngineAnonymousVolume[] | undefined;
 
   constructor(task: ContainerTask, files: ContainerFiles, dependencies: ContainerDependencies, payloads: Payloads) {
     this.#task = task;
@@ -190,8 +198,11 @@ export class ContainerController implements TaskController {
 
   async remove(): Promise<void> {
     const id = await this.#find();
+    // The engine removes only the anonymous volumes that it created for this container.
+    const volumes = await this.anonymousVolumes();
     if (id !== undefined) await this.#deps.containers.remove(id);
     if (id !== undefined && this.#mayStartLate) await killStrays(id, this.#task.label);
+    await removeUnused(this.#deps.client, volumes);
     await this.#deps.volumes.release(this.#task.task.id);
     await this.#files.remove();
   }
@@ -220,6 +231,12 @@ export class ContainerController implements TaskController {
       });
       return { titles, rows: rows ?? [] };
     });
+  }
+
+  async anonymousVolumes(): Promise<readonly EngineAnonymousVolume[]> {
+    const id = await this.#find();
+    if (id !== undefined) this.#anonymous ??= await anonymousVolumesOf(this.#deps.client, id);
+    return this.#anonymous ?? [];
   }
 
   async #whileRunning<Result>(work: (id: string) => Promise<Result>): Promise<Result> {
@@ -257,16 +274,25 @@ export class ContainerController implements TaskController {
     const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts) : undefined;
     if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
+    const inherited = inheritable(await this.#earlierVolumes(), spec.mounts);
     const config = containerConfig({
       ...this.#task,
       task: limited,
-      spec: { ...spec, mounts: [...(labelled?.mounts ?? mounts)] },
+      labels: { ...this.#task.labels, ...inheritedLabel(inherited) },
+      spec: { ...spec, mounts: withInherited(labelled?.mounts ?? mounts, inherited) },
       ...(labelled ? { files: [], binds: labelled.binds } : { files }),
     });
     const { id, platformNote } = await this.#deps.containers.create(task.id, name, config);
     this.#id = id;
     this.#isNew = true;
     this.#platformNote = platformNote;
+  }
+
+  /** Lists the anonymous volumes of the task whose data this one continues with. */
+  async #earlierVolumes(): Promise<readonly EngineAnonymousVolume[]> {
+    const taskId = this.#task.task.annotations?.labels[VOLUMES_FROM_LABEL];
+    const [id] = taskId === undefined ? [] : await this.#deps.containers.of(taskId);
+    return id === undefined ? [] : anonymousVolumesOf(this.#deps.client, id);
   }
 
   async #makeFiles(): Promise<void> {

@@ -1,11 +1,13 @@
 /** Translates the mounts of a specification for the Engine API. This module is pure. */
 
 import {
-  type Mount,
+  Mount,
   Mount_Type as MountType,
   Mount_BindOptions_Propagation as Propagation,
 } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../../model/labels/spec-labels.js";
+import { cleanPath } from "../../../model/volume-directories.js";
+import type { EngineAnonymousVolume } from "../../engine/anonymous-volumes.js";
 import type { ContainerMount } from "../../engine/engine-types.js";
 
 /**
@@ -24,6 +26,26 @@ export function hostConfigMounts(files: readonly ContainerMount[], mounts: reado
       return `${source}:${target}:${readonly ? "ro" : "rw"},${propagationName(bindOptions!.propagation)}`;
     }),
   };
+}
+
+/** Selects the volumes of an earlier task that a container takes over: those where its specification has no mount, or an anonymous volume. */
+export function inheritable(
+  volumes: readonly EngineAnonymousVolume[],
+  mounts: readonly Mount[],
+): readonly EngineAnonymousVolume[] {
+  const taken = mounts.filter(({ type, source }) => type !== MountType.VOLUME || source !== "");
+  return volumes.filter(({ target }) => !taken.some((mount) => cleanPath(mount.target) === target));
+}
+
+/** Mounts such volumes by their names, in place of the new ones that the engine would create. */
+export function withInherited(mounts: readonly Mount[], volumes: readonly EngineAnonymousVolume[]): Mount[] {
+  const at = (target: string) => mounts.find((mount) => cleanPath(mount.target) === target);
+  return [
+    ...mounts.filter((mount) => !volumes.some(({ target }) => at(target) === mount)),
+    ...volumes.map(({ name, target }) =>
+      Mount.fromPartial({ ...at(target), type: MountType.VOLUME, source: name, target }),
+    ),
+  ];
 }
 
 function isExecutableTmpfs({ type, tmpfsOptions }: Mount): boolean {

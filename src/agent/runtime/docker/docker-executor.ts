@@ -17,6 +17,7 @@ import { containerOf } from "../../../model/workload.js";
 import type { CallHandler } from "../../calls/call-handler.js";
 import { type Clock, systemClock } from "../../clock.js";
 import { Semaphore } from "../../concurrency.js";
+import { anonymousVolumesOf, removeUnused } from "../../engine/anonymous-volumes.js";
 import { ContainerFiles, sandboxesFolder } from "../../engine/container-files.js";
 import { EngineClient } from "../../engine/engine-client.js";
 import { EngineContainers, tasksOf } from "../../engine/engine-containers.js";
@@ -235,7 +236,11 @@ export class DockerExecutor implements Executor {
 
   async purge(taskId: string): Promise<void> {
     const { containers } = this.#deps;
-    for (const id of await containers.of(taskId)) await containers.remove(id);
+    for (const id of await containers.of(taskId)) {
+      const volumes = await anonymousVolumesOf(this.#client, id);
+      await containers.remove(id);
+      await removeUnused(this.#client, volumes);
+    }
     await this.#options.volumes.release(taskId);
     await this.#files(taskId).remove();
   }

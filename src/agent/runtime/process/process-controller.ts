@@ -9,6 +9,7 @@ import { type HealthCheck, HealthWatch } from "../../health/health-watch.js";
 import { SETUP_PATH } from "../../shell.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
 import {
+  type AnonymousVolume,
   type ExecSession,
   type ExecSpec,
   type HealthMonitor,
@@ -43,7 +44,7 @@ import { namespaceMounts, sandboxFstab } from "./sandbox-mounts.js";
 import type { Supervision } from "./supervision.js";
 import { countOutOfMemoryKills, createCgroups, taskPids } from "./task-cgroup.js";
 import { LIFELINE } from "./task-files.js";
-import { volumeSetup } from "./task-mounts.js";
+import { isAnonymous, volumeSetup } from "./task-mounts.js";
 import { cgroupLines, STOP_SCRIPT, stopScript, unitScript } from "./task-unit.js";
 import { readUsage } from "./task-usage.js";
 import { TaskVolumes } from "./task-volumes.js";
@@ -155,6 +156,11 @@ export class ProcessController implements TaskController {
 
   async isRunning(): Promise<boolean> {
     return this.#supervision.lifeline()?.hasEnded === false;
+  }
+
+  async anonymousVolumes(): Promise<readonly AnonymousVolume[]> {
+    if (!this.#task.mounts.some(isAnonymous) || !(await this.isRunning())) return [];
+    return (await this.#volumes.mounts()).filter(isAnonymous).map(({ source, target }) => ({ path: source, target }));
   }
 
   async wait(): Promise<TaskExit> {

@@ -73,6 +73,10 @@ function volumeMount(mount: Mount, fail: (reason: string) => never): TaskMount {
   return { type: "volume", source: "", target, options: readonly ? "bind,ro" : "bind", volume };
 }
 
+export function isAnonymous({ volume }: TaskMount): boolean {
+  return volume?.draft.name === "";
+}
+
 /** Fills in the sources of volumes. @param sources the paths of the volumes on the host, in their order */
 export function withVolumes(mounts: readonly TaskMount[], sources: readonly string[]): readonly TaskMount[] {
   const rest = [...sources];

@@ -1,0 +1,119 @@
+/** Finds the tasks whose anonymous volumes hold files. The node reports them in its description, where managers and clients read them. */
+import { lstat, opendir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { pause } from "../../async/timeout.js";
+import type { Log } from "../../log/log.js";
+import type { TaskController } from "../runtime/contract.js";
+
+/** Each change of the report makes the node register again, which managers allow only every few seconds. */
+const LOOK_INTERVAL_MS = 10_000;
+/** How long a task stays in the report without another look, so that temporary files do not change the report all the time. */
+const KEEP_MS = 300_000;
+/** The limit on the tasks in the report, which is stored with the node. */
+const MAX_TASKS = 500;
+/** The limit on the entries that are read in one volume. A larger volume counts as holding files. */
+const MAX_ENTRIES = 2000;
+/** The time that an engine gets to fill a new volume from the image. */
+const FILLING_MS = 60_000;
+
+export interface AnonymousDataOptions {
+  readonly tasks: () => readonly Task[];
+  readonly controller: (taskId: string) => TaskController | undefined;
+  readonly onChange: () => void;
+  readonly log: Log;
+}
+
+interface Finding {
+  readonly targets: readonly string[];
+  readonly atMs: number;
+}
+
+export class AnonymousData {
+  readonly #options: AnonymousDataOptions;
+  readonly #stop = new AbortController();
+  #found = new Map<string, Finding>();
+  #reported = this.#found;
+
+  constructor(options: AnonymousDataOptions) {
+    this.#options = options;
+  }
+
+  /** The targets of the volumes by the ids of their tasks, as JSON; undefined when there are none. It may name tasks that have ended. */
+  get report(): string | undefined {
+    return this.#reported.size === 0 ? undefined : textOf(this.#reported);
+  }
+
+  async start(): Promise<void> {
+    const { signal } = this.#stop;
+    for (; !signal.aborted; await pause(LOOK_INTERVAL_MS, signal)) {
+      await this.#look();
+      // The end of a task is not worth a report of its own.
+      const ended = this.#options.tasks().filter(({ status }) => status?.state !== TaskState.RUNNING);
+      const stillTrue = [...this.#reported].filter(([id]) => !ended.some((task) => task.id === id));
+      if (textOf(stillTrue) === textOf(this.#found) || signal.aborted) continue;
+      this.#reported = this.#found;
+      this.#options.onChange();
+    }
+  }
+
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  async #look(): Promise<void> {
+    const { tasks, controller, log } = this.#options;
+    const found = new Map<string, Finding>();
+    for (const { id, status } of tasks()) {
+      if (status?.state !== TaskState.RUNNING || found.size === MAX_TASKS || this.#stop.signal.aborted) continue;
+      let entry = this.#found.get(id);
+      try {
+        const atMs = performance.now();
+        if (!entry || atMs > entry.atMs + KEEP_MS) entry = { targets: await filledTargets(controller(id)), atMs };
+      } catch (error) {
+        log.debug?.(`cannot look at the anonymous volumes of task ${id}: ${(error as Error).message}`);
+      }
+      if (entry && entry.targets.length > 0) found.set(id, entry);
+    }
+    this.#found = found;
+  }
+}
+
+function textOf(findings: Iterable<readonly [string, Finding]>): string {
+  return JSON.stringify(Object.fromEntries([...findings].map(([id, { targets }]) => [id, targets])));
+}
+
+/** Returns the targets of a running task's anonymous volumes that hold files. @throws Error when its runtime does not answer */
+export async function filledTargets(task: TaskController | undefined): Promise<readonly string[]> {
+  const targets: string[] = [];
+  for (const { path, target } of (await task?.anonymousVolumes?.()) ?? []) {
+    if (await holdsFiles(path)) targets.push(target);
+  }
+  return targets.sort();
+}
+
+/**
+ * Whether a volume has a file that a task has written. Folders and empty files do not count, because mount points are such. Neither do copies of the
+ * image's files, which keep modification times from before the volume was created.
+ * @param path the volume's data, in a folder that is as old as the volume
+ */
+export async function holdsFiles(path: string): Promise<boolean> {
+  const createdMs = (await unlessGone(lstat(dirname(path))))?.mtimeMs ?? 0;
+  const folders = [path];
+  let entries = 0;
+  for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
+    for await (const entry of (await unlessGone(opendir(folder))) ?? []) {
+      if (++entries > MAX_ENTRIES) return true;
+      const inner = join(folder, entry.name);
+      if (entry.isDirectory()) folders.push(inner);
+      const file = entry.isFile() ? await unlessGone(lstat(inner)) : undefined;
+      if (file?.size && (file.mtimeMs >= createdMs || file.ctimeMs > createdMs + FILLING_MS)) return true;
+    }
+  }
+  return false;
+}
+
+function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
+  return work.catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
+}

@@ -1,0 +1,47 @@
+/** Tells which sources of bind mounts are directories on this host's own disks, whose data no other node has. */
+import { readFileSync } from "node:fs";
+import { realpath, stat } from "node:fs/promises";
+import { posix } from "node:path";
+import type { FindDirectoriesResponse } from "../../api/generated/tswarm/v1/volumes.js";
+import { within } from "../../async/timeout.js";
+import { unescapeMountPath } from "../../host/cgroup-hierarchies.js";
+import { volumeKind } from "../../model/volume-use.js";
+
+/** The limit on the paths of one request. */
+const MAX_PATHS = 256;
+/** A link may lead to a share whose server does not answer. */
+const LOOK_LIMIT_MS = 1000;
+/** Shared file systems that volumes do not mount, and those of the kernel. */
+const OTHER_TYPES = /^(?:autofs|afs|gpfs|proc|sysfs|devtmpfs|cgroup2?)$/;
+
+export async function findDirectories(paths: readonly string[]): Promise<FindDirectoriesResponse> {
+  const mountInfo = readFileSync("/proc/self/mountinfo", "utf8");
+  const found = { local: [] as string[], missing: [] as string[] };
+  const look = async () => {
+    // Paths on shares are not touched.
+    for (const path of paths.slice(0, MAX_PATHS).filter((one) => isOnLocalDisk(one, mountInfo))) {
+      try {
+        const real = await realpath(path);
+        if (isOnLocalDisk(real, mountInfo) && (await stat(real)).isDirectory()) found.local.push(path);
+      } catch {
+        found.missing.push(path);
+      }
+    }
+  };
+  await within(LOOK_LIMIT_MS, look());
+  return found;
+}
+
+/** Whether the innermost mount above a path is a local file system that keeps its files. @param mountInfo see proc_pid_mountinfo(5) */
+export function isOnLocalDisk(path: string, mountInfo: string): boolean {
+  const folder = posix.join(path, "/");
+  let inner = { point: "", type: "" };
+  for (const fields of mountInfo.split("\n").map((line) => line.split(" "))) {
+    const point = posix.join(unescapeMountPath(fields[4] ?? "."), "/");
+    // Of several mounts on one point, the last is visible.
+    if (folder.startsWith(point) && point.length >= inner.point.length)
+      inner = { point, type: fields[fields.indexOf("-", 6) + 1]! };
+  }
+  const { type } = inner;
+  return !OTHER_TYPES.test(type) && volumeKind({ driver: "", options: { type }, labels: {} }) === "local";
+}

@@ -1,0 +1,60 @@
+/** Tests what a node counts as data that stays behind: in an anonymous volume, and at the source of a bind mount. */
+import { mkdirSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { holdsFiles } from "../../../src/agent/volumes/anonymous-data.js";
+import { findDirectories, isOnLocalDisk } from "../../../src/agent/volumes/local-directories.js";
+import { temporaryDirectory } from "../../temporary-directory.js";
+
+test("only a file that a task has written counts", async (t) => {
+  const volume = temporaryDirectory(t);
+  const data = join(volume, "_data");
+  t.false(await holdsFiles(data));
+  mkdirSync(join(data, "18/docker"), { recursive: true });
+  writeFileSync(join(data, "mount-point"), "");
+  writeFileSync(join(data, "of-the-image"), "text");
+  utimesSync(join(data, "of-the-image"), 1000, 1000);
+  symlinkSync("/etc", join(data, "link"));
+  t.false(await holdsFiles(data));
+  writeFileSync(join(data, "18/docker/PG_VERSION"), "18");
+  t.true(await holdsFiles(data));
+});
+
+test("a file that is unpacked into an older volume counts, whatever its modification time", async (t) => {
+  const volume = temporaryDirectory(t);
+  mkdirSync(join(volume, "_data"));
+  writeFileSync(join(volume, "_data/restored"), "text");
+  utimesSync(join(volume, "_data/restored"), 1000, 1000);
+  utimesSync(volume, 2000, 2000);
+  t.true(await holdsFiles(join(volume, "_data")));
+});
+
+test("the innermost mount decides whether a path is on a local disk", (t) => {
+  const mounts = [
+    ["/", "ext4"],
+    ["/mnt/my\\040nas", "autofs"],
+    ["/mnt/my\\040nas", "nfs4"],
+    ["/mnt/my\\040nas/disk", "xfs"],
+    ["/gluster", "fuse.glusterfs"],
+    ["/asleep", "autofs"],
+    ["/tmp", "tmpfs"],
+    ["/tank", "zfs"],
+  ];
+  const mountInfo = mounts.map(([point, type]) => `1 1 0:1 / ${point} rw shared:1 - ${type} source rw\n`).join("");
+  const local = ["/srv/db", "/mnt/my nas2", "/mnt/my nas/disk/db", "/tank/", "/gluster/../srv"];
+  const others = ["/mnt/my nas", "/mnt/my nas/db", "/gluster/db", "/asleep/db", "/tmp/db"];
+  t.deepEqual(
+    [...local, ...others].filter((path) => isOnLocalDisk(path, mountInfo)),
+    local,
+  );
+});
+
+test("files, devices and links to other file systems are no directories with data", async (t) => {
+  const link = join(temporaryDirectory(t), "link");
+  symlinkSync("/proc", link);
+  const [folder, missing] = [import.meta.dirname, join(import.meta.dirname, "missing")];
+  t.deepEqual(await findDirectories([folder, import.meta.filename, "/dev/null", link, missing]), {
+    local: [folder],
+    missing: [missing],
+  });
+});
