@@ -8,9 +8,11 @@ import { changeNode } from "../../client/nodes/change-node.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { type Pins, requireSupport } from "../../client/volumes/pins.js";
+import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { printWarnings } from "../render/warnings.js";
 import { waitForMove } from "../volume/wait-for-move.js";
 
 /**
@@ -30,6 +32,7 @@ export async function drainWithVolumes(
     before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
   // A change that cannot be made is refused before anything moves.
   if (node.spec) drain(node.spec);
+  printWarnings(invocation.terminal, await leftByDrain(connection, node, true));
   await moveAll(invocation, connection, node).catch((error: unknown) => {
     throw withOutcome(error, notDrained);
   });

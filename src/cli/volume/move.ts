@@ -1,12 +1,15 @@
 import { type VolumeMove, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { unlessFailed } from "../../client/failure.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { movedText, untilCleanedUp } from "../../client/volumes/follow-move.js";
 import { requireSupport } from "../../client/volumes/pins.js";
+import { leftByMove } from "../../client/volumes/unpinned-warnings.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { tell } from "./follow-operation.js";
 import { volumeArgument } from "./volume-argument.js";
 import { moveCommands, moveText, waitForMove } from "./wait-for-move.js";
@@ -28,6 +31,7 @@ const moveVolume: Action = async (invocation) => {
     "moving a volume",
     connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
   );
+  if (move) printWarnings(invocation.terminal, (await unlessFailed(leftByMove(connection, move))) ?? []);
   if (!move) {
     tell(invocation, `volume ${name} is already on node ${nodeName(node)}`);
     printVolumes(invocation, [{ name, oldCopyName: "" }], nodeName(node));

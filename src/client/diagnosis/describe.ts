@@ -13,6 +13,7 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
+import { anonymousProblems } from "./anonymous-problems.js";
 import { serviceBackupProblems } from "./backup-problems.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { Description } from "./description.js";
@@ -82,6 +83,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...serviceBackupProblems(the),
       ...emptyVolumeProblems(snapshot, id),
       ...serviceLabelProblems(service),
+      ...anonymousProblems(snapshot, service),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),

@@ -5,6 +5,7 @@ import { labelsAt } from "../../model/labels/label-faults.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
+import { anonymousProblems } from "./anonymous-problems.js";
 import { backupProblems } from "./backup-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { ingressProblems } from "./ingress-problems.js";
@@ -50,7 +51,11 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number, leaderles
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
     const the = { snapshot, service, nowMs };
     const diagnosis = diagnoseService(the);
-    own.push(...routeProblems(the, diagnosis), ...serviceLabelProblems(service));
+    own.push(
+      ...routeProblems(the, diagnosis),
+      ...serviceLabelProblems(service),
+      ...anonymousProblems(snapshot, service),
+    );
     for (const found of diagnosis.problems) {
       const { blames } = found;
       if (blames && (blames.kind === "network" || outages.has(blames.id)))

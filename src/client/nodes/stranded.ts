@@ -8,6 +8,7 @@ import { findBackups } from "../backups/calls.js";
 import type { Connection } from "../connection.js";
 import { listServices, listTasks, nodeName, serviceName } from "../objects.js";
 import { listPins } from "../volumes/pins.js";
+import { leftByDrain } from "../volumes/unpinned-warnings.js";
 import { type HeldVolume, heldBy } from "../volumes/volume-states.js";
 
 /** How many volumes get a line, so that the commands below them stay on the screen. */
@@ -19,6 +20,12 @@ export async function strandedByUpdate(
   node: Node,
   after: NodeSpec,
 ): Promise<readonly string[]> {
+  const drains = after.availability === Availability.DRAIN && node.spec?.availability !== Availability.DRAIN;
+  const left = drains ? await leftByDrain(connection, node, false) : [];
+  return [...left, ...(await strandedVolumes(connection, node, after))];
+}
+
+async function strandedVolumes(connection: Connection, node: Node, after: NodeSpec): Promise<readonly string[]> {
   const isNew = after.availability !== node.spec?.availability;
   const labels = [node.spec, after].map((spec) => JSON.stringify(spec?.annotations?.labels ?? {}));
   if (labels[0] === labels[1] && (!isNew || after.availability === Availability.ACTIVE)) return [];

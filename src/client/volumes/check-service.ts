@@ -14,6 +14,7 @@ import { dockerWarnings } from "../docker-warnings.js";
 import { listNetworks } from "../objects.js";
 import { unknownToOlderLeader } from "../older-leader.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
+import { bindWarnings } from "./unpinned-warnings.js";
 
 /** A service that is about to be created or changed. */
 export interface ServiceChange {
@@ -41,12 +42,13 @@ export async function volumeWarnings(
   change: ServiceChange,
   options: CheckOptions,
 ): Promise<readonly string[]> {
-  const [ofLeader, ofImage, ofDocker] = await Promise.all([
+  const [ofLeader, ofImage, ofBinds, ofDocker] = await Promise.all([
     askLeader(connection, change, options),
     imageWarnings(change, options),
+    bindWarnings(connection, change.spec, change.current?.spec),
     dockerWarnings(connection, change.spec, change.current?.spec),
   ]);
-  return [...ofLeader, ...ofImage, ...ofDocker];
+  return [...ofLeader, ...ofImage, ...ofBinds, ...ofDocker];
 }
 
 /** Returns the cluster's networks if warnings about the specification depend on them, and none otherwise. @throws RpcError */

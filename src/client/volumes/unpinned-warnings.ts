@@ -1,0 +1,149 @@
+/** Warns of data that does not follow its task: before a service is deployed, and before tasks leave their node. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { type Mount, NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
+import { attempt } from "../../async/attempt.js";
+import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { isDockerNode } from "../../model/labels/node-labels.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { anonymousData, anonymousText, unpinnedBinds } from "../../model/unpinned-data.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
+import { slotUser, volumeBinding, volumeUses } from "../../model/volume-use.js";
+import { containerOf } from "../../model/workload.js";
+import type { Connection } from "../connection.js";
+import { unlessFailed } from "../failure.js";
+import { listNodes, listServices, listTasks, nodeName, serviceName } from "../objects.js";
+
+/** How many nodes are asked about a new bind mount. The hosts of a large cluster are alike. */
+const MAX_NODES = 8;
+/** A node answers within a second. */
+const ASK_TIMEOUT_MS = 3000;
+/** How many warnings are shown when tasks leave a node. */
+const MAX_LINES = 10;
+
+/** Warns when a service with one replica gets a local directory, or a new image while it has one, and nothing ties it to a node. */
+export async function bindWarnings(
+  connection: Connection,
+  spec: ServiceSpec,
+  current: ServiceSpec | undefined,
+): Promise<readonly string[]> {
+  const isSameImage = containerOf(spec.task)?.image === containerOf(current?.task)?.image;
+  const isSamePlace = constraintsOf(spec).join() === constraintsOf(current).join();
+  const known = isSameImage && isSamePlace ? looseBinds(current).map(({ source }) => source) : [];
+  const binds = looseBinds(spec).filter(({ source }) => !known.includes(source));
+  if (binds.length === 0) return [];
+  const nodes = allowedNodes(spec, await listNodes(connection));
+  if (isConstrained(spec, nodes)) return [];
+  const asked = nodes.filter(
+    ({ status, description }) => status?.state === NodeState.READY && !isDockerNode(description),
+  );
+  const answers = await Promise.all(asked.slice(0, MAX_NODES).map((node) => localBinds(connection, node, binds)));
+  const local = binds.filter((bind) => answers.some((answer) => answer?.includes(bind)));
+  if (local.length === 0) return [];
+  return [
+    `the data in ${sourcesText(local)} is on one node's disk, and nothing ties the service to that node, so after a drain or a failure it starts elsewhere without the data: ${remedy(spec, local)}`,
+  ];
+}
+
+/** Returns the warnings about the tasks that a drain replaces. @param movesVolumes whether tasks with pinned volumes go to other nodes too */
+export function leftByDrain(connection: Connection, node: Node, movesVolumes: boolean): Promise<readonly string[]> {
+  return leftBehind(connection, node.id, () => true, movesVolumes);
+}
+
+/** Returns the warnings about the tasks that follow a volume to another node. */
+export function leftByMove(connection: Connection, move: VolumeMove): Promise<readonly string[]> {
+  const follows = (task: Task) => volumeUses(task).some((use) => move.volumes.some(({ name }) => name === use.name));
+  return leftBehind(connection, move.fromNodeId, follows, true);
+}
+
+async function leftBehind(
+  connection: Connection,
+  nodeId: string,
+  leaves: (task: Task) => boolean,
+  movesVolumes: boolean,
+): Promise<readonly string[]> {
+  const tasks = (await listTasks(connection, { nodeIds: [nodeId] })).filter(
+    (task) => task.status?.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING && leaves(task),
+  );
+  if (tasks.length === 0) return [];
+  const [nodes, services] = await Promise.all([listNodes(connection), listServices(connection)]);
+  const node = nodes.find(({ id }) => id === nodeId);
+  if (!node) return [];
+  const name = nodeName(node) || nodeId;
+  const serviceOf = (task: Task) => services.find(({ id }) => id === task.serviceId);
+  const lines = tasks.flatMap((task) => {
+    const targets = anonymousData(task, node, serviceOf(task));
+    if (targets.length === 0) return [];
+    const rescue = containerOf(task.spec)
+      ? `: "docker cp" on node ${name} gets them from its container, until the task history drops that`
+      : "";
+    return `task ${taskLabel(task)} has files in ${anonymousText(targets)}, and its replacement starts without them${rescue}`;
+  });
+  const bindsOf = ({ spec }: Service): readonly Mount[] => {
+    if (isConstrained(spec, allowedNodes(spec, nodes))) return [];
+    return movesVolumes && hasPinnedVolume(spec) ? unpinnedBinds(spec) : looseBinds(spec);
+  };
+  const leaving = [...new Set(tasks.flatMap((task) => serviceOf(task) ?? []))];
+  const binds = leaving.flatMap(bindsOf);
+  const found = binds.length === 0 ? [] : await localBinds(connection, node, binds);
+  for (const service of leaving) {
+    const local = bindsOf(service).filter((bind) => found?.includes(bind) ?? true);
+    if (local.length === 0) continue;
+    lines.push(
+      `service ${serviceName(service)} ${found ? "keeps" : "may keep"} data in ${sourcesText(local)} on node ${name}, and starts elsewhere without it: once it runs on ${name} again, ${remedy(service.spec, local)}`,
+    );
+  }
+  const more = lines.length - MAX_LINES;
+  return more > 0 ? [...lines.slice(0, MAX_LINES), `and ${more} more that leave data on node ${name}`] : lines;
+}
+
+/** Returns the bind mounts of a service with one replica that no pinned volume keeps on a node. */
+function looseBinds(spec: ServiceSpec | undefined): readonly Mount[] {
+  const isSingle = spec?.mode?.$case === "replicated" && spec.mode.value.replicas === 1;
+  return isSingle && !hasPinnedVolume(spec) ? unpinnedBinds(spec) : [];
+}
+
+function hasPinnedVolume(spec: ServiceSpec | undefined): boolean {
+  return volumeUses(slotUser("", spec, 1)).some((use) => volumeBinding(use, spec) === "pinned");
+}
+
+function constraintsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return spec?.task?.placement?.constraints ?? [];
+}
+
+/** The manager refuses a constraint that cannot be read. */
+function allowedNodes(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly Node[] {
+  const constraints = attempt(() => parseConstraints(constraintsOf(spec)));
+  return constraints ? nodes.filter((node) => nodeMatches(constraints, node)) : [];
+}
+
+function isConstrained(spec: ServiceSpec | undefined, allowed: readonly Node[]): boolean {
+  return constraintsOf(spec).length > 0 && allowed.length <= 1;
+}
+
+/** Selects the mounts whose sources are, or will be created as, directories on a node's own disks. @returns undefined when the node cannot tell */
+async function localBinds(
+  connection: Connection,
+  node: Node,
+  binds: readonly Mount[],
+): Promise<readonly Mount[] | undefined> {
+  if (node.status?.state !== NodeState.READY) return undefined;
+  // For a source with a template, the directory above the template stands in.
+  const pathOf = ({ source }: Mount) => source.replace(/[^/]*\{\{.*/s, "");
+  const request = { nodeId: node.id, paths: binds.map(pathOf) };
+  const answer = await unlessFailed(connection.call(VolumeAccessService.findDirectories, request, ASK_TIMEOUT_MS));
+  if (!answer) return undefined;
+  const isCreated = (bind: Mount) => bind.bindOptions?.createmountpoint && answer.missing.includes(pathOf(bind));
+  return binds.filter((bind) => answer.local.includes(pathOf(bind)) || isCreated(bind));
+}
+
+function sourcesText(binds: readonly Mount[]): string {
+  return [...new Set(binds.map(({ source }) => source))].join(", ");
+}
+
+function remedy(spec: ServiceSpec | undefined, binds: readonly Mount[]): string {
+  const targets = [spec?.annotations?.labels[PIN_LABEL] ?? [], binds.map(({ target }) => target)].flat();
+  return `the service label ${PIN_LABEL}=${targets.join()} keeps it with its data`;
+}

@@ -1,0 +1,29 @@
+/** Tests when files in anonymous volumes are a problem of their service. */
+import test from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { anonymousProblems } from "../../../src/client/diagnosis/anonymous-problems.js";
+import { ANONYMOUS_DATA_LABEL } from "../../../src/model/labels/node-labels.js";
+import { node, service, task } from "./sample-cluster.js";
+
+const CACHE = { target: "/data/", volumeOptions: { labels: { "tswarm.volume.scope": "per-node" } } };
+
+for (const [what, report, mounts, state, isNamed] of [
+  ["files of a running task", '{"ID":["/data"]}', [], TaskState.RUNNING, true],
+  ["files of a task that has ended", '{"ID":["/data"]}', [], TaskState.FAILED, false],
+  ["files of another task", '{"other":["/data"]}', [], TaskState.RUNNING, false],
+  ["files in a mount that is declared a cache", '{"ID":["/data"]}', [CACHE], TaskState.RUNNING, false],
+  ["a report that is not JSON", "{", [], TaskState.RUNNING, false],
+  ["a report of another form", '{"ID":[7]}', [], TaskState.RUNNING, false],
+] as const) {
+  test(`${what}: ${isNamed ? "a warning" : "no problem"}`, (t) => {
+    const db = service("db", { runtime: { $case: "container", value: { image: "db", mounts: [...mounts] } } });
+    const one = task(db, { state });
+    const host = node("h1", {}, { [ANONYMOUS_DATA_LABEL]: report.replace("ID", one.id) });
+    const problems = anonymousProblems(snapshotOf({ nodes: [host], services: [db], tasks: [one] }), db);
+    t.deepEqual(
+      problems.map(({ severity, cause }) => `${severity}: ${cause.split(",")[0]}`),
+      isNamed ? ["warning: task db.1 has files in an anonymous volume at /data"] : [],
+    );
+  });
+}
