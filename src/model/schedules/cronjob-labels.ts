@@ -18,6 +18,15 @@ const KNOWN = [...SWITCHES, "schedule", "replicas", "scaledown"];
 /** As Go's strconv.ParseBool. */
 const TRUE = /^(?:1|t|T|true|True|TRUE)$/;
 const FALSE = /^(?:0|f|F|false|False|FALSE)$/;
+/** From the second to the day of week. */
+const FIELD_BOUNDS = [
+  { first: 0, count: 60 },
+  { first: 0, count: 60 },
+  { first: 0, count: 24 },
+  { first: 1, count: 31 },
+  { first: 1, count: 12 },
+  { first: 0, count: 7 },
+];
 
 export interface Cronjob {
   /** The service's labels, with those of a schedule filled in where it does not have them. */
@@ -46,9 +55,10 @@ export function isCronjobScheduler(spec: ServiceSpec | undefined): boolean {
 export function readCronjob(spec: ServiceSpec, timeZone: string): Cronjob {
   const own = spec.annotations?.labels ?? {};
   const isOn = (name: string) => TRUE.test(own[PREFIX + name] ?? "");
-  const [, zone = timeZone, expression = ""] = /^(?:(?:CRON_)?TZ=(\S+)\s+)?(.*)$/s.exec(
+  const [, zone = timeZone, written = ""] = /^(?:(?:CRON_)?TZ=(\S+)\s+)?(.*)$/s.exec(
     own[CRONJOB_SCHEDULE_LABEL] ?? "",
   )!;
+  const expression = ownExpression(written);
   const isEnabled = isOn("enable");
   const labels = {
     [TIME_ZONE_LABEL]: zone || "UTC",
@@ -61,6 +71,27 @@ export function readCronjob(spec: ServiceSpec, timeZone: string): Cronjob {
   const [refusal] = refusals(spec, () => parseCron(expression, zone));
   const replicas = Number(own[`${PREFIX}replicas`] ?? 1);
   return { labels, isEnabled, replicas, refusal, notes: [...notes(spec, isOn)] };
+}
+
+/**
+ * Rewrites what robfig/cron, the parser of swarm-cronjob, reads differently. There a star with the step 1 is a star, which leaves the choice of days to the
+ * other field of days, and a step may be longer than its field.
+ */
+function ownExpression(written: string): string {
+  const given = written.trim().split(/\s+/);
+  if (written.startsWith("@") || given.length < 5 || given.length > 6) return written;
+  const bounds = FIELD_BOUNDS.slice(-given.length);
+  const fields = given.map((field, at) => {
+    const { first, count } = bounds[at]!;
+    return field.replace(/([^,/-]+)(?:-[^,/]+)?\/(\d+)/g, (range, start: string, step: string) =>
+      Number(step) <= count ? range : start.replace(/^[*?]$/, String(first)),
+    );
+  });
+  const days = [fields.length - 3, fields.length - 1];
+  if (days.every((at) => fields[at] !== "*")) {
+    for (const at of days) if (/(?:^|,)[*?]\/0*1(?:,|$)/.test(fields[at]!)) fields[at] = "*";
+  }
+  return fields.join() === given.join() ? written : fields.join(" ");
 }
 
 function* refusals(spec: ServiceSpec, parse: () => unknown): Iterable<string> {
