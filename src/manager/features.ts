@@ -7,7 +7,7 @@ import { INGRESS } from "./ingress/feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
-import { SCHEDULED_JOBS } from "./schedules/feature.js";
+import { RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
 import { SOCKETS } from "./sockets/feature.js";
 import { HOST_DIRECTORIES } from "./volumes/directory-feature.js";
 import { VOLUMES } from "./volumes/feature.js";
@@ -21,6 +21,7 @@ export const FEATURES: Features = combineFeatures([
   BACKUPS,
   PRE_START,
   SCHEDULED_JOBS,
+  RUN_TIMEOUTS,
   IMAGES,
   SOCKETS,
   HISTORY,

@@ -1,4 +1,5 @@
 /** Uses scheduled jobs on three real managers, through tsctl, a Compose file and the docker CLI. Needs root. */
+import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
@@ -72,6 +73,7 @@ test("jobs run on their schedules, whichever client creates them, and once for e
       await byComposeFile(user);
       await byDocker(user, docker);
       await byCronjobLabels(user);
+      await hanging(user);
       await throughElection(user);
     },
   );
@@ -198,6 +200,42 @@ async function byCronjobLabels(user: User): Promise<void> {
   user.tsctl("service rm old");
 }
 
+/** The job waits for a lock that another process holds. */
+async function hanging(user: User): Promise<void> {
+  const { t, cluster } = user;
+  const lock = join(cluster.directory, "lock");
+  // The processes of each task hold a lock of their own for as long as they live.
+  const hasEnded = (number: number) => {
+    const [task] = user.runs("stuck").find(({ run }) => run === number)!.tasks;
+    return spawnSync("flock", ["--nonblock", `${lock}-${task}`, "true"]).status === 0;
+  };
+  user.tsctl("service create --name holder --", ["flock", lock, "sleep", "1000000"]);
+  const script = `echo waiting; exec flock ${lock}-$ID flock ${lock} true`;
+  user.create("stuck", OFTEN, script, "-e", "ID={{.Task.ID}}", "--schedule-keep", "100");
+  await cluster.until("why names both remedies", () =>
+    /times were skipped.*--schedule-timeout.*tsctl job stop stuck 1/s.test(cluster.outcome(["why", "stuck"]).stdout),
+  );
+  await cluster.until("the first run waits for the lock", () => !hasEnded(1));
+  t.regex(user.tsctl("job stop stuck 99", [], 1), /has no run 99/);
+  t.is(user.tsctl("job stop stuck"), "1\n");
+  t.true(hasEnded(1));
+  t.regex(user.tsctl("job stop stuck 1"), /run 1 has already ended/);
+  t.regex(user.tsctl("job runs stuck"), /\n1 +\S+Z +stopped .*stopped by hand/);
+
+  user.tsctl("service update stuck --schedule-timeout 5s");
+  await cluster.until("a run has failed", () => user.runs("stuck").some(({ status }) => status === "failed"));
+  await cluster.until("its process has ended", () => hasEnded(2));
+  const cause = /was stopped at its time limit of 5s/;
+  for (const command of ["job ls", "job runs stuck"]) t.regex(user.tsctl(command), cause);
+  t.regex(cluster.outcome(["why", "stuck"]).stdout, cause);
+  t.regex(user.tsctl("events --since 10m --until 0s"), cause);
+  t.regex(user.tsctl("service inspect --pretty stuck"), /Time limit: +5s/);
+  t.is(user.tsctl("job logs --raw stuck 2"), "waiting\n");
+  user.tsctl("service rm holder");
+  await user.untilSucceeded("stuck", 1);
+  user.tsctl("service rm stuck");
+}
+
 async function throughElection(user: User): Promise<void> {
   const { t, cluster } = user;
   const leader = await cluster.untilLeader();
@@ -210,6 +248,8 @@ async function throughElection(user: User): Promise<void> {
   await cluster.until("the long run is under way", () => user.runs("long")[0]?.status === "running");
   t.regex(user.tsctl("job run long", [], 1), /cannot run now/);
   await user.untilSucceeded("tick", 2);
+  user.create("limited", rarely(), "exec sleep 1000000", "--schedule-timeout", "5s", ...elsewhere);
+  user.tsctl("job run --detach limited");
 
   // A stopped daemon does not restart its manager, so another one has to lead.
   cluster.killManager(leader);
@@ -217,6 +257,7 @@ async function throughElection(user: User): Promise<void> {
   await cluster.until("another manager leads", async () => ![undefined, leader].includes(await cluster.leaderName()));
   await cluster.until("the new leader answers", () => cluster.outcome(["job", "ls"], user.host).status === 0);
   await user.untilSucceeded("tick", user.succeeded("tick").length + 2);
+  await cluster.until("the time limit has ended its run", () => user.runs("limited")[0]?.status === "failed");
   writeFileSync(gate, "");
   const { status, stderr } = await waiting;
   t.is(status, 0, stderr);

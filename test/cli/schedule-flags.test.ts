@@ -10,13 +10,14 @@ const edit = (of: "create" | "update", flags: Record<string, string>, before = {
 
 test("the flags of a schedule are shorthand for labels", (t) => {
   const settings = { scheduleOverlap: "allow", scheduleMaxRuns: "2", scheduleDeadline: "1h", scheduleKeep: "7" };
-  t.deepEqual(edit("create", { ...JOB, timeZone: "Europe/Berlin", ...settings }), {
+  t.deepEqual(edit("create", { ...JOB, timeZone: "Europe/Berlin", scheduleTimeout: "30m", ...settings }), {
     "tswarm.schedule": "0 3 * * *",
     "tswarm.schedule.time-zone": "Europe/Berlin",
     "tswarm.schedule.overlap": "allow",
     "tswarm.schedule.max-runs": "2",
     "tswarm.schedule.deadline": "1h",
     "tswarm.schedule.keep": "7",
+    "tswarm.schedule.timeout": "30m",
   });
 });
 
@@ -31,6 +32,7 @@ const REFUSED: readonly (readonly ["create" | "update", Record<string, string>, 
   ["create", { ...JOB, schedule: "" }, /^--schedule: .* not be empty/],
   ["create", { ...JOB, scheduleOverlap: "queue" }, /^--schedule-overlap: /],
   ["update", { scheduleDeadline: "soon" }, /^--schedule-deadline: /],
+  ["update", { scheduleTimeout: "30" }, /^--schedule-timeout: /],
   ["update", { scheduleKeep: "0" }, /^--schedule-keep: /],
   ["update", { schedule: "", timeZone: "UTC" }, /^--time-zone: cannot be combined/],
 ];

@@ -34,6 +34,12 @@ Example:
       load: async () => (await import("./run.js")).JOB_RUN_COMMAND,
     },
     {
+      usage: "stop <job> [run]",
+      summary: "Stop the runs of a job that are under way",
+      details: "Without RUN, it stops all of them. The schedule goes on",
+      load: async () => (await import("./stop.js")).JOB_STOP_COMMAND,
+    },
+    {
       usage: "pause <job...>",
       summary: "Pause the schedule of one or more jobs",
       details: "A run that is under way continues",

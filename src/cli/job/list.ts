@@ -1,6 +1,6 @@
 import { JobRun_State as RunState, type ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import { listSchedules } from "../../client/jobs/calls.js";
-import { runState, skippedText, timeText } from "../../client/jobs/wording.js";
+import { runState, skippedText, timeLimitText, timeText } from "../../client/jobs/wording.js";
 import type { CommandDefinition } from "../command-maker.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
@@ -23,6 +23,7 @@ const listJobs: Action = async (invocation) => {
     fields: {
       ID: ({ serviceId }) => shortId(invocation, serviceId),
       LastSuccess: ({ lastSuccess }) => timeText(lastSuccess),
+      Timeout: timeLimitText,
     },
     json: (status) => ({
       id: status.serviceId,
@@ -30,6 +31,7 @@ const listJobs: Action = async (invocation) => {
       schedule: status.expression,
       timeZone: status.timeZone,
       overlap: status.overlap,
+      timeoutSeconds: status.timeoutMs ? status.timeoutMs / 1000 : null,
       paused: status.isPaused,
       cronjobLabels: status.isCronjob,
       next: timestampText(status.next) || null,
@@ -56,6 +58,8 @@ function remarksOf({ serviceName, problem, active, last, skipped }: ScheduleStat
     last?.state === RunState.FAILED ? `run ${last.number} failed: ${last.reason}` : "",
     last?.state === RunState.MISSED ? `its last time was missed: ${last.reason}` : "",
     last?.state === RunState.REPLACED ? `run ${last.number} did not finish: ${last.reason}` : "",
-    skipped > 0 ? `run ${active.at(-1)?.number} has not ended, so ${skippedText(skipped)}` : "",
+    skipped > 0
+      ? `run ${active.at(-1)?.number} has not ended, so ${skippedText(skipped)}; "tsctl job stop ${serviceName}" ends it`
+      : "",
   ].flatMap((text) => (text ? `${serviceName}: ${text}` : []));
 }

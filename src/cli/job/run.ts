@@ -76,7 +76,7 @@ async function waitForRun(
     display.end(`run ${number} succeeded after ${durationText(run, terminal.now())}`);
     return ExitCode.success;
   }
-  if (run.state !== RunState.FAILED) throw new CommandError(`${what} was stopped: ${run.reason}`);
+  if (run.state !== RunState.FAILED) throw new CommandError(`${what} did not finish: ${run.reason}`);
   const task = taskFailure(ended);
   const lines = task ? await lastLines(connection, task.id, LOG_LINES, terminal.now) : [];
   if (task && lines.length > 0) {

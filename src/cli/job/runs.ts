@@ -49,6 +49,7 @@ export function runJson(run: JobRun): Record<string, unknown> {
     started: timestampText(run.started) || null,
     ended: timestampText(run.ended) || null,
     reason: run.reason,
+    timedOut: run.exceededMs !== undefined,
     tasks: run.taskIds,
   };
 }

@@ -2,7 +2,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { findSchedules } from "../../client/jobs/calls.js";
-import { IDLE_TEXTS, runState, timeText } from "../../client/jobs/wording.js";
+import { IDLE_TEXTS, runState, timeLimitText, timeText } from "../../client/jobs/wording.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import type { Section } from "../render/sections.js";
 
@@ -16,6 +16,7 @@ export async function scheduleSections(connection: Connection, service: Service)
     ["Expression", expression || "removed"],
     ["Time zone", timeZone],
     ["Overlap", overlap],
+    ["Time limit", timeLimitText(status)],
     ["Next run", isPaused ? "paused" : timeText(next)],
     ["Last run", lastRun ? `${runState(lastRun)}, ${timeText(lastRun.started ?? lastRun.scheduled)}` : ""],
     ["Last success", timeText(lastSuccess)],

@@ -1,7 +1,8 @@
 /** Finds what is wrong with the runs of a scheduled job. That it runs nothing between them is not. This module is pure. */
 import { type JobRun, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
 import { timestampMs } from "../../api/time.js";
-import { idleText, skippedText, timeText } from "../jobs/wording.js";
+import { timeoutText } from "../../model/schedules/labels.js";
+import { idleText, skippedText, timeLimitAdvice, timeText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
@@ -64,19 +65,24 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
   const oldest = active.at(-1);
   const beganMs = timestampMs(oldest?.started ?? oldest?.scheduled) || the.nowMs;
   if (oldest && skipped >= (the.nowMs - beganMs < LONG_RUN_MS ? MIN_SKIPPED : 1)) {
-    const cause = `run ${oldest.number} has not ended, and the job's overlap setting is ${overlap}`;
-    problems.push({ ...about("skipped", oldest.started), summary: skippedText(skipped), cause });
+    const cause = `run ${oldest.number} has not ended, and the job's overlap setting is ${overlap}; ${timeLimitAdvice(status)}`;
+    const command = tsctl("job stop", name, String(oldest.number));
+    problems.push({ ...about("skipped", oldest.started), summary: skippedText(skipped), cause, command });
   }
   return problems;
 }
 
 /** The run's own reason is not used, because it may quote values that a viewer must not see. */
-function failureOf(the: ServiceCase, { number }: JobRun): Pick<Problem, "cause" | "taskId"> & { command?: string } {
+function failureOf(
+  the: ServiceCase,
+  { number, exceededMs }: JobRun,
+): Pick<Problem, "cause" | "taskId"> & { command?: string } {
+  const logs = tsctl("job logs", serviceName(the.service), String(number));
+  if (exceededMs) return { cause: `run ${number} ${timeoutText(exceededMs)}`, command: logs };
   const [task] = (the.snapshot.tasksByService.get(the.service.id) ?? [])
     .filter((one) => one.jobIteration?.index === number && isFailure(one))
     .sort((a, b) => createdMs(b) - createdMs(a));
   if (!task) return { cause: `the tasks of run ${number} did not complete` };
   const { text, command } = failureCause(the, task);
-  const logs = tsctl("job logs", serviceName(the.service), String(number));
   return { cause: text, command: command.startsWith("tsctl service logs") ? logs : command, taskId: task.id };
 }

@@ -2,10 +2,11 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
-import { type JobRun, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
-import { timestampMs, utcText } from "../../api/time.js";
+import { type JobRun, JobRun_State as RunState, type ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
+import { durationOf, timestampMs, utcText } from "../../api/time.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { formatDuration } from "../../model/text/duration.js";
 import { formatEnum } from "../../model/text/format.js";
 import { isPaused } from "./pause-label.js";
 
@@ -21,6 +22,18 @@ export function runState({ state, started }: JobRun): string {
 /** Whether the entry is a run, and not a time that was skipped or missed. */
 export function isRun({ state }: JobRun): boolean {
   return state !== RunState.SKIPPED && state !== RunState.MISSED;
+}
+
+/** Empty without a limit. */
+export function timeLimitText({ timeoutMs }: ScheduleStatus): string {
+  return timeoutMs ? formatDuration(durationOf(timeoutMs)) : "";
+}
+
+/** Says how to keep a run that hangs from holding up later ones. */
+export function timeLimitAdvice(status: ScheduleStatus): string {
+  return status.timeoutMs
+    ? `its time limit is ${timeLimitText(status)}`
+    : "give its runs a time limit with --schedule-timeout";
 }
 
 export function skippedText(count: number): string {

@@ -2,7 +2,7 @@
 
 import { SchedulesService } from "../../api/generated/tswarm/v1/schedules.js";
 import { harmful } from "../../model/docker-limits.js";
-import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL } from "../../model/schedules/labels.js";
+import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL, TIMEOUT_LABEL } from "../../model/schedules/labels.js";
 import { SCHEDULE_LABELS } from "../../model/schedules/schedule.js";
 import type { Feature } from "../feature.js";
 import { addJobs } from "./job-series.js";
@@ -24,6 +24,17 @@ export const CRONJOB_LABELS = harmful(
   "the switch for swarm-cronjob's labels",
   "Docker's managers start no runs",
 );
+
+const TIME_LIMIT = harmful("manager", `the label ${TIMEOUT_LABEL}`, "Docker's managers stop no run");
+
+/** A leader that has schedules, but does not know this label, would start no run of the job at all. */
+export const RUN_TIMEOUTS: Feature = {
+  use: {
+    capability: "run-timeouts",
+    byService: ({ spec }) => spec?.annotations?.labels[TIMEOUT_LABEL] !== undefined && TIME_LIMIT,
+    guardsRollback: true,
+  },
+};
 
 export const SCHEDULED_JOBS: Feature = {
   labels: SCHEDULE_LABELS,

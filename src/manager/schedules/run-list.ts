@@ -5,6 +5,7 @@ import { timestampOf } from "../../api/time.js";
 import { MAX_RUNS_LABEL } from "../../model/schedules/labels.js";
 import type { Schedule } from "../../model/schedules/schedule.js";
 import { isActive, isPassedOver } from "./records.js";
+import { isOfRun } from "./run-plan.js";
 
 /**
  * Says why no further run may begin; undefined when one may.
@@ -40,10 +41,14 @@ export function withPassedOver(
   return [...runs, JobRun.fromPartial({ state, scheduled: timestampOf(fromMs), lastScheduled, count, reason })];
 }
 
-/** Keeps what is under way, the newest runs that have ended, as many entries of times without a run, and the newest success and failure. */
-export function keptRuns(runs: readonly JobRun[], keep: number): readonly JobRun[] {
+/**
+ * Keeps what is under way, the newest runs that have ended, as many entries of times without a run, and the newest success and failure.
+ * @param live the tasks that have not ended. Their runs stay, so that they are stopped.
+ */
+export function keptRuns(runs: readonly JobRun[], keep: number, live: readonly Task[]): readonly JobRun[] {
   const kept = new Set([
     ...endedRuns(runs).slice(-keep),
+    ...endedRuns(runs).filter((run) => live.some((task) => isOfRun(task, run))),
     ...runs.filter(isPassedOver).slice(-keep),
     runs.findLast(({ state }) => state === RunState.SUCCEEDED),
     runs.findLast(({ state }) => state === RunState.FAILED),

@@ -42,6 +42,7 @@ function runEvents(
       if (state === RunState.FAILED && !hadFailed) return event("run-failed", `failed in run ${number}`, reason);
       if (state === RunState.SUCCEEDED && hadFailed)
         return event("run-succeeded", `succeeded again in run ${number}`, "");
+      if (state === RunState.STOPPED) return event("run-stopped", `was stopped in run ${number}`, "");
       if (state === RunState.MISSED) {
         return event(
           "run-missed",

@@ -40,6 +40,7 @@ export function scheduleStatus(read: StoreReader, service: Service, nowMs: numbe
     ...{ serviceId: service.id, serviceName: serviceName(service), expression, isCronjob, active },
     timeZone: schedule?.cron.timeZone ?? "",
     overlap: schedule?.overlap ?? "",
+    timeoutMs: schedule?.timeoutMs,
     isPaused: schedule?.isPaused ?? false,
     next: nextMs === undefined ? undefined : timestampOf(nextMs),
     last: runs.find((run) => !isActive(run) && run.state !== RunState.SKIPPED),

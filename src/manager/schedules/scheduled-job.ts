@@ -2,10 +2,15 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { JobRun, JobRun_State as RunState, type ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
-import { timestampOf } from "../../api/time.js";
+import {
+  JobRun,
+  JobRun_State as RunState,
+  type ScheduleRecord,
+  type StopRunsResponse,
+} from "../../api/generated/tswarm/v1/schedules.js";
+import { timestampMs, timestampOf } from "../../api/time.js";
 import { dueTime } from "../../model/schedules/due-time.js";
-import { DEFAULT_KEEP } from "../../model/schedules/labels.js";
+import { DEFAULT_KEEP, timeoutText } from "../../model/schedules/labels.js";
 import type { Schedule } from "../../model/schedules/schedule.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
@@ -36,7 +41,7 @@ export interface JobOptions extends TakeoverFacts {
 
 /** When a job has to be looked at again, even if nothing changes. */
 export interface JobTimers {
-  /** Its next time, by the host's clock. */
+  /** Its next time, or the end of a run's time limit, by the host's clock. */
   nextMs?: number;
   /** When a restart is due or work is left, by the store's clock. */
   wakeAtMs?: number;
@@ -83,7 +88,18 @@ export class ScheduledJob {
   reconcile(): void {
     for (const run of this.#runs.filter(isActive)) this.#advance(run);
     const { schedule } = this.wanted ?? {};
+    const timeoutMs = schedule?.timeoutMs ?? Infinity;
+    const timeLeft = () => this.#runs.filter(isActive).map((run) => ({ run, leftMs: timeoutMs - this.#ageMs(run) }));
+    for (const { run } of timeLeft().filter(({ leftMs }) => leftMs <= 0)) {
+      this.#end(run, { state: RunState.FAILED, reason: `it ${timeoutText(timeoutMs)}`, exceededMs: timeoutMs });
+      // A time that is due now would be skipped for its tasks.
+      this.#save();
+    }
     if (schedule && !this.#record.isPaused) this.#followClock(schedule);
+    for (const { leftMs } of timeLeft().filter(({ leftMs }) => leftMs < Infinity)) {
+      this.timers.nextMs = Math.min(this.#options.nowMs + leftMs, this.timers.nextMs ?? Infinity);
+      this.#wakeBy(this.#view.nowMs + leftMs);
+    }
     this.#save();
   }
 
@@ -94,6 +110,41 @@ export class ScheduledJob {
     this.#begin(schedule, undefined);
     this.#save();
     return undefined;
+  }
+
+  /**
+   * Ends a run; without a number all runs, and the tasks from before the schedule.
+   * @returns the runs that it has ended, and the tasks that have yet to stop
+   */
+  stopNow(number: number | undefined): StopRunsResponse {
+    const isMeant = (one: number | undefined) => number === undefined || one === number;
+    const active = this.#runs.filter((run) => isActive(run) && isMeant(run.number));
+    const runs = active.map((run) => this.#end(run, { state: RunState.STOPPED, reason: "it was stopped by hand" }));
+    if (number === undefined)
+      this.#perform(
+        this.#strays()
+          .filter((task) => !runs.some((run) => isOfRun(task, run)))
+          .map(stop),
+      );
+    const mayRun = (task: Task) =>
+      isLive(task, this.#view) || (!isOver(task) && runs.some((run) => isOfRun(task, run)));
+    const tasks = this.#tasks().filter((task) => isMeant(task.jobIteration?.index) && mayRun(task));
+    this.#save();
+    return { runs, taskIds: tasks.map(({ id }) => id) };
+  }
+
+  /** The host's clock may have been set back since the run began, and the store's runs slowly after that, so the one that says more counts. */
+  #ageMs(run: JobRun): number {
+    if (!run.started) return 0;
+    const first = this.#tasks().find((task) => isOfRun(task, run));
+    return Math.max(this.#options.nowMs - timestampMs(run.started), first ? this.#view.nowMs - createdMs(first) : 0);
+  }
+
+  /** Its tasks are stopped when the job is saved. */
+  #end(run: JobRun, outcome: Pick<JobRun, "state" | "reason" | "exceededMs">): JobRun {
+    const ended = { ...run, ...outcome, ended: timestampOf(this.#options.nowMs) };
+    this.#runs = this.#runs.with(this.#runs.indexOf(run), ended);
+    return ended;
   }
 
   #followClock(schedule: Schedule): void {
@@ -117,8 +168,8 @@ export class ScheduledJob {
     const number =
       Math.max(this.#service.jobStatus?.jobIteration?.index ?? 0, ...this.#runs.map((run) => run.number)) + 1;
     if (overlap === "replace") {
-      const replaced = { state: RunState.REPLACED, ended: now, reason: `run ${number} has replaced it` };
-      this.#runs = this.#runs.map((run) => (isActive(run) ? { ...run, ...replaced } : run));
+      const replaced = { state: RunState.REPLACED, reason: `run ${number} has replaced it` };
+      for (const run of this.#runs.filter(isActive)) this.#end(run, replaced);
     }
     const scheduled = scheduledMs === undefined ? undefined : timestampOf(scheduledMs);
     const run = JobRun.fromPartial({ number, scheduled, ...this.wanted?.size });
@@ -156,7 +207,8 @@ export class ScheduledJob {
 
   #save(): void {
     const keep = this.wanted?.schedule?.keep;
-    if (keep !== undefined) this.#runs = keptRuns(this.#runs, keep);
+    const live = this.#tasks().filter((task) => isLive(task, this.#view));
+    if (keep !== undefined) this.#runs = keptRuns(this.#runs, keep, live);
     // Tasks from before the schedule stay until runs have taken their place.
     const isFull = endedRuns(this.#runs).length >= (keep ?? DEFAULT_KEEP);
     const actions = this.#tasks().flatMap((task): readonly Action[] => {

@@ -10,9 +10,11 @@ import {
   type ListSchedulesResponse,
   SchedulesService,
   type StartRunRequest,
+  type StopRunsRequest,
+  type StopRunsResponse,
 } from "../../api/generated/tswarm/v1/schedules.js";
 import { OVERLAP_LABEL } from "../../model/schedules/labels.js";
-import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
+import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Dependencies } from "../dependencies.js";
@@ -20,7 +22,7 @@ import { serviceName } from "../names.js";
 import { existing } from "../refusals.js";
 import { addExtension } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
-import { SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
+import { isPassedOver, SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
 import { checkScheduleSettings } from "./schedule-checks.js";
 import type { RunnerOptions } from "./schedule-runner.js";
 import { runsOf, scheduleStatus, scheduleStatuses } from "./schedule-status.js";
@@ -33,6 +35,7 @@ export function schedulesService(options: RunnerOptions & Dependencies<"causeOf"
     listSchedules: (request) => store.view((read) => listSchedules(read, request, clock.now())),
     listRuns: (request) => store.view((read) => listRuns(read, request, clock.now())),
     startRun: (request, cause) => startRun(options, request, cause),
+    stopRuns: (request, cause) => stopRuns(options, request, cause),
     configureSchedules: (request, cause) => configure(options, request, cause),
   });
 }
@@ -73,6 +76,22 @@ function startRun(
     throw failedPrecondition(
       `job ${name} cannot run now: ${refusal}; wait for that, or change the label ${OVERLAP_LABEL}`,
     );
+  }, cause);
+}
+
+function stopRuns(
+  { store, clock, random, nodeId, features }: RunnerOptions,
+  { serviceId, number }: StopRunsRequest,
+  cause: Cause | undefined,
+): Promise<StopRunsResponse> {
+  return store.update((tx) => {
+    const name = serviceName(existing(tx, "service", serviceId));
+    const job = ScheduledJob.open(tx, serviceId, { store, random, features, selfId: nodeId, nowMs: clock.now() });
+    if (!job) throw failedPrecondition(`service ${name} has no schedule in effect: scale it to 0, or remove it`);
+    if (number !== undefined && !runsOf(tx, serviceId).some((run) => !isPassedOver(run) && run.number === number)) {
+      throw notFound(`job ${name} has no run ${number}: "tsctl job runs ${name}" lists those that are kept`);
+    }
+    return job.stopNow(number);
   }, cause);
 }
 

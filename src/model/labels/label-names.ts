@@ -25,7 +25,7 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.live`),
   ...named({ places: ["service"], reserves: /^tswarm\.schedule(?:\.|$)/ }, `tswarm.schedule tswarm.schedule.time-zone
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
-    tswarm.schedule.keep`),
+    tswarm.schedule.keep tswarm.schedule.timeout`),
   ...named({ places: ["container"], isInternal: true }, `com.tswarm.image-ids`),
   ...named({ places: ["container"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm\.docker[-_.]?sock/i },
     `com.tswarm.docker-socket com.tswarm.docker-socket.read-only`),

@@ -56,6 +56,7 @@ export const FEATURES = [
   "http-routes",
   "publish-address",
   "schedules",
+  "run-timeouts",
   "backups",
   "backup-checks",
   "pinned-directories",

@@ -1,7 +1,9 @@
 /** The labels of scheduled jobs. This module parses no expression, so clients can import it without the cron parser. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { durationOf } from "../../api/time.js";
 import { isJob } from "../service-spec.js";
+import { formatDuration } from "../text/duration.js";
 
 export const SCHEDULE_LABEL = "tswarm.schedule";
 export const TIME_ZONE_LABEL = "tswarm.schedule.time-zone";
@@ -10,6 +12,7 @@ export const MAX_RUNS_LABEL = "tswarm.schedule.max-runs";
 export const DEADLINE_LABEL = "tswarm.schedule.deadline";
 export const PAUSED_LABEL = "tswarm.schedule.paused";
 export const KEEP_LABEL = "tswarm.schedule.keep";
+export const TIMEOUT_LABEL = "tswarm.schedule.timeout";
 
 export const OVERLAPS = ["skip", "replace", "allow"] as const;
 export type Overlap = (typeof OVERLAPS)[number];
@@ -19,6 +22,11 @@ export const DEFAULT_MAX_RUNS = 10;
 export const DEFAULT_KEEP = 5;
 /** How often a run's failed task is restarted when the restart policy sets no limit. */
 export const DEFAULT_RUN_RESTARTS = 3;
+
+/** Says what has happened to a run that took too long. */
+export function timeoutText(timeoutMs: number): string {
+  return `was stopped at its time limit of ${formatDuration(durationOf(timeoutMs))}`;
+}
 
 export function isScheduleLabel(name: string): boolean {
   return name === SCHEDULE_LABEL || name.startsWith(`${SCHEDULE_LABEL}.`);

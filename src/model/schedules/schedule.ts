@@ -18,6 +18,7 @@ import {
   PAUSED_LABEL,
   SCHEDULE_LABEL,
   TIME_ZONE_LABEL,
+  TIMEOUT_LABEL,
 } from "./labels.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -28,6 +29,8 @@ export interface Schedule {
   readonly maxRuns: number;
   /** Infinite without a deadline. */
   readonly deadlineMs: number;
+  /** Undefined without a time limit. */
+  readonly timeoutMs: number | undefined;
   readonly isPaused: boolean;
   readonly keep: number;
 }
@@ -35,6 +38,10 @@ export interface Schedule {
 /** The runs of a job are one record, which is written whenever one begins or ends. */
 const MAX_COUNT = 100;
 const COUNT = { form: `a number from 1 to ${MAX_COUNT}`, parse: isCount };
+const DURATION = {
+  form: "a duration of at least 1s, such as 90s or 1h30m",
+  parse: (text: string) => durationMs(text) >= 1000,
+};
 
 export const SCHEDULE_LABELS: readonly Label[] = [
   serviceLabel(SCHEDULE_LABEL, "when a job runs", {
@@ -47,12 +54,10 @@ export const SCHEDULE_LABELS: readonly Label[] = [
   }),
   serviceLabel(OVERLAP_LABEL, `what a time does during a run; by default ${DEFAULT_OVERLAP}`, oneOf(...OVERLAPS)),
   serviceLabel(MAX_RUNS_LABEL, `how many runs may overlap with allow; by default ${DEFAULT_MAX_RUNS}`, COUNT),
-  serviceLabel(DEADLINE_LABEL, "how late a run may start; by default there is no limit", {
-    form: "a duration of at least 1s, such as 90s or 1h30m",
-    parse: (text) => deadlineMs(text) >= 1000,
-  }),
+  serviceLabel(DEADLINE_LABEL, "how late a run may start; by default there is no limit", DURATION),
   serviceLabel(PAUSED_LABEL, "pauses the schedule", oneOf("true", "false")),
   serviceLabel(KEEP_LABEL, `how many ended runs keep their tasks and logs; by default ${DEFAULT_KEEP}`, COUNT),
+  serviceLabel(TIMEOUT_LABEL, "how long a run may take; by default there is no limit", DURATION),
 ].map((label) => ({ ...label, reserves: /^tswarm\.schedule(?:\.|$)/ }));
 
 /** Says what is wrong with the first bad label of a schedule; undefined when all are good. */
@@ -63,12 +68,13 @@ export function scheduleLabelProblem(labels: Labels): string | undefined {
 
 /** @param labels with an expression, and without a {@link scheduleLabelProblem} */
 export function readSchedule(labels: Labels): Schedule {
-  const deadline = labels[DEADLINE_LABEL];
+  const [deadline, timeout] = [labels[DEADLINE_LABEL], labels[TIMEOUT_LABEL]];
   return {
     cron: parseCron(labels[SCHEDULE_LABEL]!, labels[TIME_ZONE_LABEL]),
     overlap: (labels[OVERLAP_LABEL] as Overlap | undefined) ?? DEFAULT_OVERLAP,
     maxRuns: Number(labels[MAX_RUNS_LABEL] ?? DEFAULT_MAX_RUNS),
-    deadlineMs: deadline === undefined ? Number.POSITIVE_INFINITY : deadlineMs(deadline),
+    deadlineMs: deadline === undefined ? Number.POSITIVE_INFINITY : durationMs(deadline),
+    timeoutMs: timeout === undefined ? undefined : Math.round(durationMs(timeout)),
     isPaused: labels[PAUSED_LABEL] === "true",
     keep: Number(labels[KEEP_LABEL] ?? DEFAULT_KEEP),
   };
@@ -89,7 +95,7 @@ function isCount(text: string): boolean {
   return /^[1-9]\d*$/.test(text) && Number(text) <= MAX_COUNT;
 }
 
-function deadlineMs(text: string): number {
+function durationMs(text: string): number {
   const { seconds = 0, nanos = 0 } = readDuration(text) ?? {};
   return seconds * 1000 + nanos / 1e6;
 }

@@ -41,6 +41,12 @@ const CASES: Readonly<Record<string, readonly [Status, (of: Service) => Task[], 
     () => [],
     /^error: .* did not complete: tsctl job runs report$/,
   ],
+  "after a run that took too long": [
+    { last: { number: 4, state: RunState.FAILED, exceededMs: 1_800_000 } },
+    (of) => [failed(of)],
+    /^error: its last run failed: run 4 was stopped at its time limit of 30.*: tsctl job logs report 4$/,
+  ],
+  "after a run that was stopped by hand": [ended(RunState.STOPPED), () => [], /^$/],
   "after a missed time": [
     ended(RunState.MISSED, "no leader"),
     () => [],
@@ -49,7 +55,7 @@ const CASES: Readonly<Record<string, readonly [Status, (of: Service) => Task[], 
   "while a run hangs": [
     { ...ACTIVE, skipped: 2 },
     (of) => [task(of)],
-    /^warning: 2 times were skipped: run 4 has not ended/,
+    /^warning: 2 times were skipped: run 4 has not ended.* --schedule-timeout: tsctl job stop report 4$/,
   ],
   "while a run hangs since the day before": [
     { ...ACTIVE, active: [{ number: 4, started: ago(86_400) }], skipped: 1 },

@@ -33,6 +33,7 @@ test("bad labels are refused by name, unless they are stored already", (t) => {
     [option("overlap", "forbid"), /"forbid" is not skip, replace or allow/],
     [option("max-runs", "2"), /has no effect without the label tswarm.schedule.overlap=allow/],
     [option("deadline", "0"), /is not a duration of at least 1s/],
+    [option("timeout", "30"), /is not a duration of at least 1s/],
     [option("keep", "101"), /is not a number from 1 to 100/],
     [option("paused", "yes"), /is not true or false/],
   ];
@@ -55,6 +56,47 @@ test("schedules and managers that do not know them exclude each other", async (t
   const message = /needs this release of tswarm on all managers/;
   await t.throwsAsync(cluster.createService(jobSpec(EVERY_10S)), { message });
   await t.throwsAsync(cluster.call(SchedulesService.configureSchedules, { settings: ON }), { message });
+});
+
+test("a time limit and managers that have only schedules exclude each other", async (t) => {
+  const limited = jobSpec({ ...EVERY_10S, "tswarm.schedule.timeout": "1h" });
+  const job = await Job.create(t, limited);
+  const { store } = job.cluster.manager;
+  const engine = { engineVersion: "0.1.0", labels: { "tswarm.features": "schedules" } };
+  const old = Node.fromPartial({ id: nodeId(2), role: NodeRole.MANAGER, description: { hostname: "old", engine } });
+  t.throws(() => store.view((read) => checkPromotion(read, old, FEATURES)), {
+    message: /would ignore the label tswarm.schedule.timeout of service report/,
+  });
+  await job.update(jobSpec(EVERY_10S));
+  await admit(store, old.id, NodeRole.MANAGER);
+  await store.update((tx) => tx.update("node", { ...tx.get("node", old.id)!, description: old.description }));
+  await t.throwsAsync(job.update(limited), { message: /timeout needs this release .* upgrade old first/ });
+});
+
+test("swarm-cronjob's expressions mean what they do there, and our own label keeps its meaning", (t) => {
+  const times = (spec: ServiceSpec) => {
+    const { cron } = wantedSchedule(spec, { ...ON, cronjobTimeZone: "" })!.schedule!;
+    const first = cron.next(Date.UTC(2026, 0, 1, 12));
+    return [first, cron.next(first)].map((atMs) => new Date(atMs).toISOString().slice(5, 16)).join(" ");
+  };
+  const [mondays, daily] = ["01-05T00:00 01-12T00:00", "01-02T00:00 01-03T00:00"];
+  for (const [schedule, expected] of [
+    ["0 0 */1 * 1", mondays],
+    ["0 0 0 ?/1 * MON", mondays],
+    ["0 0 5,*/1 * 1", mondays],
+    ["0 0 ? * 1", mondays],
+    ["0 0 7 * */1", "01-07T00:00 02-07T00:00"],
+    ["0 0 */1 * */1", daily],
+    ["0 0 1-31 * 1", daily],
+    ["0 0 1/1 * 1", daily],
+    ["0 0 */10 * 1", "01-05T00:00 01-11T00:00"],
+    ["*/90 * * * *", "01-01T13:00 01-01T14:00"],
+    ["0 3-9/48 * * *", "01-02T03:00 01-03T03:00"],
+    ["0 0 */45 * *", "02-01T00:00 03-01T00:00"],
+  ] as const) {
+    t.is(times(cronjob({ schedule })), expected, schedule);
+  }
+  t.is(times(jobSpec({ "tswarm.schedule": "0 0 */1 * 1" })), daily);
 });
 
 test("a label that an earlier release has stored takes effect only with the next update", async (t) => {

@@ -12,6 +12,7 @@ import {
   OVERLAPS,
   SCHEDULE_LABEL,
   TIME_ZONE_LABEL,
+  TIMEOUT_LABEL,
 } from "../../../model/schedules/labels.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
 import { oneOf, parseWhole } from "../../values/amount.js";
@@ -26,6 +27,7 @@ const SETTINGS: readonly (readonly [flag: string, label: string, check: (text: s
   ["--schedule-overlap", OVERLAP_LABEL, oneOf(...OVERLAPS)],
   ["--schedule-max-runs", MAX_RUNS_LABEL, positive],
   ["--schedule-deadline", DEADLINE_LABEL, parseDuration],
+  ["--schedule-timeout", TIMEOUT_LABEL, parseDuration],
   ["--schedule-keep", KEEP_LABEL, positive],
 ];
 
@@ -43,6 +45,7 @@ export function addScheduleFlags(command: Command, of: "create" | "update"): voi
     )
     .option("--schedule-max-runs <number>", `Number of runs that may overlap with allow (default: ${DEFAULT_MAX_RUNS})`)
     .option("--schedule-deadline <duration>", "How late a run may still start (default: no limit)")
+    .option("--schedule-timeout <duration>", "How long a run may take before it is stopped (default: no limit)")
     .option("--schedule-keep <number>", `Number of ended runs to keep with their logs (default: ${DEFAULT_KEEP})`);
 }
 
