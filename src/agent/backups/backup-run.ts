@@ -257,7 +257,7 @@ export class BackupRun {
     }
     // This run's backup counts as the newest, even if the node's clock is behind.
     const snapshots = [...(await this.#earlier(restic, signal)), ...this.#made];
-    const expired = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore), this.#damagedIds);
+    const expired = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore), this.#damagedIds, Date.now());
     const isUnwanted = ({ id }: StoredSnapshot) => removesDamaged && this.#damagedIds.includes(id);
     const backups = snapshots.filter((one) => one.kind !== "prepare" && (expired.includes(one) || isUnwanted(one)));
     const passes = expired.filter(({ kind }) => kind === "prepare").slice(-MAX_PASSES_REMOVED);

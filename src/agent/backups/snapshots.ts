@@ -113,16 +113,19 @@ export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup
  * @param snapshots the oldest first
  * @param keepsBeforeMs older backups are kept whatever the rules are
  * @param damagedIds these take the place of no other backup, and expire as if they were whole
+ * @param nowMs backups that are dated later, by a clock that was wrong, stay and take the place of no other
  */
 export function expiredSnapshots(
   snapshots: readonly StoredSnapshot[],
   retention: Retention | undefined,
   keepsBeforeMs = 0,
   damagedIds: readonly string[] = [],
+  nowMs = Infinity,
 ): readonly StoredSnapshot[] {
-  const whole = snapshots.filter(({ id }) => !damagedIds.includes(id));
-  const kept = new Set([snapshots, whole].flatMap((some) => [...keptBackups(some, retention, keepsBeforeMs)]));
-  return snapshots.filter((snapshot) => !kept.has(snapshot));
+  const past = snapshots.filter(({ kind, timeMs }) => timeMs <= nowMs || kind === "prepare");
+  const whole = past.filter(({ id }) => !damagedIds.includes(id));
+  const kept = new Set([past, whole].flatMap((some) => [...keptBackups(some, retention, keepsBeforeMs)]));
+  return past.filter((snapshot) => !kept.has(snapshot));
 }
 
 function keptBackups(

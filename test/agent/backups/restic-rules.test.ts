@@ -173,6 +173,14 @@ test("a retention keeps the newest backup of each period, of dumps and of copies
     );
     t.is(expired.map(({ id }) => id).join(""), expected, JSON.stringify(rules));
   }
+  const beforeF = expiredSnapshots(
+    snapshots,
+    Retention.fromPartial({ last: 1 }),
+    0,
+    [],
+    Date.parse("2026-01-05T02:01Z"),
+  );
+  t.is(beforeF.map(({ id }) => id).join(""), "acdp", "one that is dated in the future does not push out the newest");
   const keepTwo = (damaged: string) =>
     expiredSnapshots(snapshots, Retention.fromPartial({ last: 2 }), 0, [...damaged])
       .map(({ id }) => id)
