@@ -70,9 +70,9 @@ export function isHopeless(line: string): boolean {
   );
 }
 
-/** Whether a line shows a failure after which restic may exit with status 0: it could not list the snapshots, or remove one. */
+/** Whether a line shows a failure after which restic may exit with status 0: it could not list the snapshots, remove one, or restore a file. */
 export function isIgnoredFailure(line: string): boolean {
-  return /^(could not load snapshots:|unable to remove <?snapshot)/.test(line);
+  return /^(could not load snapshots:|unable to remove <?snapshot|ignoring error for )/.test(line);
 }
 
 /** Returns a location without its password. */

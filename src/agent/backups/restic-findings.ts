@@ -8,7 +8,7 @@ const CORRUPT_PACK = /^(?:Pack ID does not match, want|pack(?= \w+ contains \d+ 
 const CORRUPT_INDEX = /^error: error loading index .*(invalid data|ciphertext verification failed)/;
 const CORRUPT_SNAPSHOT = /^error: .*<snapshot\/(\w{8}).*(invalid data|ciphertext verification failed)/;
 const TREE = /^error for tree (\w+):$/;
-const MISSING_BLOB = /^ {2}.* not found in (index|repository)$/;
+const MISSING_BLOB = /^ {2}.* (not found in (index|repository)|size could not be found)$/;
 const CORRUPT_BLOB = /^ {2}(decrypting|decompressing) blob /;
 /** Errors that are left when the patterns above have not matched. They say nothing about the data. */
 const UNREAD = /^(error: | {2}\S|checkPack: |check successful on second attempt)|failed to download|download error/;

@@ -59,7 +59,9 @@ async function restore(stateDir: string, flags: TargetRestoreFlags): Promise<str
     const backups = await restic.backups(interrupted.signal).catch(explain);
     if (flags.atMs === undefined) checkOneCluster(backups);
     const backup = backupAt(backups, flags.atMs);
-    await restic.read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal);
+    await restic
+      .read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal)
+      .catch(explain);
     return await stageNode(stateDir, (folder) => unpack(archive, folder, backup, flags));
   } finally {
     process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
@@ -86,6 +88,7 @@ function readRepository({ repository: location, keyFile, envFile, files, options
 function explain(error: unknown): never {
   if (!(error instanceof ResticError)) throw error;
   if (error.problem === "password") throw new Error("the recovery key is not that of this target: check --key-file");
+  if (error.problem === "damaged") throw new Error("the backup is damaged: choose an earlier one with --at");
   if (error.problem !== "missing") throw error;
   throw new Error('--repository: there is no backup target: give the location that has the folder "cluster" in it');
 }
