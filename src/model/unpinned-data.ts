@@ -6,6 +6,7 @@ import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/ob
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { ANONYMOUS_DATA_LABEL } from "./labels/node-labels.js";
+import { VOLUMES_FROM_LABEL } from "./labels/task-label.js";
 import { jsonOf } from "./text/decode.js";
 import { cleanPath, isPinnedDirectory } from "./volume-directories.js";
 import { PER_NODE, VOLUME_SCOPE_LABEL } from "./volume-use.js";
@@ -23,7 +24,9 @@ export function anonymousData(task: Task, node: Node | undefined, service: Servi
   const text = node?.description?.engine?.labels[ANONYMOUS_DATA_LABEL];
   if (!node || text === undefined || isCache(service?.spec?.annotations?.labels)) return [];
   if (!reports.has(node)) reports.set(node, jsonOf(text));
-  const targets = (reports.get(node) as Record<string, unknown> | null | undefined)?.[task.id];
+  const report = reports.get(node) as Record<string, unknown> | null | undefined;
+  // Until the node's next look, inherited volumes are reported for the task that they came from.
+  const targets = report?.[task.id] ?? report?.[task.annotations?.labels[VOLUMES_FROM_LABEL] ?? task.id];
   if (!Array.isArray(targets)) return [];
   const caches = readWorkload(task.spec)
     .settings.mounts.filter(({ volumeOptions }) => isCache(volumeOptions?.labels))

@@ -4,6 +4,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { anonymousProblems } from "../../../src/client/diagnosis/anonymous-problems.js";
 import { ANONYMOUS_DATA_LABEL } from "../../../src/model/labels/node-labels.js";
+import { VOLUMES_FROM_LABEL } from "../../../src/model/labels/task-label.js";
 import { node, service, task } from "./sample-cluster.js";
 
 const CACHE = { target: "/data/", volumeOptions: { labels: { "tswarm.volume.scope": "per-node" } } };
@@ -11,6 +12,7 @@ const CACHE = { target: "/data/", volumeOptions: { labels: { "tswarm.volume.scop
 for (const [what, report, mounts, state, isNamed] of [
   ["files of a running task", '{"ID":["/data"]}', [], TaskState.RUNNING, true],
   ["files of a task that has ended", '{"ID":["/data"]}', [], TaskState.FAILED, false],
+  ["files that the task has inherited", '{"donor":["/data"]}', [], TaskState.RUNNING, true],
   ["files of another task", '{"other":["/data"]}', [], TaskState.RUNNING, false],
   ["files in a mount that is declared a cache", '{"ID":["/data"]}', [CACHE], TaskState.RUNNING, false],
   ["a report that is not JSON", "{", [], TaskState.RUNNING, false],
@@ -18,7 +20,10 @@ for (const [what, report, mounts, state, isNamed] of [
 ] as const) {
   test(`${what}: ${isNamed ? "a warning" : "no problem"}`, (t) => {
     const db = service("db", { runtime: { $case: "container", value: { image: "db", mounts: [...mounts] } } });
-    const one = task(db, { state });
+    const one = {
+      ...task(db, { state }),
+      annotations: { name: "", indices: [], labels: { [VOLUMES_FROM_LABEL]: "donor" } },
+    };
     const host = node("h1", {}, { [ANONYMOUS_DATA_LABEL]: report.replace("ID", one.id) });
     const problems = anonymousProblems(snapshotOf({ nodes: [host], services: [db], tasks: [one] }), db);
     t.deepEqual(
