@@ -27,6 +27,8 @@ export interface Confinement {
   readonly hostname: string;
   readonly local?: LocalRepository | undefined;
   readonly data?: { readonly path: string; readonly access: "ro" | "rw" } | undefined;
+  /** Whether no part of the data's path may be a link. A task that mounts a directory above it could make one at any time. */
+  readonly refusesLinks?: boolean;
   /** Whether restic may handle attributes named trusted.*, which takes SYS_ADMIN. */
   readonly isTrusted: boolean;
   readonly isBackground: boolean;
@@ -106,6 +108,7 @@ export function resticScript(confinement: Confinement): string {
     bind(`${folder}/tmp`, "rw", "/tmp"),
     ...(local ? [bind(local.path, "rw", REPOSITORY_PATH)] : []),
     ...(data ? [bind(data.path, data.access, DATA_PATH)] : []),
+    ...(data && confinement.refusesLinks ? [sameDirectoryLine(data.path)] : []),
     // A task that swaps a folder for a link must not lead restic to its own keys. Older systems lack the option.
     ...(data?.access === "ro"
       ? [`mount -o remount,bind,ro,nosuid,nodev,noexec,nosymfollow .${DATA_PATH} 2>/dev/null || :`]
@@ -157,6 +160,12 @@ export function resticInput(repository: Repository, args: readonly string[]): st
     "}\n",
   ].join("\n");
   return `${Buffer.byteLength(text)}\n${text}`;
+}
+
+/** Returns a command that fails unless the directory that was mounted is the one whose real path this is. */
+function sameDirectoryLine(path: string): string {
+  const identity = `cd -P ${quote(path)} && [ "$(pwd -P)" = ${quote(path)} ] && stat -c %d:%i .`;
+  return `[ "$(${identity})" = "$(stat -c %d:%i .${DATA_PATH})" ] || { echo ${quote(path)} is behind a link >&2; exit 1; }`;
 }
 
 /** The agent does not look at the folder itself, because a share that hangs would block it. */

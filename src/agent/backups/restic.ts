@@ -15,6 +15,7 @@ import {
   settingsProblem,
 } from "../../model/backups/repository-settings.js";
 import { hostAccessRefusal } from "../../model/host-access.js";
+import { directoryOf } from "../../model/volume-directories.js";
 import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { isProblem, ResticError, resticFailure, shownLocation } from "./restic-errors.js";
 import { parseMessage, type ResticCommand, type ResticMessage, runRestic } from "./restic-process.js";
@@ -335,6 +336,8 @@ export class Restic {
     const confinement: Confinement = {
       ...{ folder, data, isBackground, hostname: `${HOST_PREFIX}${nodeId}`, isTrusted: !noHostAccess },
       local: path === undefined ? undefined : { path, proof: this.#proofOf(path), creates: command.args[0] === "init" },
+      refusesLinks:
+        directoryOf(this.#volume) !== undefined && data?.path.startsWith(directoryOf(this.#volume)!) === true,
       judgesLocks: command.args[0] === "unlock",
     };
     await runRestic(this.#scripts, confinement, this.#repository, { ...command, stallMs }, signal);

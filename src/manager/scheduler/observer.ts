@@ -1,6 +1,7 @@
 /** Keeps the cluster's state and the pending tasks up to date with the store, a little at a time. Events only tell which objects to read again. */
 
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
@@ -44,7 +45,9 @@ export class Observer {
       this.#nodeIds.add(event.object.id);
     } else if (event.kind === "task") {
       const { object: task, previous } = event;
-      if (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task)))
+      const isRelabelled = previous !== undefined && isSchedulable(task) && pinLabel(task) !== pinLabel(previous);
+      if (isRelabelled) this.pending.delete(task.id, task.nodeId);
+      if (isRelabelled || (matters(task, previous) && !(event.action === "update" && this.#isAsDecided(task))))
         this.#taskIds.add(task.id);
     } else if (event.kind === "resource" && event.object.kind === this.#proxies?.kind) {
       for (const { id } of this.state.entries()) this.#nodeIds.add(id);
@@ -136,6 +139,11 @@ export class Observer {
     this.#hasNewCapacity = true;
     this.pending.retryNode(entry.id);
   }
+}
+
+/** The only demand of a task that can change while it waits. */
+function pinLabel({ serviceAnnotations }: Task): string | undefined {
+  return serviceAnnotations?.labels[PIN_LABEL];
 }
 
 /** Whether a change of a task matters to the scheduler. The steps from ASSIGNED to RUNNING do not, nor does a task that has no addresses yet. */

@@ -93,13 +93,23 @@ export function directoriesOf(service: Service | undefined, read: StoreReader): 
 }
 
 /** Says why a directory cannot be a volume on a node where the service runs, or on the only nodes that have it. */
-export function directoryProblem(serviceId: string, survey: VolumeSurvey, read: StoreReader): string | undefined {
+export function directoryProblem(
+  name: string,
+  serviceId: string,
+  survey: VolumeSurvey,
+  read: StoreReader,
+): string | undefined {
   const { found, vacant, refusals = new Map<string, string>() } = survey;
   const description = (nodeId: string) => read.get("node", nodeId)?.description;
   const used = read.find("task", "service", serviceId).flatMap((task) => (isOnNode(task) ? task.nodeId : []));
   const older = used.find((nodeId) => !hasFeature(description(nodeId), "pinned-directories"));
   if (older !== undefined) {
     return `label ${PIN_LABEL}: the service runs on node ${nodeNameOf(read, older)}, which has Docker or an older tswarm: upgrade it first`;
+  }
+  const { nodeId: holder = "", nodeName } = PINS.get(read, name) ?? {};
+  const elsewhere = holder === "" ? undefined : used.find((nodeId) => nodeId !== holder);
+  if (elsewhere !== undefined) {
+    return `label ${PIN_LABEL}: ${directoryOf(name)} is pinned to node ${nodeNameOf(read, holder, nodeName)}, and the service runs on ${nodeNameOf(read, elsewhere)}: give separate data separate paths, or choose one copy with "tsctl volume pin ${name} --node NODE"`;
   }
   const others = found.size > 0 || vacant?.size ? [] : [...refusals.keys()];
   const nodeId = [...used, ...others.filter((id) => !deniesHostAccess(description(id)))].find((id) => refusals.has(id));

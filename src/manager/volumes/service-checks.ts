@@ -38,7 +38,7 @@ export async function checkDefinitions(
   if (changed.length + added.length === 0) return;
   const survey = await surveyor.survey([...new Set([...changed.map(({ use }) => use.name), ...added])]);
   for (const name of added) {
-    const problem = store.view((read) => directoryProblem(serviceId, survey(name), read));
+    const problem = store.view((read) => directoryProblem(name, serviceId, survey(name), read));
     if (problem !== undefined) throw failedPrecondition(problem);
   }
   for (const one of changed) {

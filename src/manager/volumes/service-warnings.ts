@@ -1,10 +1,12 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { hostnamesText } from "../../model/load-balancing.js";
+import { directoryOf, PIN_LABEL } from "../../model/volume-directories.js";
 import {
   AT_MOST_ONE_LABEL,
   atMostOneSetting,
@@ -59,7 +61,7 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
   for (const text of [
     ...(isActive ? waitReasons(slots, proposal, trial) : []),
     ...orderWarnings(service, trial),
-    ...droppedVolumes(slots, stored, read),
+    ...droppedVolumes(slots, proposal, read),
     ...anonymousTargets(service).flatMap((target) =>
       anonymousTargets(stored).includes(target)
         ? []
@@ -188,17 +190,33 @@ function orderWarnings(service: Service, read: StoreReader): readonly string[] {
   ];
 }
 
-function droppedVolumes(slots: readonly SlotUses[], stored: Service | undefined, read: StoreReader): readonly string[] {
+function droppedVolumes(
+  slots: readonly SlotUses[],
+  { service, stored }: Proposal,
+  read: StoreReader,
+): readonly string[] {
   const kept = new Set(slots.flatMap(({ uses }) => uses.map(({ name }) => name)));
   return (stored ? slotsOf(stored, read) : []).flatMap(({ uses }) =>
-    uses.flatMap(({ name }) => {
+    uses.flatMap(({ name, target }) => {
       const pin = PINS.get(read, name);
       if (kept.has(name) || !pin?.hasData) return [];
+      const isRelabelled =
+        service.spec?.annotations?.labels[PIN_LABEL] !== stored?.spec?.annotations?.labels[PIN_LABEL];
+      if (isRelabelled && isDeepStrictEqual(mountAt(service, target), mountAt(stored, target))) {
+        const path = directoryOf(name);
+        return path
+          ? [`without the label ${PIN_LABEL}, ${path} is not pinned: on another node, tasks find other data`]
+          : [];
+      }
       return [
         `volume ${name} is no longer mounted: its data stays on node ${nodeNameOf(read, pin.nodeId, pin.nodeName)}`,
       ];
     }),
   );
+}
+
+function mountAt(service: Service | undefined, target: string) {
+  return readWorkload(service?.spec?.task).settings.mounts.find((mount) => mount.target === target);
 }
 
 function anonymousTargets(service: Service | undefined): readonly string[] {

@@ -2,9 +2,11 @@
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { Restic } from "../../../src/agent/backups/restic.js";
 import { RestoreSwap } from "../../../src/agent/backups/restore-swap.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
 import { MOVED_IN_LABEL, stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
+import { Repository } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { directoryVolumeName } from "../../../src/model/volume-directories.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { BedNode, shell } from "../volumes/transfer-bed.js";
@@ -99,4 +101,18 @@ test("undoing a restore does not delete a directory that somebody has put in its
   shell(parent, "mv db restored; mkdir db; touch db/theirs");
   await restore.step({ $case: "discard", value: {} });
   t.true(existsSync(join(parent, "db/theirs")));
+});
+
+test("restic does not read through a link that has appeared since the directory was checked", async (t) => {
+  t.timeout(120_000);
+  const { parent, name } = bed(t);
+  shell(parent, "mkdir -p target/cluster other; touch target/cluster/config db/rows");
+  const repository = Repository.fromPartial({ location: join(parent, "target/volume"), password: "secret" });
+  const restic = new Restic({ nodeId: "a", folder: join(parent, "work"), unitFolder: undefined }, repository, name);
+  await restic.openOrCreate(signal);
+  const facts = { kind: "live", timeMs: Date.now(), bytes: 0, nodeName: "a", labels: {} } as const;
+  const save = () => restic.save({ data: join(parent, "db"), facts, parent: undefined }, signal);
+  await save();
+  shell(parent, "mv db gone; ln -s other db");
+  await t.throwsAsync(save(), { message: /is behind a link/ });
 });
