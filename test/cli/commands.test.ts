@@ -105,6 +105,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   t.teardown(() => peer.overrides.delete("getIngress"));
   peer.overrides.set("listSchedules", () => ListSchedulesResponse.fromPartial({ schedules: [{}] }));
   peer.overrides.set("getBackups", () => overview(status()));
+  peer.overrides.set("listVolumes", () => ({ target: "s3", volumes: ["old"], problem: "" }));
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {
     const args = [...list.split(" "), ...(names[list] === undefined ? [] : [names[list]])];

@@ -1,13 +1,17 @@
 /** Implements `tsctl backup ls`, and `tsctl volume backups`, which is the same for a volume. */
 
 import type { Timestamp } from "../../api/generated/google/protobuf/timestamp.js";
-import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
 import { getBackups } from "../../client/backups/calls.js";
+import { listTargetVolumes } from "../../client/backups/restores.js";
+import type { BackupSubject } from "../../client/backups/wording.js";
+import { byName } from "../../client/objects.js";
 import { backupState } from "../../model/backups/health.js";
 import { printSnapshots } from "../backup-target/snapshots.js";
 import { statusJson, troubleLines } from "../backup-target/status-text.js";
 import { targetNamed } from "../backup-target/targets.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { CommandError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks } from "../render/list.js";
@@ -17,9 +21,21 @@ import { addSubjectFlags, addTargetFlag, subjectOf } from "./subject.js";
 
 const listStatuses: Action = async (invocation) => {
   const asked = new FlagReader(invocation.flags).value("--target", nonEmpty);
-  const overview = await getBackups(await invocation.connect());
-  if (asked !== undefined) targetNamed(overview, asked);
-  const rows: readonly BackupStatus[] = overview.statuses.filter(({ target }) => target === (asked ?? target));
+  const connection = await invocation.connect();
+  const overview = await getBackups(connection);
+  const targets = asked === undefined ? overview.targets : [targetNamed(overview, asked)];
+  const lists = await Promise.all(
+    targets.map(({ name }) => listTargetVolumes(connection, name, invocation.settings.longTimeoutMs)),
+  );
+  const inTargets = lists.flatMap(({ target, volumes }) => volumes.map((volume) => ({ volume, target })));
+  const known = overview.statuses.filter(({ target }) => target === (asked ?? target));
+  const others = inTargets.filter((one) => !known.some((status) => isSame(one, status)));
+  const rows = [...known, ...others.map((one) => BackupStatus.fromPartial(one))];
+  rows.sort((a, b) => byName(a.volume, b.volume));
+  const stateOf = (status: BackupStatus) => {
+    const state = backupState(status);
+    return state === "none" && inTargets.some((one) => isSame(one, status)) ? "in target" : state;
+  };
   const nowMs = invocation.terminal.now();
   const age = (time: Timestamp | undefined) => (time ? timeAgo(time, nowMs) : "");
   await printList(invocation, {
@@ -29,12 +45,15 @@ const listStatuses: Action = async (invocation) => {
     columns: [
       { title: "VOLUME", value: ({ volume }) => volume || "(cluster)" },
       { title: "TARGET", value: ({ target }) => target },
-      { title: "STATE", value: backupState },
+      { title: "STATE", value: stateOf },
       { title: "LAST", value: ({ last }) => age(last?.time) },
       { title: "SIZE", value: ({ last }) => (last ? formatRoughSize(last.bytes) : ""), align: "right" },
       { title: "VERIFIED", value: ({ last, checks }) => age(checks?.verified) || (last ? "never" : "") },
     ],
-    json: (status) => ({ volume: status.volume, ...statusJson(status), sizeBytes: status.last?.bytes ?? 0 }),
+    json: (status) => ({
+      ...{ volume: status.volume, ...statusJson(status) },
+      ...{ state: stateOf(status), sizeBytes: status.last?.bytes ?? 0 },
+    }),
   });
   const remarks = [
     ...(overview.targets.length === 0
@@ -44,7 +63,13 @@ const listStatuses: Action = async (invocation) => {
     ...overview.volumesWithoutBackups.map((name) => `volume ${name} has no backup, and no schedule`),
   ];
   printRemarks(invocation, remarks, "tsctl backup ls");
+  const problems = lists.flatMap(({ problem }) => problem || []);
+  if (problems.length > 0) throw new CommandError(problems.join("; "));
 };
+
+function isSame(one: BackupSubject, other: BackupSubject): boolean {
+  return one.volume === other.volume && one.target === other.target;
+}
 
 const listSnapshots: Action = async (invocation) => printSnapshots(invocation, subjectOf(invocation));
 
