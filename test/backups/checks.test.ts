@@ -24,9 +24,8 @@ test("a backup that is reported as good can be restored", async (t) => {
       (readdirSync(join(share, "volume-db/data"), { recursive: true }) as string[])
         .map((name) => join(share, "volume-db/data", name))
         .sort((a, b) => statSync(b).size - statSync(a).size)[0]!;
-    const programs = join(directory, "db/package/lib/postgresql/15/bin");
-    const sql = (text: string) =>
-      outcome("exec db", `${programs}/psql`, "-h", "127.0.0.1", "-U", "postgres", "-Atc", text);
+
+    const sql = (text: string) => outcome("exec db", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text);
     const untilRows = (count: number) =>
       cluster.until(`db has ${count} rows`, () => sql("SELECT count(*) FROM commits").stdout === `${count}\n`);
 
@@ -66,7 +65,7 @@ test("a backup that is reported as good can be restored", async (t) => {
     t.is(state(), "ok");
 
     // The dump has almost nothing after the table is emptied.
-    tsctl("service update db --label-add", `tswarm.backup.dump=${programs}/pg_dump -h 127.0.0.1 -U postgres`);
+    tsctl("service update db --label-add", `tswarm.backup.dump=pg_dump -h 127.0.0.1 -U postgres`);
     tsctl("backup create db");
     t.is(sql("TRUNCATE commits").status, 0);
     t.regex(outcome("backup create db").stderr, /warning: the last backup has .*, while backup \w{8} of /);
