@@ -45,11 +45,13 @@ test("labels that would not take effect are refused", async (t) => {
   ];
   for (const [wish, message] of cases) await t.throwsAsync(check(world, wish), { message });
   const fine: readonly Wish[] = [
-    { labels: NIGHTLY, volumes: ["data", NFS] },
     { labels: NIGHTLY, replicas: 2, volumes: ["data{{.Task.Slot}}"] },
     { labels: labelled({ dump: "x" }), volumes: ["data", mount("files", { live: "true" })] },
   ];
   for (const wish of fine) t.deepEqual(await check(world, wish), []);
+  t.deepEqual(await check(world, { labels: NIGHTLY, volumes: ["data", NFS] }), [
+    "the backups do not cover the writable mount at /1 (far)",
+  ]);
   await world.deploy("db", { labels: labelled({ dump: "x" }) });
   const more = { labels: labelled({ dump: "x" }), volumes: ["data", "files"] };
   await t.throwsAsync(check(world, more, "db"), { message: /one dump cannot stand for/ });
