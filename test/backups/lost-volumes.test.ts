@@ -25,11 +25,9 @@ test("after a loss, the backups of the data are found and offered, and those of 
       tsctl("backup-target create main --password-secret key --repository", share);
     };
     const database = new Postgres(directory, { name: "db", runtime: "process", port: 5432 });
-    const programs = join(directory, "db/package/lib/postgresql/15/bin");
-    const dump = `tswarm.backup.dump=${programs}/pg_dump --host 127.0.0.1 --username postgres`;
+    const dump = "tswarm.backup.dump=pg_dump --host 127.0.0.1 --username postgres";
     const deploy = (...flags: string[]) => cluster.outcome(database.createArguments(1, "--label", dump, ...flags));
-    const sql = (text: string) =>
-      outcome("exec db", `${programs}/psql`, "-h", "127.0.0.1", "-U", "postgres", "-Atc", text);
+    const sql = (text: string) => outcome("exec db", "psql", "-h", "127.0.0.1", "-U", "postgres", "-Atc", text);
     const untilRows = (count: number) =>
       cluster.until(`db has ${count} rows`, () => {
         const { stdout, stderr } = sql("SELECT count(*) FROM commits");
