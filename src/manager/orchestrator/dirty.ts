@@ -47,6 +47,8 @@ export class DirtyCheck {
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (lacksTarget(task, this.#target)) return true;
     if (difference === "equal") return false;
+    // The scheduler follows the task's own placement, so one that waits for a node would never get the new one.
+    if (task.nodeId === "") return true;
     // Once the image is pulled, it does not matter which registry credentials were used.
     const hasImage = stateOf(task) >= TaskState.READY && stateOf(task) <= TaskState.RUNNING;
     if (difference !== "placement" && !hasImage) return true;

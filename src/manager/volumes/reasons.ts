@@ -78,6 +78,9 @@ export function remoteReason({ name, copies }: VolumePin): string {
 }
 
 export function releasedReason({ name, copies }: VolumePin): string {
+  if (copies.length === 0) {
+    return `volume ${name} must start empty, but no node can run the task: check the service's constraints and reservations`;
+  }
   if (directoryOf(name) !== undefined) {
     return `volume ${name} must start empty, but no node without an old copy can run the task: move ${directoryOf(name)} aside on one and create it anew, or use a copy with ${choosing(name)}; the copies are on ${copiesText(copies)}`;
   }

@@ -345,6 +345,11 @@ test("what only looks different is not replaced: another version, replicas, a pl
   t.deepEqual(lines(reconcile(placed, [old(1), old(2), old(3, { node: "c" })])), ["update in progress"]);
 });
 
+test("a task that waits for a node is replaced when the placement changes", (t) => {
+  const placed = replicated(1, { task: taskSpec("one", { placement: { constraints: ["node.id!=c"] } }) }, 9);
+  t.deepEqual(lines(reconcile(placed, [old(1, { node: "", state: "PENDING" })])), ["update in progress"]);
+});
+
 test("another password for the registry replaces only what is not pulled yet", (t) => {
   const withPassword = taskSpec("one", {
     runtime: { $case: "container", value: { image: "one", pullOptions: { registryAuth: "secret" } } },
