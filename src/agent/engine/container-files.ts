@@ -46,6 +46,11 @@ export class ContainerFiles {
     return existsSync(folder) && readdirSync(folder).some((name) => name !== exceptTaskId);
   }
 
+  /** The folder that lists the further commands that run in the container. */
+  get commandsFolder(): string {
+    return join(this.#folder, "commands");
+  }
+
   areThere(): boolean {
     return existsSync(this.#folder);
   }

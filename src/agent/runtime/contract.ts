@@ -100,7 +100,7 @@ export interface ExecSession {
   resize(size: TerminalSize): Promise<void>;
   /** Sends a signal to the command. @param name the signal's name, such as "SIGINT" */
   signal(name: string): Promise<void>;
-  /** Ends the session and kills the command, for example because the client has disconnected. */
+  /** Ends the session and kills the command with its descendants, for example because the client has disconnected. {@link exit} settles after that. */
   close(): void;
 }
 

@@ -50,6 +50,7 @@ import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.
 import { withImageNames } from "./image-names.js";
 import type { LogLimits } from "./log-limit.js";
 import { earlierBuilds } from "./recorded-images.js";
+import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type NodeSockets, withSocket } from "./socket-mounts.js";
 
 export interface ContainerDependencies {
@@ -212,7 +213,9 @@ export class ContainerController implements TaskController {
   }
 
   async exec(spec: ExecSpec): Promise<ExecSession> {
-    return this.#whileRunning((id) => execInContainer(this.#deps.client, id, spec));
+    return this.#whileRunning((id, firstPid) =>
+      execInContainer(this.#deps.client, id, spec, (root) => listedCommand(this.#files.commandsFolder, root, firstPid)),
+    );
   }
 
   async usage(): Promise<TaskUsage> {
@@ -239,11 +242,11 @@ export class ContainerController implements TaskController {
     return this.#anonymous ?? [];
   }
 
-  async #whileRunning<Result>(work: (id: string) => Promise<Result>): Promise<Result> {
+  async #whileRunning<Result>(work: (id: string, firstPid: number) => Promise<Result>): Promise<Result> {
     return this.#withTaskErrors(async () => {
       const { Id: id, State: state } = await this.#inspect();
       if (!state.Running) this.#fail("its container is not running");
-      return work(id);
+      return work(id, state.Pid);
     });
   }
 
@@ -327,6 +330,7 @@ export class ContainerController implements TaskController {
 
   async #awaitEnd(): Promise<TaskExit> {
     const { containers } = this.#deps;
+    void killEarlierCommands(this.#files.commandsFolder).catch(() => {});
     const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) =>
       !isRunning && status !== "created";
     const found = await this.#until(hasEnded, this.#detached.signal);

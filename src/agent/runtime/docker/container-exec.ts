@@ -1,10 +1,13 @@
 /** Runs another command in a container, through the engine's exec. */
+import { once } from "node:events";
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { ignoreGone } from "../../engine/engine-error.js";
 import type { ExecSession, ExecSpec, TerminalSize } from "../contract.js";
+import { type ProcessIdentity, readStat } from "../process/process-identity.js";
 import { OutputSplitter } from "./output-splitter.js";
+import { type RunningCommand, runningCommand } from "./running-commands.js";
 
 interface ExecDetails {
   readonly Running: boolean;
@@ -17,11 +20,18 @@ interface ExecDetails {
 const INITIAL_POLL_MS = 20;
 /** The longest polling interval, which keeps the load low for a command that closes its outputs long before it exits. */
 const MAX_POLL_MS = 1000;
+/** How long the engine may take to start a command. It allows its own health checks as much. */
+const START_DEADLINE_MS = 30_000;
 /** The exit status of a command that was killed with its container: 128 + SIGKILL. */
 const KILLED = 137;
 
 /** Starts a command in a running container. @throws EngineError */
-export async function execInContainer(client: EngineClient, containerId: string, spec: ExecSpec): Promise<ExecSession> {
+export async function execInContainer(
+  client: EngineClient,
+  containerId: string,
+  spec: ExecSpec,
+  track: (root: ProcessIdentity) => RunningCommand = runningCommand,
+): Promise<ExecSession> {
   const { command, env, dir, user, stdin, terminal } = spec;
   const { Id: id } = await client.json<{ readonly Id: string }>({
     method: "POST",
@@ -42,32 +52,50 @@ export async function execInContainer(client: EngineClient, containerId: string,
     body: { Detach: false, Tty: terminal !== undefined },
   });
   if (terminal) await resize(terminal).catch(() => {});
-  const { stdout, stderr, ended } = outputsOf(connection, terminal !== undefined);
-  const signal = async (name: string) => {
-    const { Running: isRunning, Pid: pid } = await details();
-    if (isRunning && pid > 0) process.kill(pid, name as NodeJS.Signals);
-  };
-  let isClosed = false;
-  const exit = ended.then(() => exitCode(details, () => isClosed));
+  const closed = new AbortController();
+  const { stdout, stderr, ended } = outputsOf(connection, terminal !== undefined, closed.signal);
+  const started = processOf(details, connection).then((found) => found && track(found));
+  started.catch(() => {});
+  const exit = ended.then(() => exitCode(details, () => closed.signal.aborted));
+  const forget = async () => (await started)?.forgetIfEnded();
   // A caller that reads the outputs first awaits this promise late, so a rejection must not count as unhandled.
-  exit.catch(() => {});
+  exit.then(forget).catch(() => {});
   return {
     stdin: inputOf(connection),
     stdout,
     stderr,
     exit,
     resize,
-    signal,
+    signal: async (name) => (await started)?.signal(name as NodeJS.Signals),
     close() {
-      isClosed = true;
-      connection.destroy();
-      // The engine keeps a command running after its connection was closed.
-      signal("SIGKILL").catch(() => {});
+      if (closed.signal.aborted) return;
+      closed.abort();
+      // The engine keeps a command running after its connection was closed. Until the command has ended, its outputs are read, so that no write fails.
+      void started
+        .then((found) => found?.kill())
+        .catch(() => {})
+        .finally(() => connection.destroy());
     },
   };
 }
 
-function outputsOf(connection: Duplex, hasTerminal: boolean) {
+/** Waits until the engine, which answers first, has started the command. @returns undefined when it has ended already */
+async function processOf(
+  details: () => Promise<ExecDetails>,
+  connection: Duplex,
+): Promise<ProcessIdentity | undefined> {
+  const deadline = performance.now() + START_DEADLINE_MS;
+  while (!connection.destroyed && performance.now() < deadline) {
+    const { Running: isRunning, ExitCode: code, Pid: pid } = await details();
+    if (isRunning && pid > 0) return readStat(pid);
+    if (!isRunning && code !== null) break;
+    await pause(INITIAL_POLL_MS);
+  }
+  return undefined;
+}
+
+/** @param closed once it is aborted, the outputs are dropped */
+function outputsOf(connection: Duplex, hasTerminal: boolean, closed: AbortSignal) {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
   const splitter = new OutputSplitter(hasTerminal);
@@ -76,8 +104,8 @@ function outputsOf(connection: Duplex, hasTerminal: boolean) {
       for await (const chunk of connection as AsyncIterable<Buffer>) {
         for (const { isError, data } of splitter.add(chunk)) {
           const output = isError ? stderr : stdout;
-          if (!output.write(data))
-            await new Promise<void>((resolve) => output.once("drain", resolve).once("close", resolve));
+          if (closed.aborted || output.destroyed || output.write(data)) continue;
+          await once(output, "drain", { signal: closed }).catch(() => {});
         }
       }
     } catch {
