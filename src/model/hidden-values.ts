@@ -27,7 +27,9 @@ export function withoutValues(
   const settings = [...env, ...options.flatMap((option) => option.split(","))];
   const values = [...more, ...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
   const known = `${name} ${containerOf(spec)?.image ?? ""} ${HIDDEN}`;
+  // An error may quote a value's lines one by one.
   const cleaned = values
+    .flatMap((value) => [value, ...value.split(/\p{Cc}/u).map((line) => line.trim())])
     .filter((value) => value.length >= MIN_VALUE_LENGTH && !known.includes(value))
     .sort((a, b) => b.length - a.length)
     .reduce((rest, value) => rest.replaceAll(value, HIDDEN), text.replace(MOUNT_DETAILS, HIDDEN));

@@ -210,7 +210,7 @@ test.serial("a dump is listed only if its command has succeeded", async (t) => {
   const made = await bed.run(CREATE, dump("echo rows"), PRUNE);
   t.like(made, [{ consistency: Consistency.CONSISTENCY_DUMP, bytes: 5 }]);
   await t.throwsAsync(bed.run(dump("echo half; echo first >&2; echo no such table >&2; exit 3")), {
-    message: /the dump command exited with status 3: no such table$/,
+    message: /the dump command exited with status 3: first; no such table$/,
   });
   await t.throwsAsync(bed.run(dump(":")), { message: /wrote nothing/ });
   const folder = backupsFolder(bed.stateDir);

@@ -2,16 +2,19 @@
 import { createWriteStream } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { pipeline } from "node:stream/promises";
+import type { Readable } from "node:stream";
+import { finished, pipeline } from "node:stream/promises";
+import { abortable, within } from "../../async/timeout.js";
 import type { TaskController } from "../runtime/contract.js";
 import { readLines } from "../volumes/transfer/script-runner.js";
+import { ErrorTail, planDump } from "./dump-command.js";
 
 /** What a dump leaves free, because the node's volumes and a manager's log are usually on the same disk. */
 const RESERVE_BYTES = 256 << 20;
 const CHECK_EVERY_BYTES = 16 << 20;
 /** How long the command may write nothing. It may be waiting for a lock of its database. */
 const SILENCE_MINUTES = 30;
-const MAX_MESSAGE_LENGTH = 300;
+const END_TIMEOUT_MS = 15_000;
 
 export interface DumpRequest {
   readonly task: TaskController;
@@ -23,22 +26,15 @@ export interface DumpRequest {
 }
 
 /** @returns the size of the file @throws Error with one line, also when the command has written nothing */
-export async function writeDump({ task, command, path, onBytes }: DumpRequest, signal: AbortSignal): Promise<number> {
-  if (!task.exec) throw new Error("the task's runtime cannot run a dump command");
-  const session = await task.exec({ command, env: [], dir: "", user: "", stdin: false });
-  let reject: (error: Error) => void;
-  const stopped = new Promise<never>((_, onRejected) => {
-    reject = onRejected;
-  });
+export async function writeDump(request: DumpRequest, signal: AbortSignal): Promise<number> {
+  const { task, path, onBytes, onWarning } = request;
+  const silent = new AbortController();
   const silence = setTimeout(
-    () => reject(new Error(`the dump command has written nothing for ${SILENCE_MINUTES} minutes`)),
+    () => silent.abort(new Error(`the dump command has written nothing for ${SILENCE_MINUTES} minutes`)),
     SILENCE_MINUTES * 60_000,
   );
-  const onAbort = () => reject(signal.reason);
-  signal.addEventListener("abort", onAbort);
-  if (signal.aborted) onAbort();
+  const stopped = AbortSignal.any([signal, silent.signal]);
   let bytes = 0;
-  let lastLine = "";
   async function* counted(parts: AsyncIterable<Buffer>) {
     let nextCheck = 0;
     for await (const part of parts) {
@@ -52,24 +48,49 @@ export async function writeDump({ task, command, path, onBytes }: DumpRequest, s
       yield part;
     }
   }
+  const succeeds = async (probe: readonly string[]) =>
+    (await run(task, probe, (output) => finished(output.resume()), stopped)).status === 0;
+  const save = (output: Readable) => pipeline(output, counted, createWriteStream(path, { mode: 0o644 }));
   try {
-    const ended = Promise.all([
-      session.exit,
-      pipeline(session.stdout, counted, createWriteStream(path, { mode: 0o644 })),
-      readLines(session.stderr, (line) => {
-        lastLine = line.replace(/\p{Cc}/gu, " ").trim() || lastLine;
-      }),
-    ]);
-    const [status] = await Promise.race([ended, stopped]);
-    const said = lastLine === "" ? "" : `: ${lastLine.slice(0, MAX_MESSAGE_LENGTH)}`;
+    const { command, warning } = await planDump(request.command, succeeds);
+    if (warning !== undefined) onWarning?.(warning);
+    const { status, errors } = await run(task, command, save, stopped);
+    const said = errors === "" ? "" : `: ${errors}`;
     if (status !== 0) throw new Error(`the dump command exited with status ${status}${said}`);
     if (bytes === 0) throw new Error(`the dump command wrote nothing to its standard output${said}`);
     return bytes;
   } finally {
     clearTimeout(silence);
-    signal.removeEventListener("abort", onAbort);
+  }
+}
+
+/** Runs a command in the task, and ends it if that fails. @returns its exit status, and the end of its error output in one line */
+async function run(
+  task: TaskController,
+  command: readonly string[],
+  read: (output: Readable) => Promise<void>,
+  signal: AbortSignal,
+): Promise<{ readonly status: number; readonly errors: string }> {
+  if (!task.exec) throw new Error("the task's runtime cannot run a dump command");
+  signal.throwIfAborted();
+  const session = await task.exec({ command, env: [], dir: "", user: "", stdin: false });
+  const errors = new ErrorTail();
+  try {
+    const ended = Promise.all([
+      session.exit,
+      read(session.stdout),
+      readLines(session.stderr, (line) => errors.add(line)),
+    ]);
+    const [status] = await abortable(ended, signal);
+    return { status, errors: errors.text };
+  } finally {
     session.close();
     session.stdout.destroy();
+    // An agent that is stopping must not exit before the command has ended.
+    await within(
+      END_TIMEOUT_MS,
+      session.exit.catch(() => undefined),
+    );
   }
 }
 

@@ -48,8 +48,7 @@ export function runEvent(before: BackupRun | undefined, run: BackupRun, serviceI
     ...{ message: `${subjectText(run)} ${text}`, serviceId, nodeId, warning },
   });
   if (phase === before?.phase) return undefined;
-  if (phase === Phase.FAILED)
-    return event("failed", `was not backed up to ${target}: ${clipped(error)}`, !run.isCanceled);
+  if (phase === Phase.FAILED) return event("failed", `was not backed up to ${target}: ${error}`, !run.isCanceled);
   if (phase !== Phase.DONE)
     return before || run.attempt > 0 ? undefined : event("started", `is being backed up to ${target}`);
   const leftover = error && `, but old backups were not removed: ${clipped(error)}`;

@@ -118,10 +118,13 @@ export class BackupRunner implements Operation {
   }
 }
 
+/** It leaves room for all that a node quotes of a dump's error output. */
+const MAX_ERROR_LENGTH = 800;
+
 /** The error of a dump quotes the command's output, which may show the task's secrets. Once the task is gone, those are no longer known. */
 export function errorText({ nodeName, taskId }: BackupRun, error: StatusError, read: StoreReader): string {
   const text = nodeError(nodeName, error);
   const task = read.get("task", taskId);
   if (!task) return text.replace(/(the dump command [^:]*): .*/s, "$1");
-  return scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read);
+  return scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read, [], MAX_ERROR_LENGTH);
 }

@@ -53,6 +53,7 @@ export function scrubbed(
   serviceName: string,
   read: StoreReader,
   more: readonly string[] = [],
+  length = MAX_VALUE_LENGTH,
 ): string {
   if (error === "") return "";
   const { secrets } = readWorkload(task).settings;
@@ -60,6 +61,7 @@ export function scrubbed(
   const texts = data.filter(({ length }) => length <= MAX_HIDDEN_BYTES).map((bytes) => bytes.toString().trim());
   return clipped(
     withoutValues(error, task, serviceName, [...more, ...texts, ...Object.values(task?.logDriver?.options ?? {})]),
+    length,
   );
 }
 

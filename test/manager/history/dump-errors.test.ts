@@ -10,6 +10,7 @@ const FAILED = "the dump command exited with status 1";
 const CASES: readonly (readonly [title: string, taskId: string, output: string, shown: string])[] = [
   ["an environment value", TASK_ID, "swordfish is wrong", ": (hidden) is wrong"],
   ["the password of a URL", TASK_ID, "no postgres://shop:marlin7@db/shop", ": no postgres://shop:(hidden)@db/shop"],
+  ["nothing else of a long output", TASK_ID, `${"word ".repeat(95)}swordfish`, `: ${"word ".repeat(95)}(hidden)`],
   ["all output of a task that is gone", "gone", "swordfish is wrong", ""],
 ];
 
