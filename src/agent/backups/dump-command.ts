@@ -1,6 +1,6 @@
 /** Decides how a dump command runs, so that no failure in a pipeline is lost, and what its error quotes. This module does no I/O. */
 import { basename } from "node:path";
-import { END_NOTICE } from "../runtime/docker/command-tree.js";
+import { END_NOTICE } from "../runtime/contract.js";
 
 const PIPEFAIL = "set -o pipefail";
 /** A shell runs a trap after its present command, so a dump that is being ended does not go on to the next one. */

@@ -90,6 +90,9 @@ export interface ExecSpec {
   readonly terminal?: TerminalSize;
 }
 
+/** The signal that a command gets where its children are killed before it, so that a shell can trap it and run nothing more. Other programs ignore it. */
+export const END_NOTICE = "URG";
+
 export interface ExecSession {
   readonly stdin: Writable;
   /** The command's standard output; with a terminal, everything that the command writes. */

@@ -6,6 +6,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { constants } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { pause } from "../../../async/timeout.js";
+import { END_NOTICE } from "../contract.js";
 import {
   isAlive,
   type ProcessIdentity,
@@ -15,8 +16,6 @@ import {
 } from "../process/process-identity.js";
 import { readProcessFile } from "../process/procfs.js";
 
-/** Is sent to a command before its children are killed, so that a shell can trap it and run nothing more. Other programs ignore it. */
-export const END_NOTICE = "URG";
 /** The time limit for ending a command. It is reached when the container is paused, or a program does not wait for its children. */
 const DEADLINE_MS = 10_000;
 const POLL_INTERVAL_MS = 5;
