@@ -9,6 +9,7 @@ export type Series = "test" | "promises" | "timed" | "soak" | "systems" | "engin
 export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>> = {
   /** `npm run test:promises`. docs/testing.md says what each file stands for. */
   promises: [
+    "backups/checks",
     "backups/disaster",
     "cluster/manager-life",
     "cluster/network-faults",

@@ -16,7 +16,6 @@ test("a backup that is reported as good can be restored", async (t) => {
       const { status, stderr } = outcome(line);
       t.is(status, 1, stderr);
       t.regex(stderr, error);
-      t.log(`tsctl ${line}\n${stderr}`);
     };
     const state = () => JSON.parse(tsctl("backup ls --format json"))[0].state as string;
     const [key, share] = [join(directory, "key"), join(directory, "share")];
@@ -71,13 +70,12 @@ test("a backup that is reported as good can be restored", async (t) => {
     t.regex(outcome("backup create db").stderr, /warning: the last backup has .*, while backup \w{8} of /);
     t.regex(tsctl("volume ls"), /^local +db .* shrunk$/m);
     t.regex(tsctl("why"), /its backup has shrunk to less than a tenth/);
-    t.log(tsctl("why"), tsctl("volume inspect db"), tsctl("backup ls"));
     tsctl("backup create db --accept-size");
     t.is(state(), "ok");
 
     // A volume that was removed has no problems, and its backups can still be verified.
-    tsctl("service update db --label-add tswarm.backup.dump=false");
-    fails("backup create db", /exited with status 1/);
+    tsctl("service update db --label-add", "tswarm.backup.dump=pg_dump -h 127.0.0.1 -U wronguser app | gzip");
+    fails("backup create db", /exited with status 1: .*wronguser/);
     tsctl("service rm db");
     await cluster.until("the volume is removed", () => outcome("volume rm db").status === 0);
     t.notRegex(tsctl("why"), /backup/);
