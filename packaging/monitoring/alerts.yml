@@ -319,7 +319,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The backup of volume {{ $labels.volume }} has failed
+          summary: The backup of volume {{ $labels.volume }} has failed, is damaged or has shrunk
           command: tsctl volume inspect {{ $labels.volume }}
 
       - alert: TswarmVolumeBackupOverdue

@@ -96,5 +96,5 @@ export function directoryNameReason(name: string): string | undefined {
 
 /** Says how the data of a directory gets to another node, since it is not moved. */
 export function movingByRestore(name: string, node = "NODE"): string {
-  return `stop its services, then run "tsctl volume backup ${name}" and "tsctl volume restore ${name} --to ${node}"`;
+  return `stop its services, then run "tsctl backup create ${name}" and "tsctl backup restore ${name} --to ${node}"`;
 }

@@ -1,4 +1,4 @@
-/** Tests `tsctl volume restore` on real nodes, with the real restic and a repository in a folder. */
+/** Tests `tsctl backup restore` on real nodes, with the real restic and a repository in a folder. */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -54,7 +54,7 @@ test("a volume is restored in place, beside itself, on another node, and after i
     t.regex(restore("data").stderr, /make sure that the host is off\n.*add --force/);
     tsctl("node rm --force host2");
     await cluster.until("the task names the remedy", () =>
-      tasks(cluster, "db").some(({ error }) => error.includes('"tsctl volume restore data"')),
+      tasks(cluster, "db").some(({ error }) => error.includes('"tsctl backup restore data"')),
     );
     t.is(restore("data").status, 0);
     await runsOn("host1");

@@ -109,7 +109,10 @@ test("Ctrl-C ends the waiting, and says how to cancel the backup", async (t) => 
   running.signal("SIGINT");
   const { status, stderr } = await running.outcome;
   t.is(status, 130);
-  t.regex(stderr, /the backup of the cluster's state continues; .*"tsctl backup --target s3 --cancel"\n$/);
+  t.regex(
+    stderr,
+    /the backup of the cluster's state continues; .*"tsctl backup create --cluster --target s3 --cancel"\n$/,
+  );
 });
 
 test("--cancel succeeds only when it has prevented a backup", async (t) => {

@@ -96,7 +96,7 @@ test("Ctrl-C ends the waiting, and says that the restore goes on", async (t) => 
   running.signal("SIGINT");
   const { status, stderr } = await running.outcome;
   t.is(status, 130);
-  t.regex(stderr, /stopped waiting: the restore of volume rows continues; .*"tsctl volume restore rows --cancel"\n$/);
+  t.regex(stderr, /stopped waiting: the restore of volume rows continues; .*"tsctl backup restore rows --cancel"\n$/);
 });
 
 for (const [answer, status, confirmed] of [

@@ -18,7 +18,7 @@ export function restoreText({ snapshot, volume, nodeName }: VolumeRestore): stri
 
 /** Says how a restore that goes on is watched and ended. */
 export function restoreCommands({ volume }: VolumeRestore): string {
-  return `see "tsctl volume ls", or cancel it with "tsctl volume restore ${volume} --cancel"`;
+  return `see "tsctl volume ls", or cancel it with "tsctl backup restore ${volume} --cancel"`;
 }
 
 /** Says what has become of the previous data, and how it is removed or used again. */

@@ -1,4 +1,4 @@
-/** Implements `tsctl volume restore`. */
+/** Implements `tsctl backup restore`. */
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import {
   RestoresService,
@@ -140,7 +140,7 @@ function printRestore(invocation: Invocation, restore: VolumeRestore): void {
   } else invocation.terminal.write(`${name}\n`);
 }
 
-/** Defines `tsctl volume restore` and its flags. */
+/** Defines `tsctl backup restore` and its flags. */
 export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
   configure(command) {
     command
@@ -160,8 +160,8 @@ The newest backup is restored into a new volume while the services run. Then the
 If the newest backup is damaged, or follows a loss of the data, the command lists the candidates and asks which one to use. Without a terminal, choose with --backup or --at; --force makes no choice.
 
 Examples:
-  tsctl volume restore shop_data --to host2
-  tsctl volume restore shop_data --at 2026-01-31T12:00:00Z
-  tsctl volume restore shop_data --at 24h --as shop_data_yesterday`,
+  tsctl backup restore shop_data --to host2
+  tsctl backup restore shop_data --at 2026-01-31T12:00:00Z
+  tsctl backup restore shop_data --at 24h --as shop_data_yesterday`,
   run: restoreVolume,
 };

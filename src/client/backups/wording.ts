@@ -31,7 +31,7 @@ export function consistencyText({ consistency }: Snapshot): string {
 
 /** Writes the command that starts a backup now. */
 export function backupCommand({ volume, target }: BackupSubject): string {
-  return volume === "" ? tsctl("backup --target", target) : tsctl("volume backup", volume);
+  return volume === "" ? tsctl("backup create --cluster --target", target) : tsctl("backup create", volume);
 }
 
 export function verifyCommand({ volume, target }: BackupSubject): string {
@@ -124,7 +124,7 @@ export function restoreCommand(status: BackupStatus | undefined): string | undef
   if (!status?.last) return undefined;
   // A dump is a file for the program to load, so it cannot take the volume's place.
   const as = status.last.consistency === Consistency.CONSISTENCY_DUMP ? ` --as ${status.volume}-dump` : "";
-  return `${tsctl("volume restore", status.volume)}${targetFlag(status)}${as} --to NODE`;
+  return `${tsctl("backup restore", status.volume)}${targetFlag(status)}${as} --to NODE`;
 }
 
 /** Returns the warnings of the last run, without those that {@link backupTrouble} tells. */

@@ -149,7 +149,7 @@ function byTime({ volume, at }: BackupRequest, snapshots: readonly Snapshot[]): 
 
 function byId({ volume, snapshotId }: BackupRequest, snapshots: readonly Snapshot[]): Snapshot {
   const [chosen, other] = snapshots.filter(({ id }) => id.startsWith(snapshotId) || snapshotId.startsWith(id));
-  const advice = `"tsctl volume backups ${volume}" lists them`;
+  const advice = `"tsctl backup ls ${volume}" lists them`;
   if (!chosen) throw notFound(`volume ${volume} has no backup ${snapshotId}: ${advice}`);
   if (other) throw invalidArgument(`several backups of volume ${volume} begin with ${snapshotId}: ${advice}`);
   return chosen;

@@ -127,7 +127,7 @@ export function directoryWarnings(read: StoreReader, service: Service, survey: S
     const isSpread = use && volumeBinding(use, service.spec) === "shared" && !PINS.get(read, name)?.nodeId;
     return [
       isNowhere &&
-        `no node has the directory ${path}, so no task can start: create it, or run "tsctl volume restore ${name}"`,
+        `no node has the directory ${path}, so no task can start: create it, or run "tsctl backup restore ${name}"`,
       sharer &&
         `service ${serviceName(sharer)} also mounts ${path}, and is not stopped for its backups and restores: give it the label ${PIN_LABEL} too`,
       isSpread && `${path} is pinned only for a service with one replica: these tasks use the directory of any node`,

@@ -20,7 +20,7 @@ const releasing = (name: string) => `"tsctl volume release ${name}" starts empty
 const moving = (name: string) =>
   directoryOf(name) === undefined
     ? `"tsctl volume move ${name} --to NODE"`
-    : `"tsctl volume backup ${name}" and then "tsctl volume restore ${name} --to NODE"`;
+    : `"tsctl backup create ${name}" and then "tsctl backup restore ${name} --to NODE"`;
 const choosing = (name: string) => `"tsctl volume pin ${name} --node NODE"`;
 
 /**
@@ -36,7 +36,7 @@ export function strandedReason(
   refusal: string,
   hasTarget = false,
 ): string {
-  const restoring = hasTarget ? `"tsctl volume restore ${name}" restores a backup; ` : "";
+  const restoring = hasTarget ? `"tsctl backup restore ${name}" restores a backup; ` : "";
   const where = `volume ${name} is on node ${hostnameOf(node) || nodeName}`;
   if (!node) {
     return `${where}, which was removed: if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;

@@ -62,19 +62,19 @@ const CASES: Readonly<Record<string, Case>> = {
     FAILED,
     "failed",
     "1 0",
-    `its backup has failed | the repository is full; ${LAST} | tsctl volume backup data`,
+    `its backup has failed | the repository is full; ${LAST} | tsctl backup create data`,
   ],
   "failures from the start": [
     { ...FAILED, last: undefined, isOverdue: true },
     "failed",
     "1 1",
-    "its backup has failed | the repository is full; there is no backup yet | tsctl volume backup data",
+    "its backup has failed | the repository is full; there is no backup yet | tsctl backup create data",
   ],
   "a run that is overdue": [
     { run: run(Phase.COPYING), isOverdue: true },
     "overdue",
     "0 1",
-    `its backup is overdue | its schedule is "0 5 * * *", and ${LAST}; a run began at 2027-01-15T07:59:40Z | tsctl volume backup data`,
+    `its backup is overdue | its schedule is "0 5 * * *", and ${LAST}; a run began at 2027-01-15T07:59:40Z | tsctl backup create data`,
   ],
   "labels that cannot be followed": [
     { problem: "there is no target nas" },
@@ -86,19 +86,19 @@ const CASES: Readonly<Record<string, Case>> = {
     { last: { ...DUMP, bytes: 20 }, shrinkage: { before: { ...DUMP, id: "0a0b0c0d", time: ago(27 * 3600) } } },
     "shrunk",
     "1 0",
-    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB: check the dump command; if the size is right, run "tsctl volume backup data --accept-size" | tsctl backup ls data',
+    'its backup has shrunk to less than a tenth | the last backup has 20 bytes, while backup 0a0b0c0d of 2027-01-14T05:00:00Z has 3 MiB: check the dump command; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
   ],
   "an empty backup": [
     { last: { ...SNAPSHOT, bytes: 0 }, shrinkage: { before: undefined } },
     "empty",
     "1 0",
-    'its backup is empty | the last backup is empty: check where the service writes; if the size is right, run "tsctl volume backup data --accept-size" | tsctl backup ls data',
+    'its backup is empty | the last backup is empty: check where the service writes; if the size is right, run "tsctl backup create data --accept-size" | tsctl backup ls data',
   ],
   "damage to the last backup": [
     damaged(SNAPSHOT.id),
     "damaged",
     "1 0",
-    "its backups are damaged | a file is missing; backup 1a2b3c4d cannot be restored; a new backup is needed | tsctl volume backup data",
+    "its backups are damaged | a file is missing; backup 1a2b3c4d cannot be restored; a new backup is needed | tsctl backup create data",
   ],
   "damage to an earlier backup": [
     damaged("0a0b0c0d"),
@@ -110,7 +110,7 @@ const CASES: Readonly<Record<string, Case>> = {
     { run: run(Phase.DONE, { error: "the repository is locked" }) },
     "3 hours ago",
     "0 0",
-    "its old backups were not removed | the repository is locked | tsctl volume backup data",
+    "its old backups were not removed | the repository is locked | tsctl backup create data",
   ],
 };
 
@@ -136,8 +136,8 @@ for (const [title, [fields, cell, failedAndOverdue, problem]] of Object.entries(
 test("the cluster's state has a problem of its own, and many volumes on one target share one", (t) => {
   const snapshot = cluster(["", "a", "b", "c", "d"].map((volume) => status({ ...FAILED, volume })).concat(status()));
   t.deepEqual(lines(snapshot), [
-    `warning cluster | the backup of the cluster's state has failed (target s3) | the repository is full; ${LAST} | tsctl backup --target s3`,
-    `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl volume backup a`,
+    `warning cluster | the backup of the cluster's state has failed (target s3) | the repository is full; ${LAST} | tsctl backup create --cluster --target s3`,
+    `warning cluster | 4 volumes have problems with their backups: a, b, c and 1 more | a: its backup has failed: the repository is full; ${LAST} | tsctl backup create a`,
   ]);
   t.deepEqual(overviewData(assess(snapshot), { view: "overview" }).backups, { good: 1, all: 6 });
 });
@@ -157,7 +157,7 @@ test("pinned volumes without any backup are one warning, with the label that giv
 
 test("of a volume's targets, that with a problem is shown, and commands name one that is not its schedule's", (t) => {
   const snapshot = cluster([status({ ...FAILED, target: "nas", schedule: "", last: undefined }), status()]);
-  t.regex(lines(snapshot).join("\n"), /^warning data .* \| tsctl volume backup data --target nas$/);
+  t.regex(lines(snapshot).join("\n"), /^warning data .* \| tsctl backup create data --target nas$/);
   t.is(volumesData(snapshot, undefined, { view: "volumes" }).page.rows[0]?.backup?.target, "nas");
 });
 
@@ -183,18 +183,18 @@ test("a volume on a lost node is restored, if it has a backup", (t) => {
   };
   t.regex(
     lost(down),
-    /lost for good, "tsctl volume restore data --to NODE" restores its backup of 2027-01-15T05:00:00Z \| ssh /,
+    /lost for good, "tsctl backup restore data --to NODE" restores its backup of 2027-01-15T05:00:00Z \| ssh /,
   );
-  t.regex(lost(undefined), /was on node h2, which was removed; .* \| tsctl volume restore data --to NODE$/);
+  t.regex(lost(undefined), /was on node h2, which was removed; .* \| tsctl backup restore data --to NODE$/);
   const dump = { last: { ...SNAPSHOT, consistency: Consistency.CONSISTENCY_DUMP } };
-  t.regex(lost(undefined, dump), /its dump of .* \| tsctl volume restore data --as data-dump --to NODE$/);
+  t.regex(lost(undefined, dump), /its dump of .* \| tsctl backup restore data --as data-dump --to NODE$/);
   t.regex(lost(undefined, { last: undefined }), /\| tsctl volume inspect data$/);
 });
 
 test("a volume that its node no longer has is restored", (t) => {
   const tasks = restarting(DB, "volume data is missing on this node: restore it", TaskState.REJECTED);
   const snapshot = snapshotOf({ nodes: [H1], services: [DB], tasks, backups: overview(status()) });
-  t.regex(lines(snapshot).join("\n"), /can be restored \| tsctl volume restore data --to NODE$/);
+  t.regex(lines(snapshot).join("\n"), /can be restored \| tsctl backup restore data --to NODE$/);
 });
 
 test("doctor misses restic only where backups may need it, and notes a state without a schedule", (t) => {

@@ -19,7 +19,7 @@ const CASES: readonly (readonly [string, Partial<BackupRequest>, string | RegExp
   ["none before the first", { at: at(99) }, /no backup up to 1970-01-01T00:01:39Z: the oldest is of .*:01:40Z$/],
   ["one by the start of its id", { snapshotId: "b" }, "bb000003"],
   ["one by restic's long id", { snapshotId: "aa000001ffff" }, "aa000001"],
-  ["none by an unknown id", { snapshotId: "c" }, /has no backup c: "tsctl volume backups data" lists them/],
+  ["none by an unknown id", { snapshotId: "c" }, /has no backup c: "tsctl backup ls data" lists them/],
   ["none by an ambiguous id", { snapshotId: "aa" }, /^several backups/],
   ["no dump in place of the files, nor an older backup instead", { at: at(250) }, /is a dump.*--as data-dump/],
   ["a dump for a new volume", { at: at(250), newName: "copy" }, "aa000002"],

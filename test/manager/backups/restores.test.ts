@@ -144,7 +144,7 @@ const PLANS: Readonly<Record<string, PlanCase>> = {
   },
   "warns of the service's other volumes": {
     ...{ wish: TWO, before: (world) => world.removeNode("a"), node: "b" },
-    warning: /also need volume logs, which is on node a: .*"tsctl volume restore logs --to b"$/,
+    warning: /also need volume logs, which is on node a: .*"tsctl backup restore logs --to b"$/,
   },
   "into a new volume needs no consent": { request: { newName: "copy" }, node: "a" },
   "into a volume that exists is refused": { wish: TWO, request: { newName: "logs" }, refusal: /logs already exists/ },

@@ -33,7 +33,7 @@ test("the label pins a running task's directory without a restart, and its remov
   );
   await world.setNode(nodeId, "drained");
   const next = () => tasksOf(world).find((task) => task.id !== id)!;
-  t.regex(next().status!.err, /is drained: "tsctl volume backup \S+" and then "tsctl volume restore/);
+  t.regex(next().status!.err, /is drained: "tsctl backup create \S+" and then "tsctl backup restore/);
   t.regex((await check(world, "db", PLAIN)).join("\n"), /without the label \S+, \/srv\/db is not pinned/);
   await world.deploy("db", PLAIN);
   t.not(next().nodeId, "");
