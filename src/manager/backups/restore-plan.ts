@@ -188,6 +188,6 @@ function riskOn(nodeId: string, { volume, survey }: RestoreOrder, read: StoreRea
 }
 
 function splitWarning({ name, nodeId, nodeName }: VolumePin, node: Node, read: StoreReader): string {
-  const command = `tsctl volume ${isReady(read.get("node", nodeId)) ? "move" : "restore"} ${name} --to ${hostnameOf(node)}`;
+  const command = `tsctl ${isReady(read.get("node", nodeId)) ? "volume move" : "backup restore"} ${name} --to ${hostnameOf(node)}`;
   return `the tasks also need volume ${name}, which is on node ${nodeNameOf(read, nodeId, nodeName)}: they wait until you run "${command}"`;
 }
