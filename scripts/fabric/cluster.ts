@@ -243,8 +243,8 @@ export class Cluster {
     const [program, ...args] = this.engines.command(host, command);
     const child = spawn(program!, args, { stdio: ["ignore", "pipe", "pipe"], detached: this.#options.ownSessions });
     const log = createWriteStream(logFile, { flags: "a" });
-    child.stdout.pipe(log, { end: false });
-    child.stderr.pipe(log, { end: false });
+    for (const output of [child.stdout, child.stderr]) output.pipe(log, { end: false });
+    child.once("exit", (status, signal) => log.write(`the daemon has ended with ${signal ?? `status ${status}`}\n`));
     this.#daemons.set(name, { host, stateDir, logFile, process: child });
   }
 
