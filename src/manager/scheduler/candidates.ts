@@ -85,7 +85,7 @@ export class SharedCandidates implements Candidates {
       if (row === undefined) break;
       const entry = this.#state.row(row);
       const tasks = this.#tasksOn(row);
-      if (this.#firstKey(entry, tasks) === 0 && mayTakeOneMore(tasks, this.#rules.maxReplicas)) return entry;
+      if (this.#firstKey(entry, tasks) === 0 && this.#isBelowLimit(row)) return entry;
       this.#setAside(leaf, entry, tasks);
     }
     const aside = this.#aside[leaf]?.top;
@@ -104,8 +104,8 @@ export class SharedCandidates implements Candidates {
 
   refusals(): ArrayLike<number> {
     const counts = Array.from(this.#ranking.refusals);
-    for (const [row, tasks] of this.#state.service(this.#rules.serviceId)?.nodes ?? []) {
-      if (this.#ranking.isAccepted(row) && !mayTakeOneMore(tasks, this.#rules.maxReplicas)) counts[MAX_REPLICAS]!++;
+    for (const row of this.#state.rowsOf(this.#rules.serviceId)) {
+      if (this.#ranking.isAccepted(row) && !this.#isBelowLimit(row)) counts[MAX_REPLICAS]!++;
     }
     return counts;
   }
@@ -119,7 +119,7 @@ export class SharedCandidates implements Candidates {
     const row = entry.index;
     this.#ranking.setAside(row);
     this.#rows.push(row);
-    if (!mayTakeOneMore(tasks, this.#rules.maxReplicas)) return;
+    if (!this.#isBelowLimit(row)) return;
     this.#aside[leaf] ??= new PriorityQueue<SkippedNode>(isBefore);
     this.#aside[leaf].push({ row, first: this.#firstKey(entry, tasks), ...this.#ranking.keysOf(row) });
   }
@@ -127,6 +127,10 @@ export class SharedCandidates implements Candidates {
   #firstKey(entry: NodeEntry, tasks: number): number {
     const failures = entry.failures === undefined ? 0 : failureRank(entry, this.#rules.version) * PER_FAILURE;
     return failures + (this.#ranking.requirements.strategy === "binpack" ? 0 : tasks);
+  }
+
+  #isBelowLimit(row: number): boolean {
+    return mayTakeOneMore(this.#state.replicasOn(this.#rules.serviceId, row), this.#rules.maxReplicas);
   }
 
   #tasksOn(row: number): number {

@@ -8,7 +8,7 @@ import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { LargeMap } from "../../store/large-map.js";
 import { isOnNode, stateOf } from "../task-life.js";
-import { isStaying, startsAfter } from "../task-succession.js";
+import { isStaying, predecessorId, startsAfter } from "../task-succession.js";
 import { ChangedNodes } from "./changed-nodes.js";
 import { type Demand, demandOf, excessOver } from "./demand.js";
 import { NodeEntry, sameFacts } from "./node-entry.js";
@@ -24,13 +24,17 @@ export interface TaskReservation {
   readonly generic: readonly GenericResource[];
   /** Whether the task counts when tasks are spread. A task that is to stop holds its resources, but does not count. */
   readonly counts: boolean;
-  /** The task that stops before this one starts. What both need on one node is held once. */
+  /** The task that this one replaces, and in whose place it counts when tasks are spread. */
+  readonly predecessor?: string | undefined;
+  /** The predecessor, if that stops before this task starts. What both need on one node is held once then. */
   readonly startsAfter?: string | undefined;
-  /** Whether the service limits its tasks on each node. */
-  readonly isLimited?: boolean;
   /** Whether this is a decision of the scheduler that the store does not contain yet. */
   isDecision: boolean;
 }
+
+/** Stands for the successor of a task while its node is being chosen. */
+const UNPLACED = "unplaced";
+type Successor = TaskReservation | typeof UNPLACED;
 
 export class ClusterState {
   readonly #seed: number;
@@ -38,9 +42,11 @@ export class ClusterState {
   readonly #rows: NodeEntry[] = [];
   readonly #freeRows: number[] = [];
   readonly #reservations = new LargeMap<string, TaskReservation>();
-  /** The reservations of tasks that are meant to start after another one, by the id of that. */
-  readonly #successors = new Map<string, TaskReservation>();
+  /** The reservations of tasks that are meant to replace another one, by the id of that. */
+  readonly #successors = new Map<string, Successor>();
   readonly #services = new Map<string, ServiceLoad>();
+  /** The tasks that have a successor, and count only against their service's limit on each node. */
+  readonly #leaving = new Map<string, ServiceLoad>();
   readonly #changed = new ChangedNodes();
   readonly #failures: RecentFailures;
   #factsAt = 0;
@@ -95,8 +101,20 @@ export class ClusterState {
     return this.#reservations.get(taskId);
   }
 
+  /** Returns the tasks of a service as they count for the spread. */
   service(id: string): ServiceLoad | undefined {
     return this.#services.get(id);
+  }
+
+  /** Returns how many tasks of a service count against its limit on a node. A task does so for as long as it runs, which is long if its successor fails. */
+  replicasOn(serviceId: string, row: number): number {
+    return (this.#services.get(serviceId)?.tasksOn(row) ?? 0) + (this.#leaving.get(serviceId)?.tasksOn(row) ?? 0);
+  }
+
+  /** Returns the rows of the nodes for which {@link replicasOn} is not 0. */
+  rowsOf(serviceId: string): ReadonlySet<number> {
+    const loads = [this.#services.get(serviceId), this.#leaving.get(serviceId)];
+    return new Set(loads.flatMap((load) => Array.from(load?.nodes ?? [], ([row]) => row)));
   }
 
   /**
@@ -163,7 +181,7 @@ export class ClusterState {
     if (!reservation) return undefined;
     this.#reservations.delete(taskId);
     this.#count(taskId, reservation, -1);
-    const { startsAfter: before } = reservation;
+    const { predecessor: before } = reservation;
     if (before !== undefined && this.#successors.get(before) === reservation) this.#setSuccessor(before, undefined);
     this.#dropIfUnused(reservation.entry);
     return reservation.entry;
@@ -173,20 +191,23 @@ export class ClusterState {
   restore(taskId: string, reservation: TaskReservation): void {
     this.#reservations.set(taskId, reservation);
     this.#count(taskId, reservation, 1);
-    if (reservation.startsAfter !== undefined && reservation.counts)
-      this.#setSuccessor(reservation.startsAfter, reservation);
+    if (reservation.predecessor !== undefined && reservation.counts)
+      this.#setSuccessor(reservation.predecessor, reservation);
   }
 
-  /** Calls a function while the state is as it will be when a task starts: without the task that stops before. */
+  /** Calls a function while the predecessor of a task does not count for the spread. One that stops before the task starts holds nothing meanwhile. */
   withoutPredecessor<Result>(task: Task, decide: () => Result): Result {
-    const id = startsAfter(task);
+    const id = predecessorId(task);
     const held = id === undefined ? undefined : this.#reservations.get(id);
     if (id === undefined || !held?.entry.node) return decide();
-    this.forget(id);
+    const stopsFirst = startsAfter(task) !== undefined;
+    if (stopsFirst) this.forget(id);
+    else if (!this.#successors.has(id)) this.#setSuccessor(id, UNPLACED);
     try {
       return decide();
     } finally {
-      this.restore(id, held);
+      if (stopsFirst) this.restore(id, held);
+      else if (this.#successors.get(id) === UNPLACED) this.#setSuccessor(id, undefined);
     }
   }
 
@@ -209,15 +230,15 @@ export class ClusterState {
       demand: demandOf(task),
       generic,
       counts,
+      predecessor: predecessorId(task),
       startsAfter: startsAfter(task),
-      isLimited: (task.spec?.placement?.maxReplicas ?? 0) > 0,
       isDecision,
     };
     this.restore(task.id, reservation);
     return reservation;
   }
 
-  #setSuccessor(taskId: string, successor: TaskReservation | undefined): void {
+  #setSuccessor(taskId: string, successor: Successor | undefined): void {
     const held = this.#reservations.get(taskId);
     if (held) this.#count(taskId, held, -1);
     if (successor) this.#successors.set(taskId, successor);
@@ -227,14 +248,14 @@ export class ClusterState {
 
   #count(taskId: string, { entry, serviceId, demand, generic, counts }: TaskReservation, sign: 1 | -1): void {
     const successor = this.#successors.get(taskId);
-    const isBeside = successor?.entry === entry;
-    entry.hold(isBeside ? excessOver(demand, successor.demand) : demand, generic, sign);
-    // The successor counts instead. A limit on each node must hold for as long as the task runs, though, which is long if the successor fails.
-    if (counts && (!successor || (!isBeside && successor.isLimited))) {
-      entry.tasks += sign;
-      const service = getOrAdd(this.#services, serviceId, () => new ServiceLoad());
-      service.change(entry.index, sign);
-      if (service.nodeCount === 0) this.#services.delete(serviceId);
+    const takesItsPlace = successor !== UNPLACED && successor?.entry === entry && successor.startsAfter !== undefined;
+    entry.hold(takesItsPlace ? excessOver(demand, successor.demand) : demand, generic, sign);
+    if (counts && !takesItsPlace) {
+      if (!successor) entry.tasks += sign;
+      const loads = successor ? this.#leaving : this.#services;
+      const load = getOrAdd(loads, serviceId, () => new ServiceLoad());
+      load.change(entry.index, sign);
+      if (load.nodeCount === 0) loads.delete(serviceId);
     }
     this.#changed.touch(entry);
   }

@@ -3,7 +3,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
-import { startsAfter } from "../task-succession.js";
+import { predecessorId } from "../task-succession.js";
 import { PendingGroup, type QueuedTask } from "./pending-group.js";
 import { versionKey } from "./recent-failures.js";
 import { ANY_NODE, VolumeTasks } from "./volume-tasks.js";
@@ -53,8 +53,8 @@ export class PendingTasks {
 
   /** Adds a task that any node may take. */
   addToGroup(task: Task): void {
-    // Each successor has the resources of its own predecessor to count on, so that the refusal of one says nothing about the next.
-    const key = startsAfter(task) === undefined ? groupKey(task) : task.id;
+    // Each successor is placed as if its own predecessor were gone, so the decision on one says nothing about the next.
+    const key = predecessorId(task) === undefined ? groupKey(task) : task.id;
     const group = getOrAdd(this.#groups, key, () => new PendingGroup(key, task));
     this.#waiting.set(task.id, group.add(task));
     this.#dueGroups.add(group);

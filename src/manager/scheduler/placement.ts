@@ -86,7 +86,7 @@ export function placeOnItsNode(
 ): Decision {
   const entry = state.entry(task.nodeId);
   if (!entry?.node) return { taskId: task.id, reason: "no suitable node (its node was removed)" };
-  const tasks = state.service(serviceId)?.tasksOn(entry.index) ?? 0;
+  const tasks = state.replicasOn(serviceId, entry.index);
   // The container of an attachment is on its node already, also on one that is to run no tasks.
   const verdict = isAttachment(task) ? ACCEPTED : new FilterSet(wanted).verdict(entry, tasks, maxReplicas);
   const reservation = verdict === ACCEPTED ? state.decide(task, entry, wanted.generic) : undefined;

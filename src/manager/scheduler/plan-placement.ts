@@ -6,6 +6,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StoreReader } from "../../store/tables.js";
 import { newTask } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { successorLabels } from "../task-succession.js";
 import { adviceFor } from "./advice.js";
 import { ClusterState, type TaskReservation } from "./cluster-state.js";
 import { ACCEPTED, explain, FILTERS, FilterSet } from "./filters.js";
@@ -88,7 +89,7 @@ export function planPlacement(
     const replaced = (from: number, to: number) => {
       for (const [taskId, reservation] of withdraw(state, without.slice(from, to))) gone.set(taskId, reservation);
     };
-    return planReplicas(view, sample, replicas, isStopFirst ? undefined : { atOnce, replaced }, placeBound);
+    return planReplicas(view, sample, replicas, isStopFirst ? undefined : { atOnce, without, replaced }, placeBound);
   } finally {
     for (const [taskId, reservation] of gone) state.restore(taskId, reservation);
   }
@@ -124,6 +125,8 @@ function withdraw(state: ClusterState, taskIds: readonly string[]): Map<string, 
 /** An update that starts a number of successors before it stops the tasks that they replace. */
 interface StartFirst {
   readonly atOnce: number;
+  /** The ids of the predecessors, by the numbers of their successors. */
+  readonly without: readonly string[];
   /** Called when the successors with these numbers run. */
   readonly replaced: (from: number, to: number) => void;
 }
@@ -137,17 +140,24 @@ function planReplicas(
 ): PlacementPlan {
   const rules = rulesOf(sample);
   const ranking = new Ranking(state, requirementsOf(sample, strategy), rules);
-  ranking.advance(WorkBudget.unlimited());
-  let run = new GroupPlacement(state, ranking, rules, true);
+  const begin = () => {
+    ranking.advance(WorkBudget.unlimited());
+    return new GroupPlacement(state, ranking, rules, true);
+  };
+  // Without predecessors, nothing but the plan's own decisions changes the state, and one run places all tasks.
+  const run = startFirst ? undefined : begin();
   const made: string[] = [];
   const counts = new Map<string, number>();
   let reason: string | undefined;
   for (let number = 0; number < replicas; number++) {
     // The id has a space in it, which no object's id has.
     const id = `planned ${number}`;
-    const bound = placeBound?.({ ...sample, id });
-    if (bound?.entry) ranking.changed(bound.entry);
-    const decision = bound ?? run.place({ ...sample, id });
+    const task = asSuccessor({ ...sample, id }, startFirst?.without[number]);
+    const decision = state.withoutPredecessor(task, () => {
+      const bound = placeBound?.(task);
+      if (bound?.entry) ranking.changed(bound.entry);
+      return bound ?? (run ?? begin()).place(task);
+    });
     if (!decision.entry) {
       reason ??= decision.reason;
       if (placeBound) continue;
@@ -156,18 +166,21 @@ function planReplicas(
     made.push(id);
     counts.set(decision.entry.id, (counts.get(decision.entry.id) ?? 0) + 1);
     if (startFirst === undefined || made.length % startFirst.atOnce !== 0) continue;
-    run.end();
     startFirst.replaced(made.length - startFirst.atOnce, made.length);
-    ranking.advance(WorkBudget.unlimited());
-    run = new GroupPlacement(state, ranking, rules, true);
   }
-  run.end();
   for (const id of made) state.forget(id);
   return {
     nodes: plannedNodes(state, counts),
     unplaced: replicas - made.length,
     ...(reason === undefined ? {} : { reason }),
   };
+}
+
+/** Returns a task as the successor of one that stops only when it runs. */
+function asSuccessor(task: Task, predecessorId: string | undefined): Task {
+  if (predecessorId === undefined) return task;
+  const labels = { ...task.annotations?.labels, ...successorLabels(predecessorId, false) };
+  return { ...task, annotations: { name: "", indices: [], ...task.annotations, labels } };
 }
 
 /**

@@ -149,7 +149,7 @@ export class Ranking {
       }
     }
     const tasks = this.#countTasks(row);
-    const verdict = this.#judge(entry, this.#facts[row]!, tasks);
+    const verdict = this.#judge(entry, this.#facts[row]!);
     this.#verdicts[row] = verdict;
     const heap = this.#heaps[this.#leaves[row]!]!;
     if (verdict === ACCEPTED) {
@@ -178,10 +178,11 @@ export class Ranking {
     return tasks;
   }
 
-  #judge(entry: NodeEntry, facts: number, tasks: number): number {
+  #judge(entry: NodeEntry, facts: number): number {
     const verdict = this.#filters.loadVerdict(facts, entry);
     if (verdict !== ACCEPTED || !this.#own) return verdict;
-    return mayTakeOneMore(tasks, this.#own.maxReplicas) ? ACCEPTED : MAX_REPLICAS;
+    const { serviceId, maxReplicas } = this.#own;
+    return mayTakeOneMore(this.#state.replicasOn(serviceId, entry.index), maxReplicas) ? ACCEPTED : MAX_REPLICAS;
   }
 
   #setKeys(entry: NodeEntry, tasks: number): void {

@@ -68,7 +68,7 @@ export class VolumePlacement {
   /** Returns why a node does not take a task, in the words of its filter; undefined when it does. */
   refusalOn(task: Task, entry: NodeEntry): string | undefined {
     const { filters, rules } = this.#factsOf(task);
-    const tasks = this.#state.service(rules.serviceId)?.tasksOn(entry.index) ?? 0;
+    const tasks = this.#state.replicasOn(rules.serviceId, entry.index);
     const verdict = filters.verdict(entry, tasks, rules.maxReplicas);
     return verdict === ACCEPTED ? undefined : FILTERS[verdict]!.explain(1).replace(/ (?:on|by) 1 node$|^1 node /, "");
   }

@@ -63,6 +63,21 @@ test("with start-first, replaced tasks keep their resources until their successo
   t.is(looked.state.entry("a")!.nanoCpus, 2e9, "nothing stays of a plan");
 });
 
+test("a start-first update is planned with the spread that it keeps", (t) => {
+  const ids = ["a", "b", "c"];
+  const looked = view(
+    ids.map((id) => named(id)),
+    ids.map((id) => runs(id, id)),
+  );
+  for (const without of [ids, ids.toReversed()]) {
+    const { nodes } = planPlacement(looked, spec({}), 3, { serviceId: "web", without, startFirst: 1 });
+    t.deepEqual(
+      nodes.map(({ nodeId }) => nodeId),
+      ids,
+    );
+  }
+});
+
 test("a global service: the nodes that get one, and what keeps the others from it", (t) => {
   const nodes = [named("a"), named("b"), named("c")];
   const full = runs("x", "c", { serviceId: "x", spec: reserves(4e9) });

@@ -1,4 +1,7 @@
-/** Tests that the successor in a stop-first update counts on what its predecessor holds, and that no other task does. */
+/**
+ * Tests that the successor in a stop-first update counts on what its predecessor holds, and that no other task does. With start-first it takes only
+ * its predecessor's place in the spread.
+ */
 import test from "ava";
 import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
@@ -8,7 +11,19 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { evictionReason } from "../../../src/manager/eviction.js";
 import { isWanted, stateOf } from "../../../src/manager/task-life.js";
-import { discrete, labelled, named, ready, reserves } from "./sample-cluster.js";
+import { successorLabels } from "../../../src/manager/task-succession.js";
+import {
+  discrete,
+  labelled,
+  named,
+  placeAll,
+  ready,
+  reserves,
+  runs,
+  spreadOver,
+  stateOf as stateWith,
+  task,
+} from "./sample-cluster.js";
 import { World } from "./world.js";
 
 type Fields = NonNullable<Parameters<typeof ServiceSpec.fromPartial>[0]>;
@@ -27,14 +42,14 @@ const service = (id: string, fields: Fields) => ({
 });
 
 /** Begins an update whose tasks stay in PREPARING. */
-async function beginUpdate(world: World): Promise<void> {
+async function beginUpdate(world: World, id = "web", version = 2): Promise<void> {
   world.prepares = () => TaskState.PREPARING;
   await world.change((tx) => {
-    const { spec, ...rest } = tx.get("service", "web")!;
+    const { spec, ...rest } = tx.get("service", id)!;
     tx.update("service", {
       ...rest,
-      specVersion: { index: 2 },
-      spec: { ...spec!, task: { ...spec!.task!, forceUpdate: 1 } },
+      specVersion: { index: version },
+      spec: { ...spec!, task: { ...spec!.task!, forceUpdate: version } },
     });
   });
 }
@@ -111,4 +126,58 @@ test("start-first: a task whose node no longer meets its constraints serves unti
   world.outcome = () => TaskState.RUNNING;
   await world.settle();
   t.deepEqual(world.counts(), { b: 1 });
+});
+
+const zone = (id: string) => labelled(id, { zone: id[0]! });
+const LIMITED = { placement: { maxReplicas: 1 } };
+
+/** The nodes, the nodes of the running tasks, their specification, and the node of a task that starts beside the first of them. */
+const BESIDE: Readonly<Record<string, readonly [string, string, Fields["task"], string | undefined]>> = {
+  "stays on a node that is as full as the others": ["a b c", "b a c", {}, "b"],
+  "goes to a node that has none": ["a b c", "a a b", {}, "c"],
+  "stays in its zone": ["x1 y1 y2", "x1 y1", spreadOver("node.labels.zone"), "x1"],
+  "avoids a node that cannot hold both reservations": ["a b", "a", reserves(3e9), "b"],
+  "avoids a node that is at the service's limit": ["a b", "a", LIMITED, "b"],
+  "waits if all nodes are at the service's limit": ["a b", "a b", LIMITED, undefined],
+};
+
+for (const [name, [nodes, places, spec, expected]] of Object.entries(BESIDE)) {
+  test(`start-first: a successor ${name}`, (t) => {
+    for (const [seed, own] of [0, 1, 2, 3].flatMap((one) => [[one, true] as const, [one, false] as const])) {
+      const running = places.split(" ").map((nodeId, at) => runs(`old${at}`, nodeId, { spec }));
+      const state = stateWith(nodes.split(" ").map(zone), running, seed);
+      const loads = () => [...state.entries()].map(({ tasks, index }) => [tasks, state.replicasOn("web", index)]);
+      const before = loads();
+      const next = task("new", { spec, annotations: { labels: successorLabels("old0", false) } });
+      const [decision] = state.withoutPredecessor(next, () => placeAll(state, [next], { own }));
+      t.is(decision!.entry?.id, expected);
+      if (!decision!.entry) t.regex(decision!.reason, /max replicas per node limit exceed/);
+      state.forget(next.id);
+      t.deepEqual(loads(), before, "the old task counts again once its successor has failed");
+    }
+  });
+}
+
+for (const parallelism of [1, 2, 0]) {
+  test(`start-first: an update with parallelism ${parallelism} keeps the spread over zones and nodes`, async (t) => {
+    const world = new World(t);
+    const update = { order: UpdateOrder.START_FIRST, parallelism };
+    const even = service("even", { ...replicas(3), update, task: { placement: { constraints: ["node.id!=y2"] } } });
+    const zoned = service("zoned", { ...replicas(6), update, task: spreadOver("node.labels.zone") });
+    await world.create(["x1", "y1", "y2", "z1"].map(zone), even, zoned);
+    const places = () => world.tasks().map(({ serviceId, nodeId }) => `${serviceId} ${nodeId}`);
+    const before = places().sort();
+    for (const version of [2, 3, 4]) {
+      for (const id of ["even", "zoned"]) await beginUpdate(world, id, version);
+      t.true(world.tasks().every(({ specVersion }) => specVersion?.index === version));
+      t.deepEqual(places().sort(), before);
+    }
+  });
+}
+
+test("start-first: a successor does not get the host port of its predecessor", async (t) => {
+  const world = new World(t);
+  await world.create([ready("a")], service("web", { ...HOST_PORT, update: { order: UpdateOrder.START_FIRST } }));
+  await beginUpdate(world);
+  t.deepEqual(wanted(world), ["web 1 RUNNING", "web 2 PENDING"]);
 });
