@@ -2,7 +2,12 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import test from "ava";
 import { until } from "../../../scripts/fabric/poll.js";
-import { isServing, parseSockets, servedPorts } from "../../../src/agent/network/kernel/listening-ports.js";
+import {
+  isServing,
+  loopbackPorts,
+  parseSockets,
+  servedPorts,
+} from "../../../src/agent/network/kernel/listening-ports.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
 
@@ -60,3 +65,31 @@ kernelTest("a sandbox serves while somebody is connected to it", { needs: ["netw
   t.is(await says(), "closed");
   await until("the connection has finished", () => !isServing(name));
 });
+
+const LISTENERS = `const { createServer } = require("node:net");
+const hosts = ["0.0.0.0", "::", "192.0.2.127", "::ffff:192.0.2.127", "127.0.0.1", "127.9.9.9", "::ffff:127.0.0.1", "::1"];
+Promise.all(hosts.map((host, at) => new Promise((done) => createServer().listen(1 + at, host, done)))).then(() => console.log());`;
+
+kernelTest(
+  "listeners of both families are told apart by their scope",
+  { needs: ["network-namespaces", "ipv6"] },
+  async (t) => {
+    const name = testNamespace("scopes");
+    execFileSync("ip", ["netns", "add", name]);
+    t.teardown(() => execFileSync("ip", ["netns", "delete", name]));
+    execFileSync("ip", ["-n", name, "link", "set", "lo", "up"]);
+    execFileSync("ip", ["-n", name, "address", "add", "192.0.2.127/32", "dev", "lo"]);
+    const server = spawn("ip", ["netns", "exec", name, process.execPath, "-e", LISTENERS], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    t.teardown(() => server.kill("SIGKILL"));
+    await once(server.stdout, "data");
+    t.deepEqual(servedPorts(name), { tcp: [1, 2, 3, 4], udp: [] });
+    const ports = [1, 2, 3, 4, 5, 6, 7, 8].map((port) => ({
+      protocol: "tcp" as const,
+      publishedPort: port,
+      targetPort: port,
+    }));
+    t.deepEqual(loopbackPorts(name, ports), ports.slice(4));
+  },
+);

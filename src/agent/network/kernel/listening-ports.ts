@@ -1,5 +1,6 @@
 /** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
 import { readFileSync } from "node:fs";
+import { tcpListeners } from "../../../../native-bindings/socket-diagnostics.js";
 import { inNamespace, openNamespace } from "../../../../netns/index.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { readIfExists } from "../../../host/missing-file.js";
@@ -13,6 +14,8 @@ import type { PublishedPort } from "../local-task.js";
 const UNFINISHED = ["01", "03", "08", "04", "09", "0B"];
 /** Matches a local address in 127.0.0.0/8, also mapped to IPv6, or ::1. */
 const LOOPBACK = /^(?:(?:0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000):/;
+/** The same for the bytes of an address, in hexadecimal and in the network's order. */
+const LOOPBACK_BYTES = /^(?:(?:0{20}ffff)?7f.{6}|0{31}1)$/;
 /** The start of the default range of ephemeral ports. A client's unconnected UDP socket has such a port, and looks like a server's. */
 const FIRST_EPHEMERAL_PORT = 32_768;
 /** The limit on reported ports of one protocol, which keeps rows small for a program that listens on a range. */
@@ -59,9 +62,10 @@ export function servedPorts(namespaceName: string): ListeningPorts {
 export function isServing(namespaceName: string): boolean {
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
-    const tables = ["tcp", "tcp6"].map((file) => readTable(`/proc/thread-self/net/${file}`));
-    const listening = new Set(tables.flatMap((table) => parseSockets(table, LISTENING.tcp)));
-    return tables.some((table) => parseSockets(table, ...UNFINISHED).some((port) => listening.has(port)));
+    const listening = listeningPorts("tcp");
+    const hasClient = (file: string) =>
+      parseSockets(readTable(`/proc/thread-self/net/${file}`), ...UNFINISHED).some((port) => listening.has(port));
+    return listening.size > 0 && ["tcp", "tcp6"].some(hasClient);
   });
 }
 
@@ -84,7 +88,19 @@ export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "ud
   return { tcp: below("tcp"), udp: below("udp").filter((port) => port !== vxlanPort) };
 }
 
+/** A kernel without tcp_diag is asked only once, because each question makes it run modprobe. */
+let hasDiagnostics = true;
+
 function listeningPorts(protocol: "tcp" | "udp", scope: Scope = "outside"): ReadonlySet<number> {
+  if (protocol === "tcp" && hasDiagnostics) {
+    try {
+      const isInScope = (address: Buffer) => LOOPBACK_BYTES.test(address.toString("hex")) === (scope === "loopback");
+      return new Set(tcpListeners().flatMap(({ address, port }) => (isInScope(address) ? [port] : [])));
+    } catch (error) {
+      if (!["EPROTONOSUPPORT", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+      hasDiagnostics = false;
+    }
+  }
   const ports = new Set<number>();
   for (const file of [protocol, `${protocol}6`]) {
     const table = readTable(`/proc/thread-self/net/${file}`);
