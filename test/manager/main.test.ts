@@ -12,6 +12,7 @@ import {
   HealthService,
   HealthCheckResponse_ServingStatus as ServingStatus,
 } from "../../src/api/generated/docker/swarmkit/v1/health.js";
+import { ManagerClient } from "../../src/daemon/manager/manager-client.js";
 import { logLevelFile } from "../../src/log/level.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
@@ -76,7 +77,17 @@ test("the manager reports readiness, serves, and exits cleanly on SIGTERM", asyn
   t.teardown(() => client.close());
   const { status } = await callUnary(client, HealthService.check, { service: "ControlAPI" }, { timeoutMs: 30_000 });
   t.is(status, ServingStatus.SERVING);
+  const watcher = new ManagerClient(join(dir, "control.sock"));
+  const stopping = new AbortController();
+  t.is(await watcher.condition(), "running");
+  const released = watcher.untilDisconnected(stopping.signal);
+  stopping.abort();
+  await released;
+  t.is(await watcher.condition(), "running");
+  const gone = watcher.untilDisconnected(new AbortController().signal).then(() => child.killed);
+  await callUnary(client, HealthService.check, { service: "ControlAPI" }, { timeoutMs: 30_000 });
   child.kill("SIGTERM");
+  t.true(await gone, "the daemon learns of the manager's end without polling, and not before");
   t.is((await ended).code, 0);
   t.is(statSync(join(dir, "control.sock"), { throwIfNoEntry: false }), undefined);
 });

@@ -67,6 +67,21 @@ export class ManagerClient {
     }
   }
 
+  /** Resolves when the connection of the last call ends, as it does with the manager, or when the signal is aborted. */
+  async untilDisconnected(signal: AbortSignal): Promise<void> {
+    const client = this.#takeCached();
+    if (!client) return;
+    const close = () => client.close();
+    signal.addEventListener("abort", close);
+    if (!signal.aborted) {
+      await new Promise((changed) =>
+        client.getChannel().watchConnectivityState(connectivityState.READY, Number.POSITIVE_INFINITY, changed),
+      );
+    }
+    signal.removeEventListener("abort", close);
+    close();
+  }
+
   /** Counts the objects in the manager's store. @throws ServiceError */
   async countObjects(): Promise<readonly ObjectCount[]> {
     return (await this.#call(LocalManagerService.countObjects, {}, STATUS_TIMEOUT_MS)).counts;

@@ -21,7 +21,7 @@ export const FLAGS_FILE = "flags";
 const FLAGS_VARIABLE = "TSWARM_MANAGER_FLAGS";
 /** The mode of the unit's files, which only the manager's user and group may read. */
 const FLAGS_MODE = 0o640;
-/** The interval of status probes. It trades how soon the daemon notices a start or exit of the manager against calls on an idle node. */
+/** The interval of status probes while the manager does not run, which is how soon the daemon notices its start. */
 const POLL_INTERVAL_MS = 500;
 /**
  * A manager may take this long to start: it may have to read a long log, or to wait until the other managers admit it. It is below the units'
@@ -39,6 +39,8 @@ export interface ManagerUnitOptions {
   readonly restart: () => ManagerStart;
   /** Returns the manager's condition, which is polled. */
   readonly look: () => Promise<ManagerCondition>;
+  /** Resolves when the manager that has just answered may have ended. Without it, a running manager is polled too. */
+  readonly untilGone?: (signal: AbortSignal) => Promise<void>;
   readonly onServing: (serving: boolean) => void;
   readonly onRemoved: () => void;
   readonly log: Log;
@@ -152,7 +154,7 @@ export class ManagerUnit implements ManagerRunner {
   }
 
   async #watchUnit(end: AbortController): Promise<void> {
-    const { folder, look: condition, onServing, onRemoved, log } = this.#options;
+    const { folder, look: condition, untilGone, onServing, onRemoved, log } = this.#options;
     const { lookMs: pollIntervalMs = POLL_INTERVAL_MS } = this.#options;
     let isServing = false;
     while (!end.signal.aborted) {
@@ -166,7 +168,10 @@ export class ManagerUnit implements ManagerRunner {
         onRemoved();
         return;
       }
-      await systemClock.pause(pollIntervalMs, end.signal);
+      await Promise.all([
+        systemClock.pause(pollIntervalMs, end.signal),
+        found === "running" && untilGone?.(end.signal),
+      ]);
     }
     if (isServing) onServing(false);
   }

@@ -97,6 +97,7 @@ export class NodeManager {
           folder: state.managerPath,
           user: managerUser,
           look: () => this.client.condition(),
+          untilGone: (signal) => this.client.untilDisconnected(signal),
         })
       : new ManagerSupervisor({
           ...common,
