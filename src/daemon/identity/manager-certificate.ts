@@ -53,9 +53,8 @@ function isEarlier(one: PublicCertificate, other: PublicCertificate): boolean {
 
 /** Whether the root that signed one certificate has cross-signed the root of the other, which is therefore its successor. */
 function hasCrossSigned(one: PublicCertificate, other: PublicCertificate): boolean {
-  const [, issuer] = checkChain(one);
   const [, crossSigned] = readCertificates(other.certificatePem);
-  return crossSigned !== undefined && hasSigned(issuer!, crossSigned);
+  return crossSigned !== undefined && hasSigned(checkChain(one)[1]!, crossSigned);
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Builds and reads the message in which a node gives the states of its tasks on one network. The module is pure. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { EndpointStates } from "../../../api/generated/tswarm/v1/gossip.js";
 import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import type { Endpoint } from "../../cluster-view.js";
@@ -22,12 +22,12 @@ export function stateLists(rows: readonly Endpoint[]): StateLists {
 
 /** Returns the state of an endpoint; undefined when it is gone. Of two with the same hash, an active one is never taken out of rotation. */
 export function stateIn({ connected, active, draining }: StateLists, endpointId: string): EndpointState | undefined {
-  const hash = hashOf(endpointId);
-  if (active.includes(hash)) return EndpointState.ENDPOINT_ACTIVE;
-  if (draining.includes(hash)) return EndpointState.ENDPOINT_DRAINING;
-  return connected.includes(hash) ? EndpointState.ENDPOINT_CONNECTED : undefined;
+  const entry = hashOf(endpointId);
+  if (active.includes(entry)) return EndpointState.ENDPOINT_ACTIVE;
+  if (draining.includes(entry)) return EndpointState.ENDPOINT_DRAINING;
+  return connected.includes(entry) ? EndpointState.ENDPOINT_CONNECTED : undefined;
 }
 
 function hashOf(endpointId: string): number {
-  return createHash("sha256").update(endpointId).digest().readUInt32BE();
+  return Number.parseInt(hash("sha256", endpointId).slice(0, 8), 16);
 }

@@ -1,5 +1,5 @@
 /** Signs endpoint states with a node's certificate, and verifies them. */
-import { createPrivateKey } from "node:crypto";
+import { createPrivateKey, type KeyObject } from "node:crypto";
 import { EndpointStates, type SignedStates } from "../../../api/generated/tswarm/v1/gossip.js";
 import type { NodeCertificate } from "../../../security/node-certificate/node-certificate.js";
 import { checkChain } from "../../../security/pki/chain.js";
@@ -12,13 +12,19 @@ const CONTEXT = Buffer.from("tswarm endpoint states\0");
 /** A node has one certificate, and one intermediate during a root rotation. An external CA may add its own. */
 const MAX_CERTIFICATES = 4;
 
-export function signStates(states: EndpointStates, { certificatePem, keyPem }: NodeCertificate): SignedStates {
+/** A certificate and its key, parsed. Parsing takes five times as long as signing. */
+export interface Signer {
+  readonly key: KeyObject;
+  readonly certificates: readonly Buffer[];
+}
+
+export function signerOf({ certificatePem, keyPem }: NodeCertificate): Signer {
+  return { key: createPrivateKey(keyPem), certificates: readCertificates(certificatePem).map(({ der }) => der) };
+}
+
+export function signStates(states: EndpointStates, { key, certificates }: Signer): SignedStates {
   const encoded = Buffer.from(EndpointStates.encode(states).finish());
-  return {
-    states: encoded,
-    signature: signWith(createPrivateKey(keyPem), Buffer.concat([CONTEXT, encoded])),
-    certificates: readCertificates(certificatePem).map(({ der }) => der),
-  };
+  return { states: encoded, signature: signWith(key, Buffer.concat([CONTEXT, encoded])), certificates };
 }
 
 export interface ExpectedSigner {

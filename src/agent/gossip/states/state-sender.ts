@@ -5,7 +5,7 @@ import type { NodeCertificate } from "../../../security/node-certificate/node-ce
 import type { Endpoint } from "../../cluster-view.js";
 import type { GossipGroup } from "../group.js";
 import { stateLists } from "./endpoint-states.js";
-import { signStates } from "./signatures.js";
+import { type Signer, signerOf, signStates } from "./signatures.js";
 import { StateOutbox } from "./state-outbox.js";
 
 export interface StateSenderOptions {
@@ -26,6 +26,7 @@ export class StateSender {
   /** The rows of this node's tasks, by id. */
   readonly #own = new Map<string, Endpoint>();
   readonly #changedNetworkIds = new Set<string>();
+  #signer: (Signer & { readonly certificate: NodeCertificate }) | undefined;
   #revision = 0;
   #sequence = 0;
   #isRunning = false;
@@ -98,7 +99,8 @@ export class StateSender {
     if (!certificate || members.size === 0) return;
     const version = { revision: this.#revision, sequence: ++this.#sequence };
     const lists = stateLists([...this.#own.values()].filter((row) => row.networkId === networkId));
-    const value = signStates({ nodeId, networkId, tunnelAddress, ...version, ...lists }, certificate);
+    if (this.#signer?.certificate !== certificate) this.#signer = { ...signerOf(certificate), certificate };
+    const value = signStates({ nodeId, networkId, tunnelAddress, ...version, ...lists }, this.#signer);
     const payload = GossipMessage.encode({ message: { $case: "states", value } }).finish();
     this.#outbox.put(networkId, version, payload, members);
   }

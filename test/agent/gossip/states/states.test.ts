@@ -2,7 +2,7 @@
 import test from "ava";
 import type { Endpoint } from "../../../../src/agent/cluster-view.js";
 import { stateLists } from "../../../../src/agent/gossip/states/endpoint-states.js";
-import { signStates } from "../../../../src/agent/gossip/states/signatures.js";
+import { signerOf, signStates } from "../../../../src/agent/gossip/states/signatures.js";
 import { StateReceiver } from "../../../../src/agent/gossip/states/state-receiver.js";
 import { StateSender } from "../../../../src/agent/gossip/states/state-sender.js";
 import { AmendedDirectory } from "../../../../src/agent/link/amended-directory.js";
@@ -32,7 +32,7 @@ const UNCHANGED = "a active, b active, x active";
 
 function signed(rows: readonly Endpoint[], over: Partial<EndpointStates> = {}, by = ownerCertificate): SignedStates {
   const header = { nodeId: OWNER, networkId: "n1", tunnelAddress: a.tunnelAddress, revision: 20, sequence: 1 };
-  return signStates({ ...header, ...stateLists(rows), ...over }, by);
+  return signStates({ ...header, ...stateLists(rows), ...over }, signerOf(by));
 }
 
 function describe(endpoints: Iterable<Endpoint>): string {
