@@ -1,16 +1,21 @@
 /** Promises that wait for a time or for an abort signal. */
-import { setTimeout as sleep } from "node:timers/promises";
 
 /** Resolves after the given time, or as soon as the signal is aborted. */
-export async function pause(durationMs: number, signal?: AbortSignal): Promise<void> {
-  try {
-    await sleep(durationMs, undefined, { signal });
-  } catch (error) {
-    if ((error as Error).name !== "AbortError") throw error;
-  }
+export function pause(durationMs: number, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted) return Promise.resolve();
+  // Node's own timer with a signal creates an error with a stack trace at each abort.
+  return new Promise((resolve) => {
+    const end = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, durationMs);
+    signal?.addEventListener("abort", end);
+  });
 }
 
-/** A timeout that usually does not expire. Cancelling it has no side effects, whereas a pause that is aborted creates an error each time. */
+/** A timeout that usually does not expire. Cancelling it has no side effects, whereas aborting a signal creates an error each time. */
 export class Timeout {
   readonly expired: Promise<void>;
   #timer: NodeJS.Timeout | undefined;
