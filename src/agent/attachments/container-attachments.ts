@@ -6,6 +6,7 @@ import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
+import { untilTick } from "../../async/shared-tick.js";
 import { backOffMs } from "../clock.js";
 import { EngineError, isStatus } from "../engine/engine-error.js";
 import type { ContainerNamespace } from "../network/local-task.js";
@@ -251,7 +252,7 @@ export class ContainerAttachments {
     const { clock } = this.#options;
     const { signal } = this.#stopped;
     while (!signal.aborted) {
-      await clock.pause(RESYNC_INTERVAL_MS, signal);
+      await clock.pause(untilTick(RESYNC_INTERVAL_MS, clock.steady()), signal);
       for (const [id, { running, retryAtMs }] of this.#followed) {
         if (running && retryAtMs <= clock.steady() && !this.#changes.isBusy(id)) this.#attachSoon(id);
       }

@@ -8,6 +8,7 @@
 import { existsSync, type FSWatcher, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, watch } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../async/attempt.js";
+import { everyTick } from "../../async/shared-tick.js";
 import { readStateFile, replaceStateFileSync } from "../state-file.js";
 import type { AttachedContainer } from "./attached-container.js";
 
@@ -33,7 +34,7 @@ export class ContainerRecords {
   readonly #folder: string;
   readonly #containers = new Map<string, AttachedContainer>();
   #watcher: FSWatcher | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -70,13 +71,13 @@ export class ContainerRecords {
     this.#watcher = watch(this.#folder, (_event, name) => {
       if (name?.endsWith(WANTED)) poll();
     }).on("error", () => {});
-    this.#timer = setInterval(poll, POLL_INTERVAL_MS);
+    this.#stopPolling = everyTick(POLL_INTERVAL_MS, poll);
     poll();
   }
 
   close(): void {
     this.#watcher?.close();
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
   }
 
   /** Whether the OCI runtime still waits for this container's network. */

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { everyTick } from "../../async/shared-tick.js";
 import { bundlePath } from "../../host/installation.js";
 import { readIfExists } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
@@ -30,7 +31,7 @@ export class Ipv6Clients {
   #worker: Worker | undefined;
   #ports = NONE;
   #taken = "";
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling: (() => void) | undefined;
 
   constructor(options: Ipv6ClientsOptions) {
     this.#options = options;
@@ -42,11 +43,11 @@ export class Ipv6Clients {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#poll(), POLL_INTERVAL_MS);
+    this.#stopPolling = everyTick(POLL_INTERVAL_MS, () => this.#poll());
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#stopPolling?.();
     await this.#worker?.terminate();
   }
 
@@ -61,7 +62,10 @@ export class Ipv6Clients {
 
   #poll(): void {
     const { view, tasks } = this.#options;
-    const ports = proxiedPorts(view(), tasks(), readIfExists(ADDRESSES) ?? "");
+    const isPublishing =
+      [...view().services.values()].some((row) => row.ports.length > 0 || row.restricted) ||
+      tasks().some(({ hostPorts }) => hostPorts.length > 0);
+    const ports = isPublishing ? proxiedPorts(view(), tasks(), readIfExists(ADDRESSES) ?? "") : NONE;
     if (JSON.stringify(ports) === JSON.stringify(this.#ports)) return;
     this.#ports = ports;
     this.#worker ??= this.#startWorker();

@@ -6,6 +6,7 @@
 import { type FSWatcher, watch } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { everyTick } from "../../async/shared-tick.js";
 import { ignoreMissing } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { OutputFile } from "./output-file.js";
@@ -41,7 +42,7 @@ export class OutputRecorder {
   #folderWatcher: FSWatcher | undefined;
   #listing: Promise<void> | undefined;
   #debounceTimer: NodeJS.Timeout | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #stopRescans: (() => void) | undefined;
   #hasWarned = false;
   #isStopped = false;
 
@@ -52,13 +53,13 @@ export class OutputRecorder {
   /** Starts to watch. @returns once all existing files are watched */
   async start(): Promise<void> {
     await mkdir(this.#options.folder, { recursive: true, mode: 0o700 });
-    this.#timer = setInterval(() => void this.#list(), RESCAN_INTERVAL_MS).unref();
+    this.#stopRescans = everyTick(RESCAN_INTERVAL_MS, () => void this.#list());
     await this.#list();
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    clearInterval(this.#timer);
+    this.#stopRescans?.();
     clearTimeout(this.#debounceTimer);
     this.#folderWatcher?.close();
     await this.#listing;

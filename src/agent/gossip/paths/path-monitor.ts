@@ -8,6 +8,8 @@ import { type Path, pathKey } from "./paths.js";
 
 /** The interval of rounds. */
 export const ROUND_MS = 250;
+/** Rounds move to the multiples of their interval, where the agent's other timers fire, by at most this much: the next one must see a missed probe. */
+const CATCH_UP_MS = 25;
 /** The interval of probes through a path that is in doubt. */
 const QUICK_MS = 50;
 /** The most probes of one round through paths that work. With more paths than that, they take turns. */
@@ -131,7 +133,7 @@ export class PathMonitor {
     const inDoubt = entries.filter(({ health }) => health.isInDoubt(nowMs));
     const due = new Set(this.#urgent(entries, inDoubt, nowMs));
     if (nowMs >= this.#roundDueMs) {
-      this.#roundDueMs = nowMs + ROUND_MS;
+      this.#roundDueMs = nowMs + ROUND_MS - Math.min(nowMs % ROUND_MS, CATCH_UP_MS);
       const share = Math.min(1, MANY_PATHS / entries.length);
       const routine = Math.max(MIN_ROUTINE_PROBES, Math.round(ROUTINE_PROBES * share));
       for (const entry of entries.filter(({ health }) => health.isUsed).slice(0, routine)) due.add(entry);

@@ -9,6 +9,7 @@
 import { execFile } from "node:child_process";
 import { stat, truncate } from "node:fs/promises";
 import { promisify } from "node:util";
+import { untilTick } from "../../../async/shared-tick.js";
 import { ignoreMissing } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
 
@@ -44,7 +45,7 @@ export class OutputTrimmer {
         .then(() => {
           if (this.#timer) this.start();
         });
-    }, POLL_INTERVAL_MS);
+    }, untilTick(POLL_INTERVAL_MS));
     this.#timer.unref();
   }
 

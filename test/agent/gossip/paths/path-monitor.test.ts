@@ -76,6 +76,20 @@ test("a dead node is left before TCP repeats a SYN, wherever in a round it dies"
   }
 });
 
+test("after a late round, rounds return to the multiples of their interval, and a death is found as fast meanwhile", (t) => {
+  for (let lateMs = 10; lateMs < ROUND_MS; lateMs += 40) {
+    const late = () => new World(nodes(2)).run(4900).run(100, () => lateMs);
+    const world = late().run(ROUND_MS + lateMs);
+    world.dead.add("n1");
+    t.true(world.untilChange() <= 900);
+    const steps: number[] = [];
+    const healthy = late().run(5000);
+    healthy.delayOf = ({ sentMs }) => Math.sign(steps.push(sentMs % ROUND_MS));
+    healthy.run(2 * ROUND_MS);
+    t.deepEqual(steps, [0, 0, 0, 0]);
+  }
+});
+
 test("an outage of half a second changes nothing", (t) => {
   const world = new World(nodes(2)).run(4990);
   world.dead.add("n0");
