@@ -60,6 +60,11 @@ export class RouteMonitor implements Disposable {
     }
   }
 
+  /** Whether {@link wait} has something to return at once. */
+  get hasNotices(): boolean {
+    return this.#transport.wait(0);
+  }
+
   /**
    * Waits for notifications and returns those that are queued, up to a limit; the next call returns the others.
    * @returns an empty list after the timeout, "overrun" when the kernel dropped notifications

@@ -44,6 +44,29 @@ for (const [title, finds, expected] of rows) {
   test(title, async (t) => t.deepEqual((await watched(finds, expected.length)).moved, expected));
 }
 
+test("a quiet host is examined at every tenth poll, and after an announcement until its addresses are stable", async (t) => {
+  let story = "";
+  await new Promise<void>((done) => {
+    const watch = new AddressWatch(home, {
+      hasChanged: () => {
+        story += story.length === 12 ? "!" : ".";
+        return story.endsWith("!");
+      },
+      find: async () => {
+        story += "F";
+        return story.includes("!") ? next : home;
+      },
+      onMoved: () => {
+        watch.stop();
+        done();
+      },
+      log: () => {},
+      pollIntervalMs: 1,
+    });
+  });
+  t.is(story, "F........F..!FF");
+});
+
 test("a repeated error is logged once", async (t) => {
   const { lines } = await watched(["no address", "no address", "no address", home], 0);
   t.deepEqual(lines, ["this node may be unreachable from other nodes: no address"]);

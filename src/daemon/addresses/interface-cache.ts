@@ -16,8 +16,13 @@ interface Snapshot {
 }
 
 export class InterfaceCache implements Disposable {
-  readonly #monitor = RouteMonitor.open(["link", "address"]);
+  readonly #monitor = RouteMonitor.open(["link", "address", "route", "rule"]);
   #snapshot: Snapshot | undefined;
+
+  /** Whether the kernel has announced a change of a link, an address or a route since the last {@link read}. */
+  get hasChanged(): boolean {
+    return this.#monitor.hasNotices;
+  }
 
   /** Returns the interfaces. Those without an address that other nodes reach may be outdated. */
   read(): readonly HostInterface[] {
@@ -45,12 +50,20 @@ export class InterfaceCache implements Disposable {
   }
 }
 
-function isStale({ addresses }: Snapshot, notices: readonly ChangeNotice[]): boolean {
+function isStale({ interfaces, addresses }: Snapshot, notices: readonly ChangeNotice[]): boolean {
   const links = new Set([...addresses].map((one) => Number.parseInt(one, 10)));
-  if (notices.some(({ object, linkIndex }) => object === "link" && links.has(linkIndex!))) return true;
+  const named = new Set(notices.flatMap(({ object, linkIndex }) => (object === "link" ? [linkIndex!] : [])));
+  // The gateway bridge is announced with each task that joins it, and a list of all links grows with the tasks.
+  if ([...named].some((index) => links.has(index) && !isListed(index, interfaces))) return true;
   if (!notices.some(({ object }) => object === "address")) return false;
   const now = addressesByLink();
   return now.size !== addresses.size || [...now].some((one) => !addresses.has(one));
+}
+
+function isListed(index: number, interfaces: readonly HostInterface[]): boolean {
+  using socket = RouteSocket.open();
+  const link = socket.link({ index });
+  return interfaces.some(({ name, isUp, mtu }) => name === link?.name && isUp === link.up && mtu === link.mtu);
 }
 
 function addressesByLink(): ReadonlySet<string> {

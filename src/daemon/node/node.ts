@@ -215,6 +215,7 @@ export class ClusterNode {
     const interfaces = this.#interfaces;
     this.#watch ??= new AddressWatch(this.#addresses!, {
       find: () => this.#currentAddresses(interfaces.read()),
+      hasChanged: () => interfaces.hasChanged,
       onMoved: (addresses) => this.#onAddressChange(addresses),
       log,
     });

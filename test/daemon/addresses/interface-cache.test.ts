@@ -32,11 +32,16 @@ kernelTest(
       for (const change of changes) {
         const before = followed.read();
         socket.execute(change);
+        t.true(followed.hasChanged, change.describe());
         const now = followed.read();
         t.not(now, before, change.describe());
         t.deepEqual(now, hostInterfaces(), change.describe());
         t.is(followed.read(), now);
       }
+      socket.execute(setLink({ index: 10 }, { up: true }));
+      const last = followed.read();
+      socket.execute(setLink({ index: 10 }, { group: 7 }));
+      t.is(followed.read(), last, "nothing that is listed has changed");
     });
   },
 );
