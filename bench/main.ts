@@ -28,6 +28,7 @@ const GROUPS = [
   "process-tasks",
   "failover",
   "containers",
+  "idle",
   "beside-swarm",
   "slow-pull",
   "volume-move",
