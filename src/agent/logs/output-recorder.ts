@@ -3,7 +3,7 @@
  * little more where many tasks write all the time. Of output that is written while no agent runs, it knows only the time of the last write.
  */
 
-import { type FSWatcher, watch } from "node:fs";
+import { type FSWatcher, statSync, watch } from "node:fs";
 import { mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { everyTick } from "../../async/shared-tick.js";
@@ -27,8 +27,6 @@ export interface OutputRecorderOptions {
 const MARKS_FOLDER = "times";
 /** The interval between rescans for task folders that were added or removed. Seconds are enough, because inotify normally reports them at once. */
 const RESCAN_INTERVAL_MS = 5000;
-/** The debounce delay of a rescan. It merges the events of tasks that start together, and is short so that their first lines get accurate timestamps. */
-const RESCAN_DEBOUNCE_MS = 20;
 
 interface TaskRecord {
   readonly files: Readonly<Record<StreamName, OutputFile>>;
@@ -41,7 +39,6 @@ export class OutputRecorder {
   readonly #pollInterval = new AdaptivePollInterval();
   #folderWatcher: FSWatcher | undefined;
   #listing: Promise<void> | undefined;
-  #debounceTimer: NodeJS.Timeout | undefined;
   #stopRescans: (() => void) | undefined;
   #hasWarned = false;
   #isStopped = false;
@@ -60,7 +57,6 @@ export class OutputRecorder {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#stopRescans?.();
-    clearTimeout(this.#debounceTimer);
     this.#folderWatcher?.close();
     await this.#listing;
     await Promise.all([...this.#records.keys()].map((id) => this.#drop(id)));
@@ -91,10 +87,7 @@ export class OutputRecorder {
     const { folder } = this.#options;
     this.#watchFolder();
     const entries = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
-    // The name of a folder that is about to be removed has a dot.
-    const ids = new Set(
-      entries.filter((entry) => entry.isDirectory() && !entry.name.includes(".")).map(({ name }) => name),
-    );
+    const ids = new Set(entries.filter((entry) => entry.isDirectory() && isTaskId(entry.name)).map(({ name }) => name));
     const gone = [...this.#records.keys()].filter((id) => !ids.has(id));
     await Promise.all(gone.map((id) => this.#drop(id)));
     const fresh = [...ids].filter((id) => !this.#records.has(id));
@@ -104,7 +97,9 @@ export class OutputRecorder {
   #watchFolder(): void {
     if (this.#folderWatcher || this.#isStopped) return;
     try {
-      const watcher = watch(this.#options.folder, { persistent: false }, () => this.#listSoon());
+      const watcher = watch(this.#options.folder, { persistent: false }, (_event, name) => {
+        this.#lookAt(name ?? "").catch((error: Error) => this.#warnOnce(error));
+      });
       const lose = () => {
         watcher.close();
         if (this.#folderWatcher === watcher) this.#folderWatcher = undefined;
@@ -116,15 +111,17 @@ export class OutputRecorder {
     }
   }
 
-  #listSoon(): void {
-    this.#debounceTimer ??= setTimeout(() => {
-      this.#debounceTimer = undefined;
-      void this.resync();
-    }, RESCAN_DEBOUNCE_MS).unref();
+  /** Handles one folder that was added or removed. */
+  async #lookAt(name: string): Promise<void> {
+    if (!isTaskId(name)) return;
+    // A listing that is in progress may have started too early.
+    await this.#listing;
+    const isThere = statSync(join(this.#options.folder, name), { throwIfNoEntry: false })?.isDirectory();
+    await (isThere ? this.#adopt(name) : this.#drop(name));
   }
 
   async #adopt(id: string): Promise<void> {
-    if (this.#isStopped) return;
+    if (this.#isStopped || this.#records.has(id)) return;
     const { folder, keptBytes, log } = this.#options;
     const fileOf = (stream: StreamName) =>
       new OutputFile(join(folder, id, stream), join(folder, id, MARKS_FOLDER, stream), keptBytes, log);
@@ -159,4 +156,9 @@ export class OutputRecorder {
   look(): Promise<void> {
     return this.resync();
   }
+}
+
+/** The name of a folder that is about to be removed has a dot. */
+function isTaskId(name: string): boolean {
+  return name !== "" && !name.includes(".");
 }

@@ -7,15 +7,18 @@
  */
 
 import { execFile } from "node:child_process";
-import { stat, truncate } from "node:fs/promises";
+import { statSync } from "node:fs";
+import { truncate } from "node:fs/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { untilTick } from "../../../async/shared-tick.js";
-import { ignoreMissing } from "../../../host/missing-file.js";
 import type { Log } from "../../../log/log.js";
 
 const run = promisify(execFile);
 /** The interval between two rounds. It trades a stat(2) of every output file against how far a fast writer can exceed its limit. */
 const POLL_INTERVAL_MS = 5000;
+/** How many files are looked at before other work gets its turn. */
+const BATCH = 200;
 /** The alignment of holes, which is the usual block size: a file system frees only whole blocks. */
 const BLOCK_BYTES = 4096;
 
@@ -57,14 +60,16 @@ export class OutputTrimmer {
 
   /** Trims every output file once. */
   async trim(): Promise<void> {
-    for (const path of await this.#outputs()) await this.#trimFile(path);
+    for (const [at, path] of (await this.#outputs()).entries()) {
+      if (at % BATCH === BATCH - 1) await nextTurn();
+      // The kernel answers from memory, and going through another thread would cost many times as much.
+      const found = statSync(path, { throwIfNoEntry: false });
+      const lengthBytes = found ? planTrim(found.size, found.blocks * 512, this.#keptBytes) : 0;
+      if (lengthBytes > 0) await this.#trimFile(path, lengthBytes);
+    }
   }
 
-  async #trimFile(path: string): Promise<void> {
-    const found = await stat(path).catch(ignoreMissing);
-    if (!found) return;
-    const lengthBytes = planTrim(found.size, found.blocks * 512, this.#keptBytes);
-    if (lengthBytes === 0) return;
+  async #trimFile(path: string, lengthBytes: number): Promise<void> {
     try {
       await run("fallocate", ["--punch-hole", "--offset", "0", "--length", String(lengthBytes), path]);
     } catch (error) {

@@ -34,13 +34,14 @@ import { initScript, type LaunchFacts, probeScript, runScript, setupScript } fro
 import type { Launcher } from "./launcher.js";
 import type { Lifeline } from "./lifeline.js";
 import { OWN_FILES } from "./mount-targets.js";
+import { readNamespaceMounts } from "./namespace-mounts.js";
 import { PAYLOADS, PayloadFeed, payloadLines } from "./payload-files.js";
 import { PROBE_REQUESTS, PROBE_RESPONSES } from "./probe-response.js";
 import { ProcessHealth } from "./process-health.js";
 import { signalProcess } from "./process-identity.js";
 import { listProcesses } from "./process-list.js";
 import type { ProcessTask } from "./process-task.js";
-import { namespaceMounts, sandboxFstab } from "./sandbox-mounts.js";
+import { sandboxFstab } from "./sandbox-mounts.js";
 import type { Supervision } from "./supervision.js";
 import { countOutOfMemoryKills, createCgroups, taskPids } from "./task-cgroup.js";
 import { LIFELINE } from "./task-files.js";
@@ -267,7 +268,7 @@ export class ProcessController implements TaskController {
       makeCgroups: unit ? cgroupLines(this.#cgroups) : [],
       joinFirst: this.#cgroups.joinFirst,
       joinLast: this.#cgroups.joinLast,
-      unmount: namespaceMounts(readFileSync("/proc/self/mountinfo", "utf8"), sandbox.namespacePath),
+      unmount: readNamespaceMounts(sandbox.namespacePath),
       account,
       boundingSet: this.#task.boundingSet,
       limitOptions: this.#task.limitOptions,
