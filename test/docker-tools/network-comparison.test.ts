@@ -12,7 +12,7 @@ const WORDS = /^body\.message$/;
 const OWN = /\.(Pid|SandboxKey|Created|Status|MacAddress)$/;
 /** What the agent sets beyond Docker's agent, or in another way. */
 const SETTINGS =
-  /\.(ResolvConfPath|HostsPath|StopTimeout|Labels\.com\.tswarm\..*)$|HostConfig\.(LogConfig|RestartPolicy|Isolation|Ulimits|Mounts)/;
+  /\.(ResolvConfPath|HostsPath|HostnamePath|StopTimeout|Labels\.com\.tswarm\..*)$|HostConfig\.(LogConfig|RestartPolicy|Isolation|Ulimits|Mounts)/;
 /** Docker lists a port once more for IPv6. A task without an overlay has its address on tswarm's bridge. */
 const ADDRESSES = /\.Ports(\.\d+\/\w+)?$|(Settings|bridge)\.(IPAddress|Gateway)$/;
 /** tswarm has no sandbox for each network's load balancer, and no names of a gossip protocol. */

@@ -15,7 +15,7 @@ export interface EngineAnonymousVolume extends AnonymousVolume {
 }
 
 interface MountedContainer {
-  readonly Image: string;
+  readonly Image?: string;
   readonly Config: { readonly Labels?: Readonly<Record<string, string>> | null };
   readonly HostConfig?: { readonly Mounts?: readonly { readonly Source?: string }[] | null };
   readonly Mounts?: readonly { readonly Name?: string; readonly Source: string; readonly Destination: string }[] | null;
@@ -64,7 +64,8 @@ function inspect(client: EngineClient, id: string): Promise<MountedContainer | u
   return client.json<MountedContainer>({ path: `/containers/${id}/json` }).catch(ignoreGone);
 }
 
-function anonymousVolumes({ Config, HostConfig, Mounts }: MountedContainer): readonly EngineAnonymousVolume[] {
+/** Lists the anonymous volumes of an inspected container. This function is pure. */
+export function anonymousVolumes({ Config, HostConfig, Mounts }: MountedContainer): readonly EngineAnonymousVolume[] {
   const inherited = Config.Labels?.[INHERITED_LABEL]?.split(",") ?? [];
   const isNamed = (name: string) => HostConfig?.Mounts?.some(({ Source }) => Source === name);
   return (Mounts ?? []).flatMap(({ Name: name = "", Source: path, Destination: target }) =>

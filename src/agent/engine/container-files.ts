@@ -1,17 +1,28 @@
 /**
- * Provides what a task's container needs from the host: its resolv.conf and hosts, its secrets and configs, and the path of its network
- * namespace. All of this is in the node's folder in memory, so it outlives the agent and is lost after a reboot, like the container's
- * processes.
+ * Provides what a task's container needs from the host: its resolv.conf, hosts and hostname, its secrets and configs, and the path of its
+ * network namespace. All of this is in the node's folder in memory, so it outlives the agent and is lost after a reboot, like the container's
+ * processes. The files are written synchronously, because going through another thread costs many times the work itself.
  */
-import { existsSync, readdirSync } from "node:fs";
-import { chmod, chown, mkdir, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
-import { ignoreMissing } from "../../host/missing-file.js";
+import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { unlessMissing } from "../../host/missing-file.js";
+import { cleanPath } from "../../model/volume-directories.js";
 import type { PayloadFile, TaskSandbox } from "../runtime/contract.js";
 import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
 
 /** Files for name resolution that the engine would otherwise write from its own view of the container's network. */
-const NAME_FILES = { "resolv.conf": "/etc/resolv.conf", hosts: "/etc/hosts" } as const;
+const NAME_FILES = ["resolv.conf", "hosts", "hostname"];
 /**
  * The folder of symbolic links, one for each container that is about to start, named by the container's id. A link points to a file in the
  * task's folder that holds the path of its network namespace. The OCI runtime removes the link: each start needs its own, so that nobody
@@ -65,44 +76,53 @@ export class ContainerFiles {
     hasSandbox: boolean,
     root: RootIds = HOST_ROOT,
   ): Promise<void> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     if (hasSandbox) {
-      for (const path of Object.keys(NAME_FILES).map((name) => join(this.#folder, name))) {
-        await writeFile(path, "", { mode: 0o644 });
-        if (root !== HOST_ROOT) await chown(path, root.uid, root.gid);
+      for (const path of NAME_FILES.map((name) => join(this.#folder, name))) {
+        writeFileSync(path, "", { mode: 0o644 });
+        if (root !== HOST_ROOT) chownSync(path, root.uid, root.gid);
       }
     }
     for (const [at, { uid, gid, mode }] of payloads.entries()) {
       const path = this.#payload(at);
-      await rm(path, { force: true });
-      await writeFile(path, data[at]!, { mode: 0o600 });
-      await chown(path, root.uid + uid, root.gid + gid);
-      await chmod(path, mode);
+      rmSync(path, { force: true });
+      writeFileSync(path, data[at]!, { mode: 0o600 });
+      chownSync(path, root.uid + uid, root.gid + gid);
+      chmodSync(path, mode);
     }
   }
 
-  mounts(payloads: readonly PayloadFile[], hasSandbox: boolean): readonly ContainerMount[] {
-    const names = hasSandbox ? Object.entries(NAME_FILES) : [];
-    return [
-      ...names.map(([name, target]) => bindMount(join(this.#folder, name), target, false)),
-      ...payloads.map(({ folder, target }, at) =>
-        bindMount(this.#payload(at), join(target.startsWith("/") ? "/" : folder, target), true),
-      ),
+  /** As in Docker, a mount, secret or config of the service takes the place of a file for name resolution. */
+  mounts(
+    payloads: readonly PayloadFile[],
+    hasSandbox: boolean,
+    spec?: ContainerSpec,
+    withHostname = false,
+  ): readonly ContainerMount[] {
+    const given = payloads.map(({ folder, target }, at) =>
+      bindMount(this.#payload(at), join(target.startsWith("/") ? "/" : folder, target), true),
+    );
+    const taken = [
+      ...given.map(({ Target }) => Target),
+      ...(spec?.mounts ?? []).map(({ target }) => cleanPath(target)),
     ];
+    const names = NAME_FILES.filter((name) => hasSandbox && (withHostname || name !== "hostname")).map((name) =>
+      bindMount(join(this.#folder, name), `/etc/${name}`, name === "hostname" && spec?.readOnly === true),
+    );
+    return [...names.filter(({ Target }) => !taken.includes(Target)), ...given];
   }
 
   /** Fills in what is known once the sandbox exists. The files are written in place, because the container keeps their inodes. */
-  async join(containerId: string, { namespacePath, resolvConf, hosts }: TaskSandbox): Promise<void> {
+  async join(containerId: string, { namespacePath, resolvConf, hosts, hostname }: TaskSandbox): Promise<void> {
     const folder = sandboxesFolder(this.#runDir);
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    await Promise.all([
-      writeFile(join(this.#folder, "resolv.conf"), resolvConf),
-      writeFile(join(this.#folder, "hosts"), hosts),
-      writeFile(join(this.#folder, NETWORK), `${namespacePath}\n`, { mode: 0o600 }),
-      // An earlier attempt may have left a link.
-      rm(join(folder, containerId), { force: true }),
-    ]);
-    await symlink(join(this.#folder, NETWORK), join(folder, containerId));
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    writeFileSync(join(this.#folder, "resolv.conf"), resolvConf);
+    writeFileSync(join(this.#folder, "hosts"), hosts);
+    writeFileSync(join(this.#folder, "hostname"), `${hostname}\n`);
+    writeFileSync(join(this.#folder, NETWORK), `${namespacePath}\n`, { mode: 0o600 });
+    // An earlier attempt may have left a link.
+    rmSync(join(folder, containerId), { force: true });
+    symlinkSync(join(this.#folder, NETWORK), join(folder, containerId));
   }
 
   /** Whether the OCI runtime has not taken what {@link join} has left for it. */
@@ -112,12 +132,12 @@ export class ContainerFiles {
 
   async remove(): Promise<void> {
     // A start that never happened may have left a link, whatever became of its container.
-    for (const name of await namesIn(sandboxesFolder(this.#runDir))) {
+    for (const name of namesIn(sandboxesFolder(this.#runDir))) {
       const path = join(sandboxesFolder(this.#runDir), name);
-      const target = await readlink(path).catch(ignoreMissing);
-      if (target === join(this.#folder, NETWORK)) await rm(path, { force: true });
+      const target = unlessMissing(() => readlinkSync(path));
+      if (target === join(this.#folder, NETWORK)) rmSync(path, { force: true });
     }
-    await rm(this.#folder, { recursive: true, force: true });
+    rmSync(this.#folder, { recursive: true, force: true });
   }
 
   #payload(at: number): string {
@@ -125,8 +145,8 @@ export class ContainerFiles {
   }
 }
 
-async function namesIn(folder: string): Promise<readonly string[]> {
-  return (await readdir(folder).catch(ignoreMissing)) ?? [];
+function namesIn(folder: string): readonly string[] {
+  return unlessMissing(() => readdirSync(folder)) ?? [];
 }
 
 /** Mounts a file or folder of the host that the agent provides. */

@@ -36,8 +36,8 @@ export type EngineState =
   /** The engine is unavailable: it has not been contacted yet, or does not answer. */
   | { readonly kind: "away"; readonly reason: string; readonly isAbsent?: boolean };
 
-/** Events that change a container. The others are left out, because each health check alone would send three of them. */
-const CONTAINER_EVENTS = ["create", "start", "die", "oom", "kill", "pause", "unpause", "destroy", "health_status"];
+/** Events that change the state of a container. The others are left out, because each causes an inspection, and each health check alone sends three. */
+const CONTAINER_EVENTS = ["start", "die", "pause", "unpause", "destroy", "health_status"];
 /** Events that change what the engine offers: it reloaded its configuration, or somebody enabled or disabled a plugin. */
 const ENGINE_EVENTS = ["reload", "enable", "disable"];
 const FILTERS = JSON.stringify({

@@ -31,6 +31,8 @@ const NETWORK_TIMEOUT_SECONDS = 90;
  * The agent starts the containers of tasks, and has prepared their namespaces: `create` writes the path into the bundle. Other containers get a namespace
  * from the runtime, and `start` asks the agent to add to it and waits; by then every version of the engine has added its own networks. So do tasks in a
  * user namespace, which must own their network namespace.
+ *
+ * The engine calls the script several times for each container, so the usual paths start no program, except for two at the `create` of a task.
  * @param folder the folder of the script
  */
 export function runtimeScript(folder: string): string {
@@ -95,16 +97,16 @@ if [ $verb = start ]; then
     ask ""
   fi
 elif [ -r "$sandboxes/$id" ]; then
-  files=$(readlink "$sandboxes/$id")
-  files=\${files%/*}
   read -r namespace <"$sandboxes/$id"
-  rm "$sandboxes/$id"
+  mv "$sandboxes/$id" "$bundle/tswarm-network"
   [ -e "$namespace" ] || fail "this container's network no longer exists"
-  if grep -qF '{"type":"user"' "$config"; then
+  # The configuration is one line, which sed copies to the file tswarm-joined only if it has changed it.
+  sed -i '/{"type":"user"/!s|{"type":"network"}|{"type":"network","path":"'"$namespace"'"}|w '"$bundle/tswarm-joined" "$config"
+  if [ ! -s "$bundle/tswarm-joined" ]; then
+    grep -qF '{"type":"user"' "$config" || fail "the bundle has no network namespace of its own"
+    files=$(readlink "$bundle/tswarm-network")
+    files=\${files%/*}
     case $namespace in ${NAMESPACE_FOLDER}/*) echo "\${files##*/}" >"$bundle/tswarm-task" ;; esac
-  else
-    sed -i 's|{"type":"network"}|{"type":"network","path":"'"$namespace"'"}|' "$config"
-    grep -qF '{"type":"network","path":"'"$namespace"'"}' "$config" || fail "the bundle has no network namespace of its own"
   fi
 else
   # The containers of tasks have files from the folder beside that of the sandboxes.

@@ -21,6 +21,8 @@ export interface ImageRequest {
   /** The credentials for the registry in the form of the X-Registry-Auth header; empty for none. */
   readonly auth: string;
   readonly policy: "always" | "missing" | "never";
+  /** Whether the caller has just found the image by this name. */
+  readonly isPresent?: boolean;
 }
 
 interface PullRequest extends ImageRequest {
@@ -102,7 +104,7 @@ export class ImageStore {
 
   async #obtain(request: ImageRequest, signal: AbortSignal, progress: (text: string) => void): Promise<string> {
     const { image, policy } = request;
-    const present = await this.find(image);
+    const present = request.isPresent ? image : await this.find(image);
     // The content of a digest never changes.
     if (present && (policy !== "always" || image.includes("@"))) return present;
     const pinned = present ? undefined : await this.lastPinned(image);

@@ -152,7 +152,7 @@ export class NodeImages {
     if (before) this.#pulled.touch(before.id, clock.now());
     const isPinned = parseImage(request.image)?.digest !== undefined;
     const mayPull = request.policy !== "never" && (!before || (request.policy === "always" && !isPinned));
-    if (!mayPull) return store.ensure(request, signal, progress);
+    if (!mayPull) return store.ensure({ ...request, isPresent: before !== undefined }, signal, progress);
     // A pull may only give another name to an image that is there, and that image does not become ours.
     const known = await engine.list().catch((error: Error) => {
       this.#warn(`cannot record the pull of ${request.image}, so the image will not be cleaned up: ${error.message}`);

@@ -41,13 +41,16 @@ export interface ContainerPlan {
   readonly files: readonly ContainerMount[];
   /** Further mounts in the form of `docker run --volume`. */
   readonly binds?: readonly string[];
+  /** Whether the engine uses `userns-remap`. The agent then finds the container's network namespace by the engine's mount of it. */
+  readonly hasUserNamespace?: boolean;
 }
 
 const NANOS = 1e9;
 /** The smallest memory reservation that Docker Engine accepts. */
 const MIN_RESERVATION_BYTES = 6 * 1024 * 1024;
 
-export function containerConfig({ task, spec, labels, network, files, binds = [] }: ContainerPlan): object {
+export function containerConfig(plan: ContainerPlan): object {
+  const { task, spec, labels, network, files, binds = [], hasUserNamespace } = plan;
   const { resources } = task.spec ?? {};
   // When the service names no log driver, the cluster's default applies.
   const logDriver = task.logDriver ?? task.spec?.logDriver;
@@ -68,6 +71,8 @@ export function containerConfig({ task, spec, labels, network, files, binds = []
     StopSignal: spec.stopSignal,
     // The engine uses this when it stops the container itself: for `docker stop`, and when it shuts down.
     StopTimeout: Math.max(0, Math.ceil(stopGraceMs(task.spec) / 1000)),
+    // Otherwise the engine sets up a sandbox of its own even for the network mode `none`. The container has its own network namespace all the same.
+    NetworkDisabled: network === "sandbox" && !hasUserNamespace,
     Healthcheck: healthConfig(spec.healthcheck),
     Labels: { ...spec.labels, ...labels },
     ExposedPorts: Object.fromEntries(portsInHostMode(task).map((port) => [portKey(port), {}])),

@@ -1,6 +1,7 @@
 /** Runs one task as a container of the node's Docker Engine, in the sandbox that the agent created for it. */
 import { totalmem } from "node:os";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { abortable } from "../../../async/timeout.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
@@ -8,6 +9,7 @@ import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import {
+  anonymousVolumes,
   anonymousVolumesOf,
   type EngineAnonymousVolume,
   inheritedLabel,
@@ -17,7 +19,7 @@ import type { ContainerFiles } from "../../engine/container-files.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import type { ContainerCondition, EngineContainers } from "../../engine/engine-containers.js";
 import { EngineError, ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
-import type { ContainerDetails, EngineInfo } from "../../engine/engine-types.js";
+import { type ContainerDetails, type EngineInfo, HOST_ROOT } from "../../engine/engine-types.js";
 import { isHostShuttingDown } from "../../host-shutdown.js";
 import type { ImageStore } from "../../images/image-store.js";
 import { forTask } from "../../volumes/contract.js";
@@ -72,6 +74,9 @@ export interface ContainerDependencies {
   readonly sockets?: NodeSockets;
 }
 
+/** The first release of Docker that writes no /etc/hostname for a container with `NetworkDisabled`. */
+const FIRST_WITHOUT_HOSTNAME_FILE = 28;
+
 export class ContainerController implements TaskController {
   readonly #task: ContainerTask;
   readonly #files: ContainerFiles;
@@ -90,6 +95,8 @@ export class ContainerController implements TaskController {
   #mayStartLate = false;
   /** True once the engine has said that the container has exited, which stays true if the engine stops next. */
   #hasExited = false;
+  /** What cannot change once the container has started; undefined until {@link start} has seen that. */
+  #settings: { readonly stopSignal: string | undefined; readonly hasHealthCheck: boolean } | undefined;
   #anonymous: readonly EngineAnonymousVolume[] | undefined;
 
   constructor(task: ContainerTask, files: ContainerFiles, dependencies: ContainerDependencies, payloads: Payloads) {
@@ -127,6 +134,7 @@ export class ContainerController implements TaskController {
     const { containers } = this.#deps;
     return this.#withTaskErrors(async () => {
       const found = this.#isNew ? undefined : await this.#inspect();
+      const hostname = found?.Config.Hostname ?? (await this.hostname());
       this.#isNew = false;
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
       if (found && found.State.Status !== "created") return this.#started(found);
@@ -134,7 +142,7 @@ export class ContainerController implements TaskController {
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();
       const id = this.#id!;
-      if (this.#task.network === "sandbox") await this.#files.join(id, sandbox);
+      if (this.#task.network === "sandbox") await this.#files.join(id, { ...sandbox, hostname });
       await containers.start(id).catch((error: unknown) => {
         this.#mayStartLate ||= isStatus(error, NO_ANSWER);
         throw error;
@@ -144,7 +152,7 @@ export class ContainerController implements TaskController {
   }
 
   health(options: HealthOptions): HealthMonitor | undefined {
-    if (this.#task.spec.healthcheck?.test[0] === "NONE") return undefined;
+    if (this.#task.spec.healthcheck?.test[0] === "NONE" || this.#settings?.hasHealthCheck === false) return undefined;
     const source = {
       until: (condition: ContainerCondition, signal: AbortSignal) => this.#until(condition, signal),
       exec: (spec: ExecSpec) => this.exec(spec),
@@ -164,14 +172,18 @@ export class ContainerController implements TaskController {
 
   async shutdown(): Promise<void> {
     const { containers, clock } = this.#deps;
-    const found = await this.#details();
-    if (!found) return;
-    // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
-    if (found.State.Status === "created") return containers.remove(found.Id);
-    if (!found.State.Running) return;
-    this.#isStopping = true;
     // The image may define a stop signal of its own.
-    await containers.kill(found.Id, found.Config.StopSignal || "SIGTERM");
+    let stopSignal = this.#settings?.stopSignal;
+    if (!this.#isAwaited) {
+      const found = await this.#details();
+      if (!found) return;
+      // The container is removed, so that a start that the engine has not performed yet finds nothing to start.
+      if (found.State.Status === "created") return containers.remove(found.Id);
+      if (!found.State.Running) return;
+      stopSignal = found.Config.StopSignal;
+    }
+    this.#isStopping = true;
+    await containers.kill(this.#id!, stopSignal || "SIGTERM");
     const grace = new AbortController();
     void clock.pause(this.#task.stopGraceMs, grace.signal).then(() => grace.abort());
     const hasExited = await this.#ended(AbortSignal.any([grace.signal, this.#detached.signal]));
@@ -242,6 +254,11 @@ export class ContainerController implements TaskController {
     return this.#anonymous ?? [];
   }
 
+  /** Whether the container has started, and {@link wait} has yet to see its end. */
+  get #isAwaited(): boolean {
+    return this.#settings !== undefined && !this.#hasExited;
+  }
+
   async #whileRunning<Result>(work: (id: string, firstPid: number) => Promise<Result>): Promise<Result> {
     return this.#withTaskErrors(async () => {
       const { Id: id, State: state } = await this.#inspect();
@@ -273,7 +290,8 @@ export class ContainerController implements TaskController {
     const wanted = this.#deps.sockets ? withSocket(task, spec.mounts, this.#deps.sockets) : spec.mounts;
     const mounts = await forTask(label, this.#deps.volumes.containerMounts(user, wanted));
     await this.#makeFiles();
-    const files = this.#files.mounts(this.#task.payloads, network === "sandbox");
+    const writesHostname = Number.parseInt(engine?.ServerVersion ?? "", 10) < FIRST_WITHOUT_HOSTNAME_FILE;
+    const files = this.#files.mounts(this.#task.payloads, network === "sandbox", spec, !writesHostname);
     const labelled = engine && hasSelinux(engine) ? labelledMounts(files, spec.mounts, mounts) : undefined;
     if (labelled?.problem !== undefined) this.#fail(labelled.problem);
     const limited = (await this.#deps.logLimits?.limited(task, spec.image)) ?? task;
@@ -281,6 +299,7 @@ export class ContainerController implements TaskController {
     const config = containerConfig({
       ...this.#task,
       task: limited,
+      hasUserNamespace: engine !== undefined && containerRoot(engine) !== HOST_ROOT,
       labels: { ...this.#task.labels, ...inheritedLabel(inherited) },
       spec: { ...spec, mounts: withInherited(labelled?.mounts ?? mounts, inherited) },
       ...(labelled ? { files: [], binds: labelled.binds } : { files }),
@@ -307,6 +326,10 @@ export class ContainerController implements TaskController {
 
   #started(found: ContainerDetails): StartedTask {
     const { Id: containerId, State: state } = found;
+    if (state.Status !== "created") {
+      this.#settings = { stopSignal: found.Config.StopSignal, hasHealthCheck: Boolean(state.Health) };
+      this.#anonymous ??= anonymousVolumes(found);
+    }
     const ports = this.#task.network === "bridge" ? { ports: hostPorts(this.#task.task, found) } : {};
     const exposesPorts = !state.Health && Object.keys(found.Config.ExposedPorts ?? {}).length > 0;
     return { containerId, pid: state.Pid, ...ports, ...(exposesPorts && { exposesPorts }) };
@@ -344,7 +367,8 @@ export class ContainerController implements TaskController {
   /** Waits for the container's end. @returns false when the signal was aborted first */
   async #ended(signal: AbortSignal): Promise<boolean> {
     try {
-      await this.#until(({ State: { Running: isRunning } }) => !isRunning, signal);
+      if (this.#isAwaited) await abortable(this.wait(), signal);
+      else await this.#until(({ State: { Running: isRunning } }) => !isRunning, signal);
       return true;
     } catch (error) {
       if (signal.aborted) return false;

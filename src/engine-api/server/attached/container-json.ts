@@ -17,7 +17,12 @@ export interface InspectedContainer {
   readonly Id: string;
   readonly Name: string;
   readonly State: { readonly Running: boolean; readonly Pid: number };
-  readonly Config: { readonly Hostname: string; readonly Labels: Labels; readonly ExposedPorts?: Fields | null };
+  readonly Config: {
+    readonly Hostname: string;
+    readonly Labels: Labels;
+    readonly ExposedPorts?: Fields | null;
+    readonly NetworkDisabled?: boolean;
+  };
   readonly HostConfig: Mounted & { readonly NetworkMode: string; readonly Runtime?: string };
   readonly Mounts: readonly Mount[] | null;
   readonly NetworkSettings: { readonly Ports: Bindings | null; readonly Networks: Networks | null };
@@ -60,6 +65,8 @@ export interface Networking {
 }
 
 const ANY_ADDRESS = "0.0.0.0";
+/** From this minor version of the API on (Docker 27), a container that has ended has no `SandboxID`. */
+const NO_ENDED_SANDBOX_SINCE = 46;
 /** From this minor version of the API on, `Aliases` has only what was asked for. Before, it has the container's short id and its hostname too. */
 const PLAIN_ALIASES_SINCE = 45;
 /** From this minor version on, `NetworkSettings` does not repeat the settings of the network `bridge`. */
@@ -99,8 +106,15 @@ export function containerToJson<T extends InspectedContainer>(engine: T, network
   const ports = withBindings({ ...Object.fromEntries(exposed), ...settings.Ports }, container.ports, ANY_ADDRESS);
   const repeatsBridge = version < ONLY_NETWORKS_SINCE || "IPAddress" in settings;
   const { IPAddress, IPPrefixLen, Gateway, MacAddress, EndpointID } = own.bridge ?? {};
+  // The engine has no sandbox for the container of a task.
+  const { NetworkDisabled: lacksSandbox, ...config } = Config;
+  const sandbox = {
+    ...((State.Running || version < NO_ENDED_SANDBOX_SINCE) && { SandboxID: endpointId(Id, "sandbox") }),
+    ...(State.Running && { SandboxKey: `/proc/${State.Pid}/ns/net` }),
+  };
   return {
     ...engine,
+    ...(isTask && { Config: config }),
     HostConfig: {
       ...host,
       NetworkMode: container.networkMode || host.NetworkMode,
@@ -109,6 +123,7 @@ export function containerToJson<T extends InspectedContainer>(engine: T, network
     },
     NetworkSettings: {
       ...settings,
+      ...(isTask && lacksSandbox && sandbox),
       ...(bridge && repeatsBridge && { IPAddress, IPPrefixLen, Gateway, MacAddress, EndpointID }),
       Ports: State.Running ? ports : {},
       Networks: { ...ofEngine(settings.Networks), ...own },

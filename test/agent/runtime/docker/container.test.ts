@@ -1,10 +1,13 @@
 /** Tests containers that users change by hand, and containers that end by themselves. */
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../../scripts/fabric/poll.js";
+import { systemClock } from "../../../../src/agent/clock.js";
 import { sandboxesFolder } from "../../../../src/agent/engine/container-files.js";
 import type { TaskController } from "../../../../src/agent/runtime/contract.js";
-import { EngineBed, untilTrapped } from "../engine-bed.js";
+import { EngineBed, IMAGE, untilTrapped } from "../engine-bed.js";
+import { EngineProxy } from "./engine-proxy.js";
 
 let bed: EngineBed;
 test.before(async (t) => {
@@ -143,4 +146,46 @@ check("a container's log is limited to 8 MiB, unless the service sets a limit", 
   const limited = await logBytes();
   t.true(limited > 4 << 20 && limited < (8 << 20) + 30_000, `${limited} bytes`);
   t.true((await logBytes({ name: "json-file", options: { "max-size": "1g" } })) > 15_000_000);
+});
+
+check("the life of a container takes nine requests, and no sandbox of the engine", async (t) => {
+  const proxy = await EngineProxy.start(join(bed.folder, "count.sock"), bed.engine.socket);
+  t.teardown(() => proxy.stop());
+  const executor = bed.agent(undefined, { socketPath: proxy.socket, engineTimeoutMs: 300_000 });
+  await until("the engine is watched", () => proxy.requests.includes("GET /containers/json"));
+  const logDriver = { name: "none" };
+  const controller = executor.controller(bed.task({ stopSignal: "SIGKILL" }, { logDriver }));
+  proxy.requests.length = 0;
+  await controller.prepare(never, () => {});
+  const { containerId: id } = await controller.start(bed.sandbox);
+  t.is(bed.docker("inspect", "--format", "{{.NetworkSettings.SandboxID}}", id!), "");
+  t.is(controller.health({ clock: systemClock, phase: "starting", onNotYet: () => {} }), undefined);
+  const ended = controller.wait();
+  await controller.anonymousVolumes();
+  await controller.shutdown();
+  await ended;
+  await controller.remove();
+  // The event of the start causes one more inspection if it arrives late.
+  t.true(proxy.requests.length <= 10, proxy.requests.join("\n"));
+});
+
+check("a container has its hostname in /etc/hostname, unless its service mounts another file there", async (t) => {
+  const source = join(bed.folder, "hostname");
+  writeFileSync(source, "mounted\n");
+  for (const [fields, expected] of [
+    [{}, undefined],
+    [{ hostname: "db-1", readOnly: true }, "db-1"],
+    [{ mounts: [{ source, target: "/etc/hostname" }] }, "mounted"],
+  ] as const) {
+    const { controller, id } = await begin({ ...fields, stopSignal: "SIGKILL" } as Parameters<typeof begin>[0]);
+    t.is(bed.docker("exec", id, "cat", "/etc/hostname"), expected ?? id.slice(0, 12));
+    await controller.remove();
+  }
+});
+
+check("a container that is started by hand can share the network and the names of a task", async (t) => {
+  const { controller, id } = await begin({ hostname: "db-1" });
+  const look = ["sh", "-c", "readlink /proc/self/ns/net; cat /etc/hostname /etc/hosts /etc/resolv.conf"];
+  t.is(bed.docker("run", "--rm", "--network", `container:${id}`, IMAGE, ...look), bed.docker("exec", id, ...look));
+  await controller.remove();
 });

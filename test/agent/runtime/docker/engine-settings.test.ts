@@ -222,7 +222,14 @@ check("with SELinux the engine is told to label the files of a task", async (t) 
   const executor = agent(t, { socketPath: proxy.socket, needsProof: false });
   const { controller, id } = await begin(executor, secretAt("key"));
   const modes = bed.docker("inspect", "--format", "{{range .Mounts}}{{.Destination}} {{.Mode}}\n{{end}}", id);
-  t.deepEqual(modes.split("\n").sort(), ["/etc/hosts rw,Z", "/etc/resolv.conf rw,Z", "/run/secrets/key ro,Z"]);
+  const version = Number.parseInt(bed.docker("version", "--format", "{{.Server.Version}}"), 10);
+  const hostname = version >= 28 ? ["/etc/hostname rw,Z"] : [];
+  t.deepEqual(modes.split("\n").sort(), [
+    ...hostname,
+    "/etc/hosts rw,Z",
+    "/etc/resolv.conf rw,Z",
+    "/run/secrets/key ro,Z",
+  ]);
   t.is(bed.docker("exec", id, "cat", "/run/secrets/key", "/etc/resolv.conf"), "hushnameserver 127.0.0.11");
   await controller.remove();
   await t.throwsAsync(begin(executor, secretAt("a:b")), { message: /secrets\/a:b: with SELinux.* has a colon/ });
