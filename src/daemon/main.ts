@@ -1,5 +1,6 @@
 /** `tswarmd`, the daemon of a node. */
 import { notifier } from "../../native-bindings/service-notifier.js";
+import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { captureStrayOutput, isJournal, logTo } from "../log/log.js";
 import { logLine } from "../log/log-line.js";
 import { DEFAULT_CONTROL_SOCKET, localSockets } from "../model/local-sockets.js";
@@ -36,6 +37,7 @@ function fail(error: unknown): never {
 }
 
 async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
+  optimizeOnlyHotCode();
   setLevel(flags.logLevel);
   captureStrayOutput(log, fail);
   const systemd = notifier(process.env, log);

@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Notifier } from "../../native-bindings/service-notifier.js";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
+import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { readLogLevel } from "../log/level.js";
 import { captureStrayOutput, isJournal, type Log, logTo } from "../log/log.js";
 import { stackOf } from "../log/stack-trace.js";
@@ -181,6 +182,7 @@ function followDaemon(stateDir: string, whileExists: string | undefined, stop: (
 
 async function main(): Promise<void> {
   const { manager: options, whileExists } = readCommand(process.argv.slice(2));
+  optimizeOnlyHotCode();
   setLevel(readLogLevel(options.stateDir));
   captureStrayOutput(log, fail);
   const systemd = await systemdOf(options.log);
