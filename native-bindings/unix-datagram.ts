@@ -1,7 +1,7 @@
 /** Sends datagrams to unix sockets (unix(7)), because Node supports only stream sockets. */
 import { close, MSG_DONTWAIT, SOCK_CLOEXEC, SOCK_DGRAM, sendto, socket } from "./libc.js";
 
-const AF_UNIX = 1;
+export const AF_UNIX = 1;
 /** The longest path: the size of sun_path less the final NUL. */
 const MAX_PATH_BYTES = 107;
 
@@ -21,7 +21,7 @@ export function sendUnixDatagram(path: string, data: Uint8Array): void {
 }
 
 /** Encodes sockaddr_un: the family, then the path. An abstract name begins with a NUL and ends where the address ends. */
-function encodeUnixAddress(path: string): Buffer {
+export function encodeUnixAddress(path: string): Buffer {
   const isAbstract = path.startsWith("@");
   const name = Buffer.from(isAbstract ? `\0${path.slice(1)}` : `${path}\0`);
   if (name.length > MAX_PATH_BYTES + 1) throw new RangeError(`${path}: path is too long for a unix socket`);

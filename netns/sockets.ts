@@ -40,8 +40,12 @@ export interface LocalAddress {
  * @throws SystemCallError EADDRINUSE, EADDRNOTAVAIL …
  */
 export async function openUdpSocket(namespace: Namespace | number, local: LocalAddress): Promise<UdpSocket> {
-  const fd = boundSocket(namespace, SOCK_DGRAM, local);
-  const udp = createSocket(local.address.includes(":") ? "udp6" : "udp4");
+  return udpOver(boundSocket(namespace, SOCK_DGRAM, local), local.address.includes(":") ? "udp6" : "udp4");
+}
+
+/** Serves a bound UDP socket. From now on its descriptor belongs to the result. */
+export function udpOver(fd: number, type: "udp4" | "udp6"): Promise<UdpSocket> {
+  const udp = createSocket(type);
   return adopt(fd, udp, () => {
     udp.bind({ fd });
   });
@@ -57,8 +61,11 @@ export async function listenTcp(
   onConnection: (connection: TcpSocket) => void,
   options: ServerOpts = {},
 ): Promise<Server> {
-  const fd = boundSocket(namespace, SOCK_STREAM, local);
-  const server = createServer(options, onConnection);
+  return listenOver(boundSocket(namespace, SOCK_STREAM, local), createServer(options, onConnection));
+}
+
+/** Lets a server listen on a bound socket. From now on its descriptor belongs to the server. */
+export function listenOver(fd: number, server: Server): Promise<Server> {
   return adopt(fd, server, () => {
     server.listen({ fd });
   });

@@ -35,6 +35,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/ipv6",
     "cluster/leader-loss",
     "cluster/manager-life",
+    "cluster/names-restart",
     "cluster/net-check",
     "cluster/network-faults",
     "cluster/orchestration-failures",
@@ -62,6 +63,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
 /** `npm test` tries a few of their seeds and cases, and `npm run soak` many: see test/soak.ts. */
 export const DEEPER: readonly string[] = [
   "agent/crash/*",
+  "agent/dns/keeper",
   "agent/dns/mutation",
   "agent/gossip/networkdb/simulation",
   "agent/gossip/swim/simulation",
@@ -92,7 +94,7 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
 export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
   b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
-  "87e7ad40": ["cluster/upgrade-under-load"],
+  "87e7ad40": ["cluster/names-restart", "cluster/upgrade-under-load"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

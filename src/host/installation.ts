@@ -19,6 +19,7 @@ export const BUNDLES = {
   remount: "src/daemon/engine-api/remount.ts",
   "state-writer": "src/daemon/state/state-writer.ts",
   "proxy-starter": "src/agent/ingress/proxy-starter.ts",
+  "socket-keeper": "src/agent/dns/keeper/main.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",
   dashboard: "src/daemon/dashboard/dashboard-thread.ts",
   "data-plane": "src/agent/network/data-plane/data-plane-worker.ts",

@@ -6,7 +6,9 @@ import { basename, join } from "node:path";
 import test from "ava";
 import { WITHOUT_NETWORK } from "../../scripts/fabric/engine.js";
 import { makeImage } from "../../scripts/fabric/image.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { buildPackage } from "../../scripts/package/build-package.js";
+import { countLookUps, LOOK_UPS } from "../cluster/look-ups.js";
 import { checkContents } from "./package-contents.js";
 import { BED_ADDRESS, SystemdBed } from "./systemd-bed.js";
 
@@ -169,6 +171,37 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
     [],
     "nothing of anybody else's is gone",
   );
+});
+
+test.serial("no look-up of a task fails while the daemon is restarted or killed ten times", async (t) => {
+  const bed = await SystemdBed.boot(t);
+  copyFileSync(built.path, join(bed.shared, basename(built.path)));
+  writeFileSync(join(bed.shared, "look-ups"), LOOK_UPS);
+  await bed.run(install(built.path));
+  await bed.until(UP);
+  await bed.run(`tsctl init --advertise-addr ${BED_ADDRESS}; tsctl network create shop`);
+  await bed.run("tsctl service create --runtime process --name web --network shop -- sleep 1000");
+  const inTask = `nsenter --net --mount --target ${(await bed.until("pgrep --full '^sleep 1000'")).trim()}`;
+  const [address] = (await bed.until(`${inTask} getent ahostsv4 web`)).split(" ");
+  await bed.until("systemctl is-active 'tswarmd-resolvers-*'");
+  const lookUps = bed.run(`${inTask} bash /bed/look-ups web ${address} /bed/stop >/bed/results`);
+  const counts = async () => countLookUps(await bed.run("cat /bed/results"));
+  const daemon = "$(systemctl show -p MainPID --value tswarmd.service)";
+  for (let restart = 0; restart < 10; restart++) {
+    const before = (await bed.run(`echo ${daemon}`)).trim();
+    await bed.run(restart % 2 === 0 ? "systemctl restart tswarmd.service" : `kill -KILL ${before}`);
+    await bed.until(`[ ${daemon} != ${before} ] && ${UP}`);
+    const { rounds } = await counts();
+    await until("every resolver has asked again", async () => (await counts()).rounds > rounds + 3);
+  }
+  await bed.run("touch /bed/stop");
+  await lookUps;
+  const { total, failed, longestMs } = await counts();
+  t.log(`${failed.length} of ${total} look-ups failed, the longest took ${longestMs} ms`);
+  t.deepEqual(failed, []);
+  await bed.run("dpkg --remove tswarm");
+  t.is(await bed.run("systemctl list-units --all --plain --no-legend 'tswarmd-*'"), "");
+  t.notRegex(await bed.run("journalctl --priority=warning"), /resolvers|DNS queries|left-over process \d+ \(node\)/);
 });
 
 test.serial("mounted sockets and attached containers work after a restart, an upgrade and a late start", async (t) => {

@@ -4,18 +4,20 @@
  * It runs on the main thread and never blocks.
  */
 
+import { statSync } from "node:fs";
 import type { RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import { KeyedQueue } from "../../async/keyed-queue.js";
 import type { Log } from "../../log/log.js";
 import type { ClusterView } from "../cluster-view.js";
 import { RESOLVER_ADDRESS } from "./constants.js";
 import { Forwarder, type ForwarderStats } from "./forwarder.js";
+import { SocketKeeper, type SocketKeeperOptions } from "./keeper/socket-keeper.js";
 import { nameKey } from "./name.js";
 import type { Query } from "./query.js";
 import { ResolvConfFile, upstreamsAt } from "./resolv-conf.js";
 import { type DnsTransport, decide } from "./resolver.js";
 import type { RandomIndex } from "./response.js";
-import { SandboxListener } from "./sandbox-listener.js";
+import { SandboxListener, type SandboxListenerOptions } from "./sandbox-listener.js";
 import { SandboxNames, type SandboxNetwork, type SandboxTask } from "./sandbox-names.js";
 import { exchange, type UpstreamExchange } from "./upstream-exchange.js";
 import { ZoneTable } from "./zone-table.js";
@@ -39,6 +41,8 @@ export interface NameServerOptions {
   readonly balancesIpv6?: boolean;
   /** The path of the host's own resolver settings. */
   readonly resolvConfPath?: string;
+  /** The node's folders. With them, the sockets stay open for the next name server when this one stops or dies. */
+  readonly folders?: Omit<SocketKeeperOptions, "log">;
   readonly log: Log;
   readonly random?: RandomIndex;
   /** Returns monotonic time in milliseconds. */
@@ -62,16 +66,20 @@ export interface NameServerStats extends ForwarderStats {
 
 /** The limit on pending upstream queries of one TCP connection. It allows pipelining, but keeps one connection from using up its sandbox's quota. */
 const MAX_OUTSTANDING_PER_CONNECTION = 16;
+/** How long a stop waits for the answers of upstream servers. It is short, because new queries wait meanwhile. */
+const FINISH_LIMIT_MS = 1000;
 
 interface ServedSandbox {
-  readonly sandbox: NamedSandbox;
+  /** The inode number of the namespace that the listener is in. */
+  readonly inode: number;
   readonly listener: SandboxListener;
 }
 
 export class NameServer {
-  readonly #options: Required<Omit<NameServerOptions, "directory" | "exchange" | "upstreamTimeoutMs">>;
+  readonly #options: Required<Omit<NameServerOptions, "directory" | "folders" | "exchange" | "upstreamTimeoutMs">>;
   readonly #zones: ZoneTable;
   readonly #forwarder: Forwarder;
+  readonly #keeper: SocketKeeper | undefined;
   readonly #served = new Map<string, ServedSandbox>();
   /** The additions and removals by task id, because two listeners cannot share a sandbox's port. */
   readonly #operations = new KeyedQueue();
@@ -98,22 +106,33 @@ export class NameServer {
       log: options.log,
       ...(options.upstreamTimeoutMs === undefined ? {} : { timeoutMs: options.upstreamTimeoutMs }),
     });
-    const { directory } = options;
+    const { directory, folders, log } = options;
+    this.#keeper = folders && new SocketKeeper({ ...folders, log });
     this.#zones.reconcile(directory.view());
     this.#unsubscribe = directory.onChange((update) => this.#zones.apply(update, directory.view()));
   }
 
   /**
-   * Begins to answer in a sandbox; one that is served already gets its new networks and aliases.
+   * Begins to answer in a sandbox; one that is served already gets its new networks and aliases, and keeps its sockets unless it has a new
+   * namespace.
    * @throws SystemCallError when its namespace cannot be entered or the port is taken
    */
   add(sandbox: NamedSandbox): Promise<void> {
     return this.#operations.run(sandbox.task.id, async () => {
+      const inode = statSync(sandbox.namespacePath).ino;
+      const options = this.#listenerOptions(sandbox);
       const before = this.#served.get(sandbox.task.id);
-      if (before && JSON.stringify(before.sandbox) === JSON.stringify(sandbox)) return;
+      if (before?.inode === inode) return before.listener.update(options);
       await this.#close(sandbox.task.id);
-      this.#served.set(sandbox.task.id, { sandbox, listener: await this.#listen(sandbox) });
+      const listener = await SandboxListener.open(options, await this.#keeper?.take(inode));
+      this.#served.set(sandbox.task.id, { inode, listener });
+      this.#keeper?.keep(inode, listener.sockets);
     });
+  }
+
+  /** Must be called once the sandboxes of an earlier run are added. It closes the sockets in those that no longer exist. */
+  async releaseUntaken(): Promise<void> {
+    await this.#keeper?.releaseUntaken();
   }
 
   /** Stops answering in the sandbox of a task, and releases its namespace. */
@@ -127,10 +146,14 @@ export class NameServer {
     return records && [...(family === 4 ? records.four : records.six).addresses].sort();
   }
 
+  /** Answers the queries that were read already, and leaves later ones to the next name server. */
   async stop(): Promise<void> {
     this.#unsubscribe();
     await this.#operations.settled();
-    await Promise.all([...this.#served.keys()].map((taskId) => this.remove(taskId)));
+    await this.#keeper?.stop();
+    const served = [...this.#served.values()];
+    this.#served.clear();
+    await Promise.all(served.map(({ listener }) => listener.close(FINISH_LIMIT_MS)));
   }
 
   stats(): NameServerStats {
@@ -139,14 +162,14 @@ export class NameServer {
     return { sandboxes: this.#served.size, tcpConnections, ...this.#counts, ...this.#forwarder.stats };
   }
 
-  #listen(sandbox: NamedSandbox): Promise<SandboxListener> {
+  #listenerOptions(sandbox: NamedSandbox): SandboxListenerOptions {
     const { id, name, nameServers = [], shared } = sandbox.task;
     const { namespacePath } = sandbox;
     const own = upstreamsAt(nameServers);
     const ports = shared?.resolver;
     const engine = ports ? [{ address: RESOLVER_ADDRESS, port: ports.udp, tcpPort: ports.tcp, namespacePath }] : [];
     const names = new SandboxNames(sandbox.task, sandbox.networks, (networkId) => this.#zones.zone(networkId));
-    return SandboxListener.open({
+    return {
       namespacePath,
       answer: (query, transport) =>
         this.#answer(query, transport, names, (asked) => this.#forwarder.forward(asked, transport, id, own, engine)),
@@ -154,13 +177,14 @@ export class NameServer {
       tcpIdleTimeoutMs: this.#options.tcpIdleTimeoutMs,
       maxOutstandingPerConnection: MAX_OUTSTANDING_PER_CONNECTION,
       onError: (what, error) => this.#options.log(`resolver of ${name}, ${what}: ${error.message}`, "warning"),
-    });
+    };
   }
 
   async #close(taskId: string): Promise<void> {
     const served = this.#served.get(taskId);
+    if (!served) return;
     this.#served.delete(taskId);
-    await served?.listener.close();
+    await Promise.all([this.#keeper?.release(served.inode), served.listener.close()]);
   }
 
   #answer(

@@ -119,6 +119,8 @@ export class AgentNetwork implements TaskNetwork {
     for (const stored of local.tasks) this.#restoreTask(stored);
     this.#subscribe();
     dataPlane.followNetworkKey((lamportTime) => this.#announceKey(lamportTime));
+    // Queries have waited since the last agent, and need no pass over the kernel. A sandbox that is missing now is there after the pass.
+    for (const task of this.tasks) this.#addNames(task).catch(() => {});
     this.#report(await dataPlane.change({ kind: "restored" }));
     // A task whose sandbox was refused must not keep the agent from serving the others.
     const failed = ({ id }: LocalTask, error: Error) => this.#report([{ place: id, text: error.message }]);
@@ -194,7 +196,7 @@ export class AgentNetwork implements TaskNetwork {
 
   /** Brings a sandbox with its resolver to the state that the task describes. @throws TaskError */
   async #build(local: LocalTask, networks: readonly NetworkFacts[], change: ContainerChange = {}): Promise<void> {
-    const { dataPlane, facts, names } = this.#options;
+    const { dataPlane, facts } = this.#options;
     if (facts.packetFilter === "none") {
       throw new TaskError(`this node has no working packet filter: ${facts.packetFilterReasons.join("; ")}`, true);
     }
@@ -228,7 +230,6 @@ export class AgentNetwork implements TaskNetwork {
         false,
       );
     }
-    if (change.namespacePath !== undefined) await names.remove(local.id);
     await this.#addNames(local);
   }
 

@@ -139,7 +139,8 @@ export class Agent {
   }
 
   private constructor(options: AgentOptions, dataPlane: DataPlaneClient, facts: DataPlaneFacts) {
-    const { nodeId, settings, underlay, log } = options;
+    const { nodeId, settings, underlay, runDir, log } = options;
+    const { stateDir, containers } = settings;
     this.#options = options;
     this.#dataPlane = dataPlane;
     this.#facts = facts;
@@ -170,7 +171,7 @@ export class Agent {
       onManagerUnreachable: (address) => this.#managers.suspect(address),
     });
     const { directory } = this.#gossip;
-    this.#names = new NameServer({ directory, balancesIpv6: facts.balancesIpv6, log });
+    this.#names = new NameServer({ directory, balancesIpv6: facts.balancesIpv6, folders: { runDir, stateDir }, log });
     const templateNode = this.#templateNode();
     this.#network = new AgentNetwork({
       owner,
@@ -208,9 +209,7 @@ export class Agent {
     });
     const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.#ports };
     this.proxy = agentProxy(options, neighbours);
-    const { stateDir, containers } = settings;
     this.#disk = new DiskPressure(stateDir);
-    const { runDir } = options;
     const { noHostAccess = false } = containers;
     this.#volumes = new NodeVolumes({
       stateDir,
@@ -421,8 +420,8 @@ export class Agent {
     await this.#logs.stop();
     await this.#worker.stop();
     await this.proxy.stop();
-    await this.#network.stop();
     await this.#names.stop();
+    await this.#network.stop();
     await this.#processes.stop();
     await this.#containers?.stop();
     this.#volumes.close();
@@ -434,6 +433,7 @@ export class Agent {
 
   async #begin(): Promise<void> {
     await this.#network.start();
+    await this.#names.releaseUntaken();
     this.proxy.start();
     this.traffic.start();
     this.#transfers.start();

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { endKeeper } from "../../agent/dns/keeper/socket-keeper.js";
 import { hasRuntime, rememberedEngine } from "../../agent/engine/oci-runtime.js";
 import { removeProxy } from "../../agent/ingress/proxy-process.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
@@ -20,6 +21,7 @@ const PROXY_GRACE_MS = 5000;
  */
 export async function clearHost(stateDir: string, nodeId: string, log: Log): Promise<void> {
   const runDir = runFolder(nodeId);
+  await endKeeper(runDir);
   await removeProxy(runDir, PROXY_GRACE_MS);
   const executor = new ProcessExecutor({ stateDir, runDir, nodeId, log });
   const taskIds = await executor.list();

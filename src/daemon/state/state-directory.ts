@@ -16,6 +16,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { tryLock } from "../../../native-bindings/libc.js";
+import { LOCK_FILE, TAKES_SOCKETS } from "../../agent/dns/keeper/protocol.js";
 
 export class StateDirectoryError extends Error {
   override readonly name = "StateDirectoryError";
@@ -47,7 +48,7 @@ export class StateDirectory {
     } catch (error) {
       throw new StateDirectoryError(`cannot create the state directory ${path}: ${(error as Error).message}`);
     }
-    const lockFile = join(path, "tswarmd.pid");
+    const lockFile = join(path, LOCK_FILE);
     return new StateDirectory(path, lockFile, lock(path, lockFile));
   }
 
@@ -82,8 +83,8 @@ export class StateDirectory {
 }
 
 /**
- * Locks the folder. The kernel releases the lock when its holder exits, however that happens. The file's content is for people, and for the
- * first release, which took the file itself for the lock.
+ * Locks the folder. The kernel releases the lock when its holder exits, however that happens. The file's content is for people, for the
+ * first release, which took the file itself for the lock, and for the keeper of the resolvers' sockets.
  * @returns the open file, which holds the lock until it is closed
  */
 function lock(path: string, lockFile: string): number {
@@ -98,7 +99,7 @@ function lock(path: string, lockFile: string): number {
     // The lock's last holder may have removed the file meanwhile.
     if (fstatSync(file).ino === statSync(lockFile, { throwIfNoEntry: false })?.ino) {
       ftruncateSync(file);
-      writeSync(file, `${process.pid} ${startTime(process.pid)}\n`, 0);
+      writeSync(file, `${process.pid} ${startTime(process.pid)} ${TAKES_SOCKETS}\n`, 0);
       return file;
     }
     closeSync(file);

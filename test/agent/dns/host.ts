@@ -52,6 +52,11 @@ export class DnsHost {
     this.#server = this.#start();
   }
 
+  /** The process id of the name server. */
+  get pid(): number {
+    return this.#server.pid!;
+  }
+
   /** Writes the upstream name servers to the host's resolv.conf. */
   nameServers(...addresses: string[]): void {
     writeFileSync(this.#resolvConf, addresses.map((address) => `nameserver ${address}\n`).join(""));

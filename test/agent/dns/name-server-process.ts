@@ -11,7 +11,7 @@ export type ToServer =
   | { readonly do: "add"; readonly sandbox: NamedSandbox }
   | { readonly do: "remove"; readonly taskId: string }
   | { readonly do: "rows"; readonly update: unknown }
-  | { readonly do: "stats" };
+  | { readonly do: "stats" | "releaseUntaken" | "stop" };
 
 export interface FromServer {
   readonly result?: unknown;
@@ -42,6 +42,9 @@ async function obey(order: ToServer): Promise<unknown> {
       return await server.remove(order.taskId);
     case "stats":
       return server.stats();
+    case "releaseUntaken":
+    case "stop":
+      return await server[order.do]();
     case "rows": {
       const update = RowUpdateType.fromJSON(order.update);
       rows.apply(update);
