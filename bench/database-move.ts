@@ -1,20 +1,27 @@
-/** PostgreSQL's downtime when its volume moves: the longest time between two commits, with a database of 2 GB that pgbench keeps changing. */
+/**
+ * PostgreSQL's downtime when its volume moves or is backed up: the longest time between two commits, with a database that pgbench keeps changing.
+ * Arguments: the number of moves (default: 3), of backups (default: 2), and pgbench's scale (default: 130, which is 2 GB).
+ */
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { CommitRecord, DATABASE_CLIENT } from "../scripts/database/commit-record.js";
 import { PGBENCH, Postgres } from "../scripts/database/postgres.js";
 import { witnessImage } from "../scripts/database/witness.js";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../scripts/fabric/host-fabric.js";
-import { printFigures, spread } from "./table.js";
+import { type Figure, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2"];
-/** pgbench's tables take 15 MiB for each unit of its scale. */
-const SCALE = 130;
 const TRANSACTIONS_PER_SECOND = 200;
-/** An argument of this program sets another number. */
-const MOVES = Number(process.argv[2] ?? 3);
 const COMMIT_PAUSE_MS = 20;
+const [MOVES = 3, BACKUPS = 2, SCALE = 130] = process.argv.slice(2).map(Number);
+if (![MOVES, BACKUPS, SCALE - 1].every((count) => Number.isInteger(count) && count >= 0)) {
+  console.error("usage: database-move.js [MOVES [BACKUPS [SCALE]]]");
+  process.exit(2);
+}
 
 const cluster = await Cluster.start({
   tag: `m${process.pid % 10000}`,
@@ -49,14 +56,19 @@ async function fill(): Promise<void> {
   if (status !== 0) throw new Error(`pgbench did not fill the database: ${said}`);
 }
 
-/** Moves the volume to the other host. pgbench writes to random rows until the database stops, and then ends. */
-async function move(): Promise<{ readonly gapMs: number; readonly tookMs: number }> {
+interface Round {
+  readonly gapMs: number;
+  readonly tookMs: number;
+}
+
+/** Runs tsctl. pgbench writes to random rows until the database stops, and then ends. */
+async function underLoad(...args: readonly string[]): Promise<Round> {
   const load = pgbench("--no-vacuum", "--client=4", `--rate=${TRANSACTIONS_PER_SECOND}`, "--time=3600", "--progress=5");
   try {
     const [first] = await once(load.stderr!, "data");
     if (!String(first).startsWith("progress:")) throw new Error(`pgbench does not write: ${first}`);
     const begunMs = Date.now();
-    await cluster.controlMeanwhile(["volume", "move", "db", "--to", HOSTS.find((name) => name !== database.host)!]);
+    await cluster.controlMeanwhile(args);
     const tookMs = Date.now() - begunMs;
     await record.untilCommits();
     return { gapMs: record.longestGapMs(begunMs), tookMs };
@@ -65,25 +77,46 @@ async function move(): Promise<{ readonly gapMs: number; readonly tookMs: number
   }
 }
 
+function createBackupTarget(): void {
+  const [share, key] = [join(cluster.directory, "share"), join(cluster.directory, "key")];
+  mkdirSync(share);
+  writeFileSync(key, randomBytes(32).toString("hex"));
+  cluster.control(["secret", "create", "key", key]);
+  cluster.control(["backup-target", "create", "main", "--repository", share, "--password-secret", "key"]);
+}
+
+function figuresOf(what: string, rounds: readonly Round[], target = ""): readonly Figure[] {
+  if (rounds.length === 0) return [];
+  const seconds = (part: keyof Round) => `${spread(rounds.map((round) => round[part] / 1000))} s`;
+  return [
+    { what: `${what}: longest time without a commit`, value: seconds("gapMs"), beside: target },
+    { what: "… the whole command", value: seconds("tookMs") },
+  ];
+}
+
 try {
   await cluster.engines.load(witnessImage());
   await cluster.controlMeanwhile(database.createArguments(1));
   await record.untilCommits();
   await fill();
   const [volume] = JSON.parse(cluster.control(["volume", "ls", "--format", "json"])) as { readonly size: number }[];
-  const moves: Awaited<ReturnType<typeof move>>[] = [];
-  while (moves.length < MOVES) moves.push(await move());
+  const moves: Round[] = [];
+  while (moves.length < MOVES) {
+    moves.push(await underLoad("volume", "move", "db", "--to", HOSTS.find((name) => name !== database.host)!));
+  }
+  createBackupTarget();
+  const backups: Round[] = [];
+  while (backups.length < BACKUPS) backups.push(await underLoad("volume", "backup", "db"));
   const lost = await record.lost();
   printFigures([
     {
-      what: `longest time without a commit, at ${TRANSACTIONS_PER_SECOND} transactions/s`,
-      value: `${spread(moves.map(({ gapMs }) => gapMs / 1000))} s`,
+      what: "the volume, with PostgreSQL's log",
+      value: `${(volume!.size / 2 ** 30).toFixed(1)} GiB`,
+      beside: `${TRANSACTIONS_PER_SECOND} transactions/s`,
     },
-    {
-      what: "tsctl volume move",
-      value: `${spread(moves.map(({ tookMs }) => tookMs / 1000))} s`,
-      beside: `${(volume!.size / 2 ** 30).toFixed(1)} GiB with PostgreSQL's log`,
-    },
+    ...figuresOf("a move", moves, "target ≤ 8 s"),
+    ...figuresOf("the first backup", backups.slice(0, 1)),
+    ...figuresOf("a later backup", backups.slice(1)),
     { what: "acknowledged commits lost", value: `${lost.length} of ${record.commits.length}`, beside: "target: 0" },
   ]);
   if (lost.length > 0) process.exitCode = 1;

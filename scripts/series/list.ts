@@ -27,6 +27,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   timed: ["cluster/failover-time", "cluster/upgrade-under-load"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
+    "agent/volumes/transfer-upgrade",
     "backups/*",
     "cluster/address-change",
     "cluster/at-most-one",
@@ -94,7 +95,7 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
 export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
   b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
-  "87e7ad40": ["cluster/names-restart", "cluster/upgrade-under-load"],
+  "87e7ad40": ["agent/volumes/transfer-upgrade", "cluster/names-restart", "cluster/upgrade-under-load"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -20,6 +20,7 @@ export const BUNDLES = {
   "state-writer": "src/daemon/state/state-writer.ts",
   "proxy-starter": "src/agent/ingress/proxy-starter.ts",
   "socket-keeper": "src/agent/dns/keeper/main.ts",
+  "volume-blocks": "src/agent/volumes/transfer/blocks/main.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",
   dashboard: "src/daemon/dashboard/dashboard-thread.ts",
   "data-plane": "src/agent/network/data-plane/data-plane-worker.ts",

@@ -23,6 +23,7 @@ for (const [source, target] of [
     await move.copy("live");
     await move.complete();
     await move.retire();
+    if (source.logged.length > 0) throw new Error("the move has logged a warning");
   } catch (error) {
     if (!/was stopped|has ended/.test((error as Error).message)) throw error;
     await new Promise(() => {});

@@ -37,7 +37,7 @@ test("a volume moves faithfully out of and into an engine, and no rsync outlives
     bed.run(`echo VOLUME=${volume} >/etc/default/tswarmd
       systemctl start ${flags} tswarmd || { journalctl --no-pager -n 50 >&2; exit 1; }`);
 
-  shell(folderOf(docker("volume", "create", "data")), VARIED_FILES);
+  shell(folderOf(docker("volume", "create", "data")), `head -c 5M /dev/urandom >large${VARIED_FILES}`);
   const before = describeTree(folderOf("data"));
   await start("data");
   t.deepEqual(docker("volume", "ls", "--quiet").split("\n").sort(), ["data", "data.moved"]);

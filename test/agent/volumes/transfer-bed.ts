@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Volume } from "../../../src/agent/volumes/contract.js";
 import { NodeVolumes } from "../../../src/agent/volumes/node-volumes.js";
+import { stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import type { TransferNode } from "../../../src/agent/volumes/transfer/transfer-context.js";
 import { VolumeTransfers } from "../../../src/agent/volumes/transfer/volume-transfers.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -51,6 +52,7 @@ export class BedNode {
   /** The tasks that the node's worker has. */
   tasks: readonly Task[] = [];
   transfers: VolumeTransfers;
+  readonly logged: string[] = [];
   readonly #options: TransferNode;
 
   /** Creates a node that keeps its volumes in an engine, or else in its own folder. */
@@ -64,7 +66,10 @@ export class BedNode {
       network: () => ({ hostAddress: "127.0.0.1", publishedPorts: [] }),
       tasks: () => this.tasks,
       fetchImages: engine?.fetchImages ?? (async () => {}),
-      log: (line) => t.log(line),
+      log: (line) => {
+        this.logged.push(line);
+        t.log(line);
+      },
     };
     this.transfers = new VolumeTransfers(this.#options);
     t.teardown(async () => {
@@ -152,6 +157,11 @@ export class BedMove {
 
   async discard(): Promise<void> {
     for (const node of [this.source, this.target]) await this.step(node, { $case: "discard", value: {} });
+  }
+
+  /** Returns the folder of the staged volume. */
+  async staging(): Promise<string> {
+    return (await this.target.volume(stagingName({ moveId: this.id, volume: this.name })))!.mountpoint;
   }
 
   /** Runs the final pass and the commit. @returns the volume's folder on the target */

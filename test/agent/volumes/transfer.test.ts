@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node
 import { connect } from "node:net";
 import { basename, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { stagingName } from "../../../src/agent/volumes/transfer/move-marks.js";
 import { transfersFolder } from "../../../src/agent/volumes/transfer/transfer-context.js";
 import {
   Mount,
@@ -22,8 +21,6 @@ import { BedMove, BedNode, describeTree, MAPPED_WRITER, shell, VARIED_FILES, wor
 test.beforeEach((t) => t.timeout(300_000));
 
 const newMove = (t: ExecutionContext, script?: string) => BedMove.of(new BedNode(t), new BedNode(t), script);
-const stagingOf = async ({ target, id, name }: BedMove) =>
-  (await target.volume(stagingName({ moveId: id, volume: name })))!.mountpoint;
 
 /** Waits until what was written up to now is old enough for a pass to rely on its change times. */
 async function settled(): Promise<void> {
@@ -134,7 +131,7 @@ test("links on the target do not lead the receiver out of the volume", async (t)
   await settled();
   await move.begin();
   await move.copy("live");
-  t.true(existsSync(join(await stagingOf(move), "folder")), "the link leads somewhere on the target");
+  t.true(existsSync(join(await move.staging(), "folder")), "the link leads somewhere on the target");
   shell(move.data, "rm folder file; mkdir folder; echo x >folder/inner; echo x >file");
   t.deepEqual(describeTree(await move.complete()), describeTree(move.data));
   t.deepEqual(readdirSync(outside), []);
@@ -152,7 +149,7 @@ for (const [what, identityOf] of Object.entries(IMPOSTORS)) {
       await move[side].restart({ identity: identityOf(move[side].id) });
       await move.begin();
       await t.throwsAsync(move.copy("live"), { message: /^cannot (connect to the target|copy volume)/ });
-      t.deepEqual(readdirSync(await stagingOf(move)), []);
+      t.deepEqual(readdirSync(await move.staging()), []);
     });
   }
 }
@@ -177,7 +174,7 @@ test("a step that is asked for again gives its result without running again", as
   await move.copy("live");
   await move.begin();
   t.deepEqual(move.address, address);
-  t.deepEqual(readdirSync(await stagingOf(move)), ["table"]);
+  t.deepEqual(readdirSync(await move.staging()), ["table"]);
   await move.complete();
   await move.commit();
   await move.source.restart();
@@ -198,7 +195,7 @@ test("a restarted source sends everything again, and a restarted target commits 
   shell(move.data, "cp -p table before; echo ROWS >table; touch -r before table");
   await move.begin();
   await move.copy("final");
-  t.is(readFileSync(join(await stagingOf(move), "table"), "utf8"), "ROWS\n");
+  t.is(readFileSync(join(await move.staging(), "table"), "utf8"), "ROWS\n");
   await move.target.restart();
   await t.throwsAsync(move.commit(), { message: /agent was restarted/ });
   await move.begin();
@@ -209,7 +206,7 @@ test("a restarted source sends everything again, and a restarted target commits 
 test("discard ends a running copy, and leaves nothing of the move", async (t) => {
   const move = await newMove(t, "truncate -s 1T endless");
   await move.begin();
-  const staging = await stagingOf(move);
+  const staging = await move.staging();
   const copy = t.throwsAsync(move.copy("live"));
   await until(() => readdirSync(staging).length > 0);
   t.notDeepEqual(processesWith(move.name), []);

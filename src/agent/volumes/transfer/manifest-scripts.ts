@@ -15,7 +15,7 @@ export const CHANGED = "changed";
 /** An entry that has changed this recently may change again within the same tick of its file system's clock. */
 const SETTLE_SECONDS = 2;
 const LINE = quote("%y %i %C@ %p\\0");
-const SORT = "sort -z -S 16M -T .";
+export const SORT = "sort -z -S 16M -T .";
 
 export interface ManifestPlace {
   readonly data: string;

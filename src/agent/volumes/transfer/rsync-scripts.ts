@@ -11,11 +11,14 @@ export interface RsyncPlace {
   readonly root: string;
 }
 
-/** Which files a run sends: those whose size or time differs, all of them, or those that a file lists, separated by NUL. */
-export type Selection = "differing" | "all" | { readonly list: string };
+/** Which files a run sends: those whose size or time differs, only the small ones of these, all, or those that a file lists, separated by NUL. */
+export type Selection = "differing" | "small" | "all" | { readonly list: string };
+
+/** Of a file above this size, a block run sends only what has changed. A smaller one is sent whole in less time than such a run takes to start. */
+export const LARGE_FILE_BYTES = 4 << 20;
 
 /** The time without any data after which either end gives up. rsync sends keep-alive messages while it works. */
-const TIMEOUT_SECONDS = 60;
+export const TIMEOUT_SECONDS = 60;
 
 /** Attributes named trusted.* can be neither read nor written without sys_admin. */
 const SENDER_CAPABILITIES = ["dac_override", "sys_admin"];
@@ -47,16 +50,18 @@ const OPTIONS = [
   // SELinux labels belong to a host's policy. With any such rule, rsync no longer leaves out system.* by itself.
   ...["--filter=-x security.selinux", "--filter=-x system.*"],
   ...["--no-motd", `--timeout=${TIMEOUT_SECONDS}`, "--rsh=sh /bridge"],
-  // Searching a database's file for unchanged blocks takes longer than sending it over a LAN, and the file is written whole either way.
+  // rsync's own search for unchanged blocks reads both copies while the service is down, and takes longer than sending a file over a LAN.
   "--whole-file",
   // Otherwise the bridge writes to a non-blocking socket, and cat fails when that is full.
   "--blocking-io",
 ];
 
+const TREE_OPTIONS = { differing: [], small: [`--max-size=${LARGE_FILE_BYTES}`], all: ["--ignore-times"] };
+
 export function senderScript(place: RsyncPlace, selection: Selection): string {
   const chosen =
     typeof selection === "string"
-      ? ["--delete", ...(selection === "all" ? ["--ignore-times"] : [])]
+      ? ["--delete", ...TREE_OPTIONS[selection]]
       : ["--ignore-times", "--force", "--from0", "--files-from=/list"];
   const command = ["rsync", ...OPTIONS, ...chosen, "/volume/", "target::volume/"].map(quote).join(" ");
   const setup = [
@@ -87,7 +92,7 @@ export function hostProgramsLines(): readonly string[] {
 }
 
 /** The shell stays process 1 of the new namespace, so that the command gets signals as usual, and its end kills whatever it has started. */
-function confined(
+export function confined(
   { data, root }: RsyncPlace,
   access: "ro" | "rw",
   setup: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * What the agents of a transfer say to each other. The source opens a connection for each run of rsync, and begins it with a header:
+ * What the agents of a transfer say to each other. The source opens a connection for each run, and begins it with a header:
  *
- *   the transfer's key (16 letters) | the purpose (1 letter) | rsync's own protocol
+ *   the transfer's key (16 letters) | the purpose (1 letter) | the protocol of rsync, or of blocks/block-channel.ts
  *
  * The receiving rsync does not tell the sender of its errors: the sender may even succeed. So after each run the source asks for a report.
  */
@@ -9,11 +9,14 @@ import type { Readable, Writable } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { KEY_LENGTH } from "./move-marks.js";
 import { pump } from "./pump.js";
+import { TIMEOUT_SECONDS } from "./rsync-scripts.js";
 
 export const PURPOSES = {
   /** A run that completes the copy: the last one of the final pass. */
   lastRun: "L",
   otherRun: "O",
+  /** A run that sends the changed blocks of large files. A target that does not know it closes the connection. */
+  blockRun: "B",
   report: "R",
 } as const;
 export type Purpose = (typeof PURPOSES)[keyof typeof PURPOSES];
@@ -51,6 +54,11 @@ export async function readReport(socket: TLSSocket): Promise<RunReport | undefin
   const text = (await readBytes(socket, REPORT_BYTES))?.toString().replace(/\p{Cc}/gu, " ") ?? "";
   const found = /^(\d+) (.*)$/s.exec(text);
   return found ? { status: Number(found[1]), message: found[2]!.trim() } : undefined;
+}
+
+/** Closes a connection on which nothing is sent or received for as long as rsync would wait. */
+export function closeWhenSilent(socket: TLSSocket): void {
+  socket.setTimeout(TIMEOUT_SECONDS * 1000, () => socket.destroy());
 }
 
 /**

@@ -1,9 +1,19 @@
-/** Serves the source's connections on the target: runs the receiving rsync for them, one at a time, and reports how it has ended. */
+/** Serves the source's connections on the target: runs the receiving program for them, one at a time, and reports how it has ended. */
 import type { TLSSocket } from "node:tls";
 import type { Volume } from "../contract.js";
+import { blockReceiverScript } from "./block-scripts.js";
 import { RsyncMessages } from "./rsync-messages.js";
 import { receiverScript } from "./rsync-scripts.js";
-import { PEER_TIMEOUT_MS, PURPOSES, type RunReport, readHeader, relay, writeReport } from "./run-protocol.js";
+import {
+  closeWhenSilent,
+  PEER_TIMEOUT_MS,
+  PURPOSES,
+  type Purpose,
+  type RunReport,
+  readHeader,
+  relay,
+  writeReport,
+} from "./run-protocol.js";
 import type { Script } from "./script-runner.js";
 import type { TransferContext } from "./transfer-context.js";
 
@@ -41,7 +51,7 @@ export class RunServer {
       this.#over.abort();
       this.#over = new AbortController();
       const { signal } = this.#over;
-      this.#outcome = this.#outcome.then(() => this.#run(socket, purpose === PURPOSES.lastRun, signal));
+      this.#outcome = this.#outcome.then(() => this.#run(socket, purpose, signal));
       await this.#outcome;
     }
     setTimeout(() => this.#drop(socket), PEER_TIMEOUT_MS).unref();
@@ -64,18 +74,20 @@ export class RunServer {
     this.#sockets.delete(socket.destroy());
   }
 
-  async #run(socket: TLSSocket, isLast: boolean, signal: AbortSignal): Promise<Outcome> {
+  async #run(socket: TLSSocket, purpose: Purpose, signal: AbortSignal): Promise<Outcome> {
     const messages = new RsyncMessages();
     try {
       signal.throwIfAborted();
+      const place = this.#context.placeOf(this.#staging);
+      if (purpose === PURPOSES.blockRun) closeWhenSilent(socket);
       const script: Script = {
-        text: receiverScript(this.#context.placeOf(this.#staging)),
+        text: purpose === PURPOSES.blockRun ? blockReceiverScript(place) : receiverScript(place),
         isPrivileged: true,
         connect: (input, output) => relay(socket, input, output),
         onLine: (line) => messages.add(line),
       };
       const status = await this.#context.scripts.run(script, signal);
-      return { isComplete: isLast && status === 0, status, message: messages.chief ?? "" };
+      return { isComplete: purpose === PURPOSES.lastRun && status === 0, status, message: messages.chief ?? "" };
     } catch (error) {
       this.#drop(socket);
       return { isComplete: false, status: 1, message: (error as Error).message };

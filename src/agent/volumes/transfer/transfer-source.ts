@@ -1,5 +1,6 @@
 /** The steps of a transfer on the node that has the volume. */
 import { existsSync, renameSync, statSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { TransferStepRequest_Copy as Copy } from "../../../api/generated/tswarm/v1/volume_transfer.js";
@@ -7,6 +8,14 @@ import { directoryOf } from "../../../model/volume-directories.js";
 import { quote } from "../../shell.js";
 import { type Volume, VolumeError } from "../contract.js";
 import { activeUsers, notPlainReason } from "../plain-volume.js";
+import {
+  BLOCKS,
+  blockSenderScript,
+  changedLargeFilesScript,
+  dropSentScript,
+  LARGE,
+  recentLargeFilesScript,
+} from "./block-scripts.js";
 import {
   CHANGED,
   finalManifestScript,
@@ -19,7 +28,15 @@ import { MOVED_OUT_LABEL, ownLabels } from "./move-marks.js";
 import { connectToPeer } from "./peer-connections.js";
 import { RsyncMessages } from "./rsync-messages.js";
 import { type Selection, senderScript } from "./rsync-scripts.js";
-import { PURPOSES, type Purpose, type RunReport, readReport, relay, writeHeader } from "./run-protocol.js";
+import {
+  closeWhenSilent,
+  PURPOSES,
+  type Purpose,
+  type RunReport,
+  readReport,
+  relay,
+  writeHeader,
+} from "./run-protocol.js";
 import type { Script } from "./script-runner.js";
 import type { TransferContext } from "./transfer-context.js";
 
@@ -61,15 +78,19 @@ export class TransferSource {
     const volume = await this.#movable();
     await this.#checkUsers(isFinal ? "nothing may run" : "tasks may run");
     const place = { data: volume.mountpoint, folder };
-    const text = isFinal ? finalManifestScript(place) : liveManifestScript(place);
-    await scripts.check(`list the files of volume ${this.#name}`, { text }, signal);
+    await this.#list(isFinal ? finalManifestScript(place) : liveManifestScript(place), signal);
     if (existsSync(join(folder, SENT))) {
+      const hasSentBlocks = await this.#sendBlocks(volume, changedLargeFilesScript(place), request, signal);
+      if (hasSentBlocks) await this.#list(dropSentScript(place), signal);
       const list = join(folder, CHANGED);
       if (statSync(list).size > 0) await this.#send(volume, { list }, request, signal);
-      await this.#send(volume, "differing", request, signal);
+      // A large file that is in use differs again by now, and rsync would send it whole.
+      await this.#send(volume, hasSentBlocks && !isFinal ? "small" : "differing", request, signal);
     } else {
       // Nothing is known about what the target has.
       await this.#send(volume, "all", request, signal);
+      // This run fetches the target's checksums, so that they are not made while the service is down.
+      if (!isFinal) await this.#sendBlocks(volume, recentLargeFilesScript(place), request, signal);
     }
     if (!isFinal) return renameSync(join(folder, SETTLED), join(folder, SENT));
     await scripts.check(`copy volume ${this.#name} exactly`, { text: unchangedScript(place) }, signal);
@@ -101,13 +122,41 @@ export class TransferSource {
     await context.rename(this.#name, oldCopyName, { ...ownLabels(volume), [MOVED_OUT_LABEL]: moveId }, signal);
   }
 
-  async #send(volume: Volume, selection: Selection, request: Copy, signal: AbortSignal, attempt = 1): Promise<void> {
-    const isLast = request.isFinal && typeof selection === "string";
+  async #list(text: string, signal: AbortSignal): Promise<void> {
+    await this.#context.scripts.check(`list the files of volume ${this.#name}`, { text }, signal);
+  }
+
+  /**
+   * Sends the changed blocks of the large files that a script chooses. A failure leaves all of them to rsync, which fails too if the cause lasts.
+   * @returns whether there were such files, and the run has succeeded
+   */
+  async #sendBlocks(volume: Volume, choice: string, request: Copy, signal: AbortSignal): Promise<boolean> {
+    const { folder, node } = this.#context;
+    await this.#list(choice, signal);
+    if (statSync(join(folder, LARGE)).size === 0) return false;
     const messages = new RsyncMessages();
-    const socket = await this.#connect(request, isLast ? PURPOSES.lastRun : PURPOSES.otherRun, signal);
+    const text = blockSenderScript(this.#context.placeOf(volume), folder);
+    const { status, report } = await this.#run(text, PURPOSES.blockRun, messages, request, signal);
+    if (status === 0) return true;
+    await rm(join(folder, BLOCKS), { recursive: true, force: true });
+    const why = (report?.status && report.message) || messages.chief || `status ${status}`;
+    node.log(`the large files of volume ${this.#name} are sent whole, which takes longer: ${why}`, "warning");
+    return false;
+  }
+
+  /** Runs a sending script against its counterpart on the target, and collects the messages of both. */
+  async #run(
+    text: string,
+    purpose: Purpose,
+    messages: RsyncMessages,
+    request: Copy,
+    signal: AbortSignal,
+  ): Promise<{ readonly status: number; readonly report: RunReport | undefined }> {
+    const socket = await this.#connect(request, purpose, signal);
+    if (purpose === PURPOSES.blockRun) closeWhenSilent(socket);
     this.#socket = socket;
     const script: Script = {
-      text: senderScript(this.#context.placeOf(volume), selection),
+      text,
       isPrivileged: true,
       connect: (input, output) => relay(socket, input, output),
       onLine: (line) => messages.add(line),
@@ -119,6 +168,14 @@ export class TransferSource {
     });
     const report = await this.#askForReport(request, signal);
     messages.add(report?.message ?? "");
+    return { status, report };
+  }
+
+  async #send(volume: Volume, selection: Selection, request: Copy, signal: AbortSignal, attempt = 1): Promise<void> {
+    const purpose = request.isFinal && typeof selection === "string" ? PURPOSES.lastRun : PURPOSES.otherRun;
+    const messages = new RsyncMessages();
+    const text = senderScript(this.#context.placeOf(volume), selection);
+    const { status, report } = await this.#run(text, purpose, messages, request, signal);
     const mayRepeat = report !== undefined && !request.isFinal && attempt < LIVE_ATTEMPTS;
     if (mayRepeat && messages.isWorthRepeating(status))
       return this.#send(volume, selection, request, signal, attempt + 1);
@@ -129,7 +186,7 @@ export class TransferSource {
     if (failure !== undefined) throw new VolumeError(`cannot copy volume ${this.#name}: ${failure}`, "refused");
   }
 
-  /** Asks what the target's rsync has reported about the last run. @returns undefined when the target does not answer */
+  /** Asks what the target has reported about the last run. @returns undefined when the target does not answer */
   async #askForReport(request: Copy, signal: AbortSignal): Promise<RunReport | undefined> {
     const socket = await this.#connect(request, PURPOSES.report, signal).catch(() => signal.throwIfAborted());
     if (!socket) return undefined;
