@@ -18,7 +18,7 @@
 
 import { IPS_SEEN_REPLY } from "../native-bindings/conntrack/constants.js";
 import { hasActiveDestination, PROTOCOL_NUMBERS, portKey, portOfKey } from "./frontends.js";
-import type { VirtualService } from "./load-balancer.js";
+import type { Destination, VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
 /** The fields of a tracked connection that matter here. */
@@ -201,10 +201,7 @@ class RuleBuilder implements FlowRules {
   /** Records a service that exists after the change, with the destinations that its connections may keep. */
   keep(service: VirtualService, lost?: readonly string[], awoken = true): void {
     const allowed: AllowedFlows = {
-      destinations: new Set(service.destinations.map(({ address }) => address)),
-      drained: drainedOf(service),
-      unreachable: unreachableOf(service),
-      callable: hasActiveDestination(service),
+      ...backendsOf(service),
       awoken,
       ...(lost ? { lost } : {}),
     };
@@ -225,28 +222,33 @@ class RuleBuilder implements FlowRules {
   }
 }
 
-function drainedOf(service: VirtualService): ReadonlySet<string> {
-  const draining = hasActiveDestination(service) ? service.destinations.filter(({ weight }) => weight === 0) : [];
-  return new Set(draining.map(({ address }) => address));
-}
+type Backends = Omit<AllowedFlows, "lost" | "awoken">;
 
-/** The unreachable destinations, while others take new connections. Without another one, waiting is a client's best chance. */
-function unreachableOf(service: VirtualService): ReadonlySet<string> {
-  const cut = hasActiveDestination(service) ? service.destinations.filter(({ isUnreachable }) => isUnreachable) : [];
-  return new Set(cut.map(({ address }) => address));
+/** Namespaces share their lists of destinations, so each list is read once for all of them. */
+const backendsByList = new WeakMap<object, Backends>();
+
+function backendsOf(service: VirtualService): Backends {
+  const { destinations } = service;
+  const known = backendsByList.get(destinations);
+  if (known) return known;
+  const callable = hasActiveDestination(service);
+  const addressesOf = (some: readonly Destination[]) => new Set(some.map(({ address }) => address));
+  // While no destination takes new connections, waiting is a client's best chance.
+  const drained = callable ? destinations.filter(({ weight }) => weight === 0) : [];
+  const unreachable = addressesOf(drained.filter(({ isUnreachable }) => isUnreachable));
+  const backends = { destinations: addressesOf(destinations), drained: addressesOf(drained), unreachable, callable };
+  backendsByList.set(destinations, backends);
+  return backends;
 }
 
 /** The destinations that may keep fewer connections after a change than before it. */
 function lostDestinations(before: VirtualService, after: VirtualService): string[] {
-  const kept = new Set(after.destinations.map(({ address }) => address));
-  const begun = [drainedOf, unreachableOf].flatMap((of) => {
-    const old = of(before);
-    return [...of(after)].filter((address) => !old.has(address));
-  });
-  const weakened = new Set(begun);
-  return before.destinations
-    .map(({ address }) => address)
-    .filter((address) => !kept.has(address) || weakened.has(address));
+  const [old, now] = [backendsOf(before), backendsOf(after)];
+  const isLost = (address: string) =>
+    !now.destinations.has(address) ||
+    (now.drained.has(address) && !old.drained.has(address)) ||
+    (now.unreachable.has(address) && !old.unreachable.has(address));
+  return [...old.destinations].filter(isLost);
 }
 
 /** Converts `tcp/80` to the form with the protocol's number, which tracked connections carry. */

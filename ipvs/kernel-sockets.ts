@@ -7,6 +7,22 @@ import { RouteSocket } from "../native-bindings/route/index.js";
 import { closeLater } from "./deferred-close.js";
 import { LoadBalancerWriteError } from "./errors.js";
 
+let borrow: (() => NftSocket) | undefined;
+
+/**
+ * Runs `work` with an nf_tables socket that the caller keeps open, because opening and closing one costs more than a small transaction.
+ * @param socket returns a socket of the namespace that the thread is in throughout
+ */
+export function withNftSocket<T>(socket: () => NftSocket, work: () => T): T {
+  const before = borrow;
+  borrow = socket;
+  try {
+    return work();
+  } finally {
+    borrow = before;
+  }
+}
+
 export class KernelSockets implements Disposable {
   #nft: NftSocket | undefined;
   #route: RouteSocket | undefined;
@@ -15,6 +31,7 @@ export class KernelSockets implements Disposable {
   #connections: ConntrackSocket | undefined;
 
   get nft(): NftSocket {
+    if (borrow) return borrow();
     this.#nft ??= NftSocket.open();
     return this.#nft;
   }

@@ -35,16 +35,51 @@ export function slotsOf(service: VirtualService): readonly string[] {
 }
 
 /**
+ * Builds a row with the same share for each destination as {@link slotsOf}, and changes as few slots of an existing row as it can. With equal
+ * weights, a destination that comes or goes changes two slots, however many there are. A new one takes a slot that differs by namespace.
+ */
+export function slotsAfter(before: readonly (string | undefined)[], service: VirtualService): readonly string[] {
+  if (before.length === 0 || service.algorithm === "source-hash") return slotsOf(service);
+  const active = service.destinations.filter(({ weight }) => weight > 0);
+  if (active.some(({ weight }) => weight !== active[0]!.weight)) return slotsOf(service);
+  const missing = new Set<string | undefined>();
+  for (const { address } of active) missing.add(address);
+  const row = before.slice();
+  const free: number[] = [];
+  for (let index = 0; index < row.length; index++) if (!missing.delete(row[index])) free.push(index);
+  const salt = saltOf(service);
+  for (const address of missing) {
+    const index = free.pop();
+    if (index !== undefined) row[index] = address;
+    else {
+      const taken = hash(address!, salt) % (row.length + 1);
+      row.push(row[taken]);
+      row[taken] = address;
+    }
+  }
+  for (const index of free.reverse()) {
+    const last = row.pop();
+    if (index < row.length) row[index] = last;
+  }
+  return row as string[];
+}
+
+/**
  * Sorts the destinations into this namespace's order, which does not depend on the order in which they are given. With source
  * hash, all namespaces have the same.
  */
-export function inNamespaceOrder({ virtual, destinations, algorithm }: VirtualService): readonly Destination[] {
+export function inNamespaceOrder(service: VirtualService): readonly Destination[] {
+  const { destinations } = service;
   if (destinations.length < 2) return destinations;
-  const salt = hash(algorithm === "source-hash" ? "" : (virtual?.sourceAddress ?? ""), FNV_BASIS);
+  const salt = saltOf(service);
   return destinations
     .map((destination) => ({ destination, order: hash(destination.address, salt) }))
     .sort((a, b) => a.order - b.order || (a.destination.address < b.destination.address ? -1 : 1))
     .map(({ destination }) => destination);
+}
+
+function saltOf({ virtual, algorithm }: VirtualService): number {
+  return hash(algorithm === "source-hash" ? "" : (virtual?.sourceAddress ?? ""), FNV_BASIS);
 }
 
 /**

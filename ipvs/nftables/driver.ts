@@ -20,19 +20,26 @@ import { validateChanges } from "../validation.js";
 import { planRoutes, readRoutes, removeRoutes, wantedRoutes, writeRoutes } from "../virtual-routes.js";
 import { NftablesCounter } from "./counter.js";
 import { tableDrift, untouchedDrift } from "./drift.js";
-import { type KernelTables, planChange, planClear, planResync, type Shards, shardsAfter } from "./family-tables.js";
+import {
+  type KernelTables,
+  type KnownTables,
+  planChange,
+  planClear,
+  planResync,
+  shardsAfter,
+} from "./family-tables.js";
 import { readTable } from "./kernel-table.js";
 import { LAYOUTS } from "./layout.js";
 import { countWrites, orderedSteps, type Step } from "./steps.js";
 import type { TableChange } from "./table-plan.js";
+import type { ServiceState } from "./table-state.js";
 import { batchOf, commitBatch } from "./transaction.js";
 
 /** The kernel's known state, which is valid as long as no other program writes to it. */
-interface CachedState {
-  readonly services: readonly VirtualService[];
+interface CachedState extends KnownTables {
   /** Generation of the namespace's ruleset at that time. */
   readonly generation: number;
-  readonly shards: Shards;
+  readonly rows: Map<number, ServiceState["slots"]>;
 }
 
 export class NftablesLoadBalancer implements LoadBalancer {
@@ -117,7 +124,8 @@ export class NftablesLoadBalancer implements LoadBalancer {
       }
       throw error;
     }
-    this.#remember(kernel.nft, wanted, known.generation, tables, known.shards);
+    for (const { mark } of before) known.rows.delete(mark);
+    this.#remember({ ...known, services: wanted }, tables);
     return settings + changed;
   }
 
@@ -131,7 +139,8 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const tables = planResync(found, wanted);
     const flows = flowRulesOfResync(wanted, routes.keys(), found.ip.state.publishedServices.keys());
     const changed = this.#execute(kernel, orderedSteps(planRoutes(routes, wantedRoutes(wanted)), tables, flows));
-    this.#remember(kernel.nft, wanted, generation, tables, { ip: found.ip.shards, ip6: found.ip6.shards });
+    const shards = { ip: found.ip.shards, ip6: found.ip6.shards };
+    this.#remember({ services: wanted, generation, shards, rows: new Map() }, tables);
     return settings + changed;
   }
 
@@ -153,18 +162,14 @@ export class NftablesLoadBalancer implements LoadBalancer {
     return countWrites(steps) + ended;
   }
 
-  /** Remembers the kernel's state, but only when no other program committed a transaction meanwhile. */
-  #remember(
-    nft: NftSocket,
-    services: readonly VirtualService[],
-    generationBefore: number,
-    tables: readonly TableChange[],
-    shards: Shards,
-  ): void {
-    const generation = nft.generation();
+  /**
+   * Remembers the kernel's state. Each transaction adds one to the generation, so it will not match if another program has committed one meanwhile.
+   * @param state has the new services, and the rest as it was before the transaction
+   */
+  #remember({ services, generation, shards, rows }: CachedState, tables: readonly TableChange[]): void {
+    for (const table of tables) for (const [mark, { slots }] of table.services ?? []) rows.set(mark, slots);
     const own = tables.some(({ operations }) => operations.length > 0) ? 1 : 0;
-    if (generation !== generationBefore + own) return;
-    this.#known = { services, generation, shards: shardsAfter(shards, tables) };
+    this.#known = { services, generation: generation + own, shards: shardsAfter(shards, tables), rows };
   }
 }
 

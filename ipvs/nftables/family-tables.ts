@@ -5,18 +5,26 @@
 import { FAMILIES, type Family, isFamilyNeeded, ofFamily } from "../family.js";
 import type { VirtualService } from "../load-balancer.js";
 import { type ServiceChanges, sidesOf } from "../service-changes.js";
+import { slotsAfter, slotsOf } from "../slots.js";
 import type { KernelTable } from "./kernel-table.js";
 import { planNewTable, planTable, type TableChange, type TableOperation } from "./table-plan.js";
-import { wantedTable } from "./table-state.js";
+import { type ServiceState, wantedTable } from "./table-state.js";
 
 /** The numbers of the endpoints maps that exist in each table. */
 export type Shards = Readonly<Record<Family, ReadonlySet<number>>>;
 export type KernelTables = Readonly<Record<Family, KernelTable>>;
 
+export interface KnownTables {
+  readonly services: readonly VirtualService[];
+  readonly shards: Shards;
+  /** The slots of services by their marks, since their order depends on earlier changes. */
+  readonly rows?: ReadonlyMap<number, ServiceState["slots"]>;
+}
+
 /** Plans the changes from the kernel's known state. */
 export function planChange(
   changes: ServiceChanges,
-  known: { readonly services: readonly VirtualService[]; readonly shards: Shards },
+  known: KnownTables,
   wanted: readonly VirtualService[],
 ): TableChange[] {
   const { before, after } = sidesOf(changes);
@@ -25,8 +33,10 @@ export function planChange(
     if (old.length + now.length === 0) return { family, operations: [] };
     const [had, has] = [isFamilyNeeded(family, known.services), isFamilyNeeded(family, wanted)];
     if (!has) return { family, operations: had ? [{ kind: "delete-table" }] : [] };
-    if (!had) return { family, operations: planNewTable(wantedTable(now), false) };
-    return { family, operations: planTable(wantedTable(old), wantedTable(now), known.shards[family]) };
+    const actual = wantedTable(old, (service) => known.rows?.get(service.mark) ?? slotsOf(service));
+    const table = wantedTable(now, (service) => slotsAfter(actual.services.get(service.mark)?.slots ?? [], service));
+    const operations = had ? planTable(actual, table, known.shards[family]) : planNewTable(table, false);
+    return { family, operations, services: table.services };
   });
 }
 
@@ -35,8 +45,10 @@ export function planResync(found: KernelTables, wanted: readonly VirtualService[
   return FAMILIES.map((family): TableChange => {
     const { exists, intact, state, shards } = found[family];
     if (!isFamilyNeeded(family, wanted)) return { family, operations: exists ? [{ kind: "delete-table" }] : [] };
-    const services = wantedTable(ofFamily(wanted, family));
-    return { family, operations: intact ? planTable(state, services, shards) : planNewTable(services, exists) };
+    const rowOf = (service: VirtualService) => slotsAfter(state.services.get(service.mark)?.slots ?? [], service);
+    const table = wantedTable(ofFamily(wanted, family), rowOf);
+    const operations = intact ? planTable(state, table, shards) : planNewTable(table, exists);
+    return { family, operations, services: table.services };
   });
 }
 

@@ -36,6 +36,8 @@ export type TableOperation =
 export interface TableChange {
   readonly family: Family;
   readonly operations: readonly TableOperation[];
+  /** The services that were planned, as the table has them afterwards. */
+  readonly services?: TableState["services"];
 }
 
 /**

@@ -25,10 +25,14 @@ export interface TableState extends Frontends {
   readonly services: ReadonlyMap<number, ServiceState>;
 }
 
-export function wantedTable(services: readonly VirtualService[]): TableState {
+/** @param rowOf returns the slots of a service */
+export function wantedTable(
+  services: readonly VirtualService[],
+  rowOf: (service: VirtualService) => ServiceState["slots"] = slotsOf,
+): TableState {
   const states = new Map<number, ServiceState>();
   for (const service of services) {
-    const slots = slotsOf(service);
+    const slots = rowOf(service);
     const { id, mark } = service;
     const hashed = service.algorithm === "source-hash" ? { isHashed: true } : {};
     if (slots.length > 0) states.set(mark, { id, chain: true, modulus: slots.length, slots, ...hashed });

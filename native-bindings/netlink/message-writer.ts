@@ -20,7 +20,8 @@ export class MessageWriter {
   #messages = 0;
 
   constructor(initialBytes = 1024) {
-    this.#buffer = Buffer.alloc(initialBytes);
+    // A slice of the pool costs much less than memory of its own.
+    this.#buffer = Buffer.allocUnsafe(initialBytes).fill(0);
   }
 
   /** Number of bytes written so far. */

@@ -61,7 +61,7 @@ export interface AddRuleOptions {
 }
 
 export class NftBatch {
-  readonly #writer = new MessageWriter(4096);
+  readonly #writer = new MessageWriter();
   readonly #operations: string[] = ["begin transaction"];
   #lastMessageAt = 0;
   #finished = false;

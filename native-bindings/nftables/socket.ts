@@ -74,6 +74,7 @@ const receiveBuffer = Buffer.allocUnsafeSlow(64 * 1024);
 export class NftSocket implements Disposable {
   readonly #netlink: NetlinkSocket;
   #sequence = 1;
+  #commits = 0;
   #removedAtMs = Number.NEGATIVE_INFINITY;
   #sendBufferBytes = DEFAULT_BUFFER_BYTES;
   #receiveBufferBytes = DEFAULT_BUFFER_BYTES;
@@ -109,6 +110,12 @@ export class NftSocket implements Disposable {
     if (!confirmed) {
       throw new NetlinkTransportError(`nf_tables transaction of ${batch.messageCount} messages: not confirmed`);
     }
+    this.#commits++;
+  }
+
+  /** How many transactions this socket has committed. */
+  get commits(): number {
+    return this.#commits;
   }
 
   tables(family?: Family): Table[] {

@@ -1,6 +1,7 @@
 import test from "ava";
 import fc from "fast-check";
-import { inNamespaceOrder, SLOTS_TARGET, slotCounts, slotsOf } from "../../ipvs/slots.js";
+import type { VirtualService } from "../../ipvs/load-balancer.js";
+import { inNamespaceOrder, SLOTS_TARGET, slotCounts, slotsAfter, slotsOf } from "../../ipvs/slots.js";
 import { forAll } from "../for-all.js";
 import { A, B, C, web } from "./services.js";
 
@@ -89,4 +90,36 @@ test("source hash: slots follow the weights, and a long list leaves no destinati
   const many = Object.fromEntries(Array.from({ length: 200 }, (_, index) => [`10.0.0.${index}`, 1]));
   t.is(new Set(hashed(many)).size, 200);
   t.deepEqual(hashed({ [A]: 0 }), []);
+});
+
+const ofHosts = (hosts: readonly number[], sourceAddress = "10.0.0.9"): VirtualService => ({
+  ...web(300, Object.fromEntries(hosts.map((host) => [`10.0.1.${host}`, 1]))),
+  virtual: { address: "10.0.1.250", sourceAddress },
+});
+
+test("a changed row has each destination once, and each that comes or goes changes two slots at most", (t) => {
+  const hosts = fc.uniqueArray(fc.integer({ min: 1, max: 40 }), { maxLength: 40 });
+  forAll([hosts, hosts], (before, after) => {
+    const old = slotsOf(ofHosts(before));
+    const row = slotsAfter(old, ofHosts(after));
+    t.deepEqual(row.toSorted(), slotsOf(ofHosts(after)).toSorted());
+    const moved = new Set([...before, ...after]).size * 2 - before.length - after.length;
+    t.true(row.filter((address, index) => address !== old[index]).length <= 2 * moved);
+    t.deepEqual(slotsAfter(row, ofHosts(after)), row);
+  });
+});
+
+test("a damaged row is repaired, and unequal weights get their shares", (t) => {
+  t.deepEqual(slotsAfter([B, undefined, B, C], web(300, { [A]: 1, [B]: 1 })), [B, A]);
+  const weighted = web(300, { [A]: 1, [B]: 2 });
+  t.deepEqual(slotsAfter([A, B], weighted), slotsOf(weighted));
+});
+
+test("after a service has grown from one task, the sandboxes begin with different ones", (t) => {
+  const firsts = Array.from({ length: 200 }, (_, sandbox) => {
+    const grow = (row: readonly string[], hosts: readonly number[]) =>
+      slotsAfter(row, ofHosts(hosts, `10.0.0.${sandbox}`));
+    return [[1], [1, 2], [1, 2, 3], [1, 2, 3, 4]].reduce(grow, [])[0];
+  });
+  for (const first of new Set(firsts)) t.true(firsts.filter((one) => one === first).length < 75, first);
 });
