@@ -2,7 +2,7 @@
  * Sets up /run/netns as ip-netns(8) does: as a shared mount, so that other mount namespaces see when namespaces are added and
  * removed.
  */
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { MS_BIND, MS_REC, MS_SHARED, mount } from "../native-bindings/libc.js";
 
 /**
@@ -11,10 +11,14 @@ import { MS_BIND, MS_REC, MS_SHARED, mount } from "../native-bindings/libc.js";
  */
 export function shareNamespaceFolder(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o755 });
-  const state = mountState(readFileSync("/proc/thread-self/mountinfo", "utf8"), folder);
-  if (state === "shared") return;
-  if (state === "none") mount(folder, folder, null, MS_BIND | MS_REC);
-  mount("", folder, null, MS_SHARED | MS_REC);
+  // The table of mounts is not read: it grows with every namespace and container.
+  try {
+    mount("", folder, null, MS_SHARED);
+  } catch (error) {
+    if ((error as { code?: string }).code !== "EINVAL") throw error;
+    mount(folder, folder, null, MS_BIND | MS_REC);
+    mount("", folder, null, MS_SHARED | MS_REC);
+  }
 }
 
 /**

@@ -278,7 +278,8 @@ function findSettings(paths: readonly string[], links: readonly Link[]): readonl
   });
 }
 
-function readSetting(path: string): SysctlObject {
+/** Reads a setting of the thread's namespace. */
+export function readSetting(path: string): SysctlObject {
   try {
     return { kind: "sysctl", path, value: normalSysctl(readFileSync(sysctlFile(path), "utf8")) };
   } catch (error) {

@@ -10,6 +10,7 @@ import type { Scope } from "./scope.js";
 import { describeStep, type Step } from "./steps.js";
 import { checkWanted } from "./validation.js";
 import type { NodeWanted } from "./wanted.js";
+import { exceedsScope, wantedPart } from "./wanted-part.js";
 
 export interface ReconcileRequest {
   /** Id of the node. It begins with 8 letters or digits, which are part of the names of all namespaces of the node. */
@@ -44,7 +45,7 @@ const PASSES_MAX = 4;
 
 /**
  * Brings the kernel to the wanted state. The host's namespace is the one that the calling thread is in.
- * @throws InvalidWantedError before anything is written; NetlinkTransportError, SystemCallError when the kernel's state cannot be
+ * @throws InvalidWantedError for what the scope concerns, before anything is written; NetlinkTransportError, SystemCallError when the kernel's state cannot be
  * read
  */
 export function reconcile({
@@ -55,18 +56,28 @@ export function reconcile({
   verify = true,
   trace,
 }: ReconcileRequest): ReconcileResult {
-  checkWanted(wanted, nodeId);
-  const expected = expectedNode(wanted, nodeId);
+  const expand = (some: NodeWanted) => {
+    checkWanted(some, nodeId);
+    return expectedNode(some, nodeId);
+  };
+  let concerned = wantedPart(wanted, scope);
+  let expected = expand(concerned);
   let done = 0;
   let failures: readonly StepFailure[] = [];
   let before = "";
   for (let pass = 1; ; pass++) {
-    const actual = observe(expected, scope);
+    let actual = observe(expected, scope);
+    // The ports of the other sandboxes would be taken for unwanted.
+    if (scope !== "all" && concerned !== wanted && exceedsScope(actual, scope)) {
+      concerned = wanted;
+      expected = expand(wanted);
+      actual = observe(expected, scope);
+    }
     const steps = planExpected(actual, expected, part);
     if (steps.length === 0) return { done, failures: [], drift: [] };
     const same = failures.length > 0 && fingerprint(steps) === before;
     if (same || pass > PASSES_MAX) {
-      return { done, failures, drift: remainingDrift(actual, wanted).filter((row) => concerns(row, part)) };
+      return { done, failures, drift: remainingDrift(actual, concerned).filter((row) => concerns(row, part)) };
     }
     before = fingerprint(steps);
     if (trace) for (const step of steps) trace(describeStep(step));

@@ -15,6 +15,8 @@ export type Scope =
       readonly sandboxes?: Iterable<string>;
       /** Ids of networks of which only the FDB and neighbour entries of remote endpoints are observed. */
       readonly entries?: Iterable<string>;
+      /** Names of wanted namespaces that are observed completely, without those that they are connected to. */
+      readonly namespaces?: Iterable<NamespaceKey>;
     };
 
 /** One namespace to observe, and how much of it. */
@@ -57,6 +59,7 @@ export function observationTargets(
     if (network) result.part(place, "network", devicesOf(network), devicesOf(network).slice(1));
     else result.whole(place, "network");
   }
+  for (const place of scope.namespaces ?? []) result.whole(place, expected.namespaces.get(place)!.role);
   return result.byNamespace;
 }
 

@@ -4,7 +4,7 @@
  *
  * `wait` blocks its thread, so it belongs in a Worker that does nothing else.
  */
-import { SOL_NETLINK, setsockoptInt } from "../libc.js";
+import { SO_RCVBUF, SOL_NETLINK, SOL_SOCKET, setsockoptInt } from "../libc.js";
 import { NETLINK_ADD_MEMBERSHIP, NETLINK_ROUTE } from "../netlink/constants.js";
 import { NetlinkOverrunError } from "../netlink/errors.js";
 import { type NetlinkMessage, parseMessages } from "../netlink/message-reader.js";
@@ -35,9 +35,16 @@ const RECEIVE_BYTES = 64 * 1024;
 /** The most datagrams that one `wait` receives, which limits the size of its result. */
 const MAX_DATAGRAMS_PER_WAIT = 256;
 
+/** A buffer that all monitors of a thread share, because a datagram is parsed before the next one is received. */
+const buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
+
+export interface RouteMonitorOptions {
+  /** Whether the kernel queues only the first few notifications, which is enough to tell that there were any. */
+  readonly isBrief?: boolean;
+}
+
 export class RouteMonitor implements Disposable {
   readonly #transport: NetlinkTransport;
-  readonly #buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
 
   constructor(transport: NetlinkTransport) {
     this.#transport = transport;
@@ -47,9 +54,10 @@ export class RouteMonitor implements Disposable {
    * Subscribes to changes in the thread's current network namespace, from now on.
    * @throws SystemCallError
    */
-  static open(objects: readonly ChangedObject[]): RouteMonitor {
+  static open(objects: readonly ChangedObject[], { isBrief = false }: RouteMonitorOptions = {}): RouteMonitor {
     const transport = openKernelTransport(NETLINK_ROUTE);
     try {
+      if (isBrief) setsockoptInt(transport.fd, SOL_SOCKET, SO_RCVBUF, 0);
       for (const group of objects.flatMap((object) => GROUPS[object])) {
         setsockoptInt(transport.fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, group);
       }
@@ -76,13 +84,20 @@ export class RouteMonitor implements Disposable {
     for (let count = 0; count < MAX_DATAGRAMS_PER_WAIT; count++) {
       const length = this.#receive();
       if (length === undefined) return notices;
-      if (length > this.#buffer.length) return "overrun";
-      for (const message of parseMessages(this.#buffer.subarray(0, length))) {
+      if (length > buffer.length) return "overrun";
+      for (const message of parseMessages(buffer.subarray(0, length))) {
         const notice = parseChangeNotice(message);
         if (notice) notices.push(notice);
       }
     }
     return notices;
+  }
+
+  /** Discards the queued notifications without waiting. @returns whether there were any, or the kernel dropped some */
+  discard(): boolean {
+    let count = 0;
+    while (count < MAX_DATAGRAMS_PER_WAIT && this.#receive() !== undefined) count++;
+    return count > 0;
   }
 
   close(): void {
@@ -99,7 +114,7 @@ export class RouteMonitor implements Disposable {
    */
   #receive(): number | undefined {
     try {
-      return this.#transport.receive(this.#buffer);
+      return this.#transport.receive(buffer);
     } catch (error) {
       if (error instanceof NetlinkOverrunError) return Number.POSITIVE_INFINITY;
       throw error;

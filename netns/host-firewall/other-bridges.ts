@@ -9,7 +9,13 @@ const INNER_KINDS: ReadonlySet<string> = new Set(["veth", "tun"]);
 /** Finds the bridges in the calling thread's namespace that connect only guests of this host, such as `docker0` and `virbr0`. */
 export function otherBridges(bridge: string): string[] {
   using socket = RouteSocket.open();
-  return guestBridges(socket.links(), socket.routes()).filter((name) => name !== bridge);
+  // Our own bridge has a port for each task, and none of them is read.
+  const bridges = socket.links({ kind: "bridge" }).filter(({ name }) => name !== bridge);
+  if (bridges.length === 0) return [];
+  return guestBridges(
+    [...bridges, ...bridges.flatMap(({ index }) => socket.links({ master: index }))],
+    socket.routes(),
+  );
 }
 
 /** Lists the links of the calling thread's namespace that can have addresses. Our bridge is among them even before it exists. */

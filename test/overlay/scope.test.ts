@@ -94,3 +94,20 @@ kernelTest("scope networks: a network that nobody wants goes", { needs: ["vxlan"
   t.deepEqual(host.drift(less), []);
   t.throws(() => run("ip", "-n", places[1]!, "link"));
 });
+
+kernelTest(
+  "a scope of one sandbox whose network has lost its bridge restores the ports of the other sandboxes too",
+  { needs: ["vxlan", "bridge"] },
+  (t) => {
+    const { host, wanted: sample, places } = setUp(t);
+    const [first] = sample.sandboxes;
+    const { networkId, name } = first!.interfaces[0]!;
+    const interfaces = [{ networkId, name, addressPrefix: "10.77.0.200/24", mac: "02:42:0a:4d:00:c8" }];
+    const other = { id: "other", interfaces, returnRoutes: [], sysctls: {} };
+    const wanted = { ...sample, sandboxes: [...sample.sandboxes, other] };
+    t.deepEqual(host.reconcile(wanted).failures, []);
+    run("ip", "-n", places[0]!, "link", "del", "br0");
+    t.deepEqual(host.reconcile(wanted, { scope: { sandboxes: [first!.id] } }).failures, []);
+    t.deepEqual(host.drift(wanted), []);
+  },
+);

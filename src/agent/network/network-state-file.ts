@@ -35,6 +35,14 @@ function toSaved(stored: StoredTask): SavedTask {
   return { ...stored, task: { ...task, hostPorts }, restrictedHostPorts };
 }
 
+/** The file is written for each change of one task, so the others are not converted again. */
+const texts = new WeakMap<StoredTask, string>();
+
+function textOf(stored: StoredTask): string {
+  if (!texts.has(stored)) texts.set(stored, JSON.stringify(toSaved(stored)));
+  return texts.get(stored)!;
+}
+
 function fromSaved({ restrictedHostPorts, ...stored }: SavedTask): StoredTask {
   const { task } = stored;
   return restrictedHostPorts
@@ -65,7 +73,11 @@ export class NetworkStateFile {
 
   /** Writes the local state. Only one call may be in progress at a time. */
   writeLocal(state: LocalNetworkState): Promise<void> {
-    return replaceStateFile(this.#localFile, `${JSON.stringify({ ...state, tasks: state.tasks.map(toSaved) })}\n`);
+    const { tasks, ...rest } = state;
+    return replaceStateFile(
+      this.#localFile,
+      `{"tasks":[${tasks.map(textOf).join()}],${JSON.stringify(rest).slice(1)}\n`,
+    );
   }
 
   writeRows(rows: RowUpdate): void {

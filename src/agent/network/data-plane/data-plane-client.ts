@@ -24,6 +24,9 @@ interface Waiter<T> {
   readonly reject: (error: Error) => void;
 }
 
+/** How long a thread that is told to stop may go on with its pass. */
+const STOP_TIMEOUT_MS = 1000;
+
 const NOTHING_COUNTED: CountedTraffic = { backends: [], problem: "" };
 
 /** Tries a load balancer in a temporary namespace, as a data plane would. @returns why it does not work on this host; undefined when it does */
@@ -37,6 +40,7 @@ export async function tryLoadBalancer(driver: DriverTrial["driver"]): Promise<st
 
 export class DataPlaneClient {
   readonly #worker: Worker;
+  readonly #exit: Promise<unknown>;
   readonly #changes = new Map<number, Waiter<readonly DataPlaneProblem[]>>();
   readonly #observations = new Map<number, Waiter<ObserveResult>>();
   /** Those that wait for a choice of a load balancer to take effect, the oldest first. */
@@ -60,6 +64,7 @@ export class DataPlaneClient {
       // V8 takes a third of the young generation for each half of it. Most nodes change little at a time, and a small one saves memory.
       resourceLimits: { maxOldGenerationSizeMb: 1024, maxYoungGenerationSizeMb: 3 },
     });
+    this.#exit = new Promise((resolve) => this.#worker.once("exit", resolve));
     this.#worker.on("message", (message: FromDataPlane) => this.#received(message));
     this.#worker.on("error", (error) => {
       log(`the data plane thread failed: ${stackOf(error)}`, "err");
@@ -134,7 +139,11 @@ export class DataPlaneClient {
   /** Ends the Worker; the kernel state stays as it is. */
   async stop(): Promise<void> {
     this.#closed ??= new Error("the data plane was stopped");
-    await this.#worker.terminate();
+    // What the thread keeps open would stay open if it were terminated.
+    this.#worker.postMessage({ kind: "stop" } satisfies ToDataPlane);
+    const timer = setTimeout(() => void this.#worker.terminate(), STOP_TIMEOUT_MS);
+    await this.#exit;
+    clearTimeout(timer);
   }
 
   #ask<T>(waiters: Map<number, Waiter<T>>, sequence: number, message: ToDataPlane): Promise<T> {

@@ -77,7 +77,9 @@ export type ToDataPlane =
   /** Answered by `counted`. */
   | { readonly kind: "count" }
   | { readonly kind: "load-balancer"; readonly choice: LoadBalancerSetting }
-  | { readonly kind: "teardown"; readonly sequence: number };
+  | { readonly kind: "teardown"; readonly sequence: number }
+  /** Ends the thread. */
+  | { readonly kind: "stop" };
 
 /** The facts that change when the node takes another choice of the cluster. */
 export interface BalancerFacts {

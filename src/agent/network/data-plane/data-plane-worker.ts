@@ -1,13 +1,16 @@
 /**
  * The data plane's Worker: everything that talks to the kernel synchronously runs here, so that DNS answers and heartbeats never
- * wait for it. Changes that arrive together are applied together. A resync of the whole kernel state is split into parts, one for
- * each sandbox, so that a change never waits for all of it.
+ * wait for it. Changes that arrive close together are applied in one pass.
  */
 
 import { setPriority } from "node:os";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import { chooseLoadBalancer } from "../../../../ipvs/choose.js";
+import { closePending } from "../../../../ipvs/deferred-close.js";
+import { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import type { Endpoint } from "../../cluster-view.js";
 import { enterHostMountNamespace, isUnitProcess } from "../../daemon-unit.js";
 import { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { GatewayAddresses, gatewayAddressesFile } from "../gateway-addresses.js";
@@ -17,6 +20,7 @@ import { chooseBridgeSubnet, openKernel } from "../kernel/kernel.js";
 import { missingAlgorithms } from "../wanted/algorithms.js";
 import { DataPlane } from "./data-plane.js";
 import type {
+  DataPlaneChange,
   DataPlaneOptions,
   DataPlaneProblem,
   DriverTrial,
@@ -24,15 +28,16 @@ import type {
   ToDataPlane,
 } from "./data-plane-protocol.js";
 import { Repairs } from "./repairs.js";
+import { runResyncs, slices } from "./resync-loop.js";
 import { threadCpuMs } from "./thread-cpu.js";
 
 /** The retry interval for changes that the kernel rejected: soon enough for a transient error, without spinning on a permanent one. */
 const RETRY_MS = 1000;
 /**
- * The share of a core that resyncs may take at most: on a full node they run less often. Time in which other processes of the
- * host keep this thread waiting does not count.
+ * After a pass, the next one waits this many times as long as the pass took, up to a limit, unless a drain waits for it. The changes of that time
+ * share one write to each sandbox.
  */
-const RESYNC_SHARE = 0.1;
+const PASS_GAP = { factor: 10, maxMs: 60 } as const;
 
 /**
  * The interval at which the IPsec state of encrypted networks is checked. These networks carry no packets while it is wrong, so the next resync would
@@ -43,14 +48,6 @@ const ENCRYPTION_CHECK_MS = 1000;
 const ENCRYPTION_SHARE = 0.02;
 /** The longest interval between IPsec checks, whatever they cost, because it bounds the outage after the kernel's state was flushed. */
 const MAX_ENCRYPTION_CHECK_MS = 5000;
-
-/** A resync is deferred until no change has arrived for this long, because a burst of changes needs the core. */
-const QUIET_MS = 500;
-/** The longest time that a resync is deferred, so that a steady stream of changes cannot starve it. */
-const MAX_DELAY_MS = 2000;
-
-/** The longest time that a change waits while the counters of sandboxes are read. */
-const COUNT_SLICE_MS = 5;
 
 /**
  * The nice value of this thread alone: where cores are scarce, DNS answers and heartbeats take precedence over programming the kernel.
@@ -83,13 +80,11 @@ function start(): void {
   );
   const plane = new DataPlane(options, kernel, addresses, keys);
   let newest = 0;
-  let scheduled = false;
-  let lastFlush = 0;
-  let pendingResync: string[] = [];
-  let resyncStarted = 0;
-  let resyncSpentMs = 0;
-  let resyncProblems: DataPlaneProblem[] = [];
-  let wasRefused = false;
+  let done = 0;
+  let passTimer: NodeJS.Timeout | undefined;
+  let flushedMs = Number.NEGATIVE_INFINITY;
+  let nextPassMs = 0;
+  let checksEncryption = false;
   let retryScheduled = false;
   let announcedKey = 0;
   let encryptionProblems = "";
@@ -118,12 +113,17 @@ function start(): void {
   };
 
   const flush = () => {
-    scheduled = false;
-    const sequence = newest;
+    if (done === newest) return;
+    clearTimeout(passTimer);
+    passTimer = undefined;
+    done = newest;
+    const startedMs = performance.now();
     const problems = plane.flush();
     announceKey();
-    lastFlush = performance.now();
-    post({ kind: "done", sequence, problems });
+    flushedMs = performance.now();
+    nextPassMs = flushedMs + Math.min((flushedMs - startedMs) * PASS_GAP.factor, PASS_GAP.maxMs);
+    post({ kind: "done", sequence: done, problems });
+    if (!checksEncryption) scheduleEncryptionCheck(shortestCheckMs);
     reportUnused();
     if (problems.length > 0) scheduleRetry();
   };
@@ -139,45 +139,9 @@ function start(): void {
     }, RETRY_MS);
   };
 
-  const timed = (sandboxId: string, work: () => readonly DataPlaneProblem[]) => {
-    const started = threadCpuMs();
-    const problems = repairs.watch(!plane.isDirty, sandboxId, work);
-    report(problems);
-    resyncProblems = resyncProblems.concat(problems);
-    resyncSpentMs += threadCpuMs() - started;
-  };
-
-  const resyncWhenIdle = (dueSince = performance.now()) => {
-    const now = performance.now();
-    if (now - lastFlush > QUIET_MS || now - dueSince > MAX_DELAY_MS) beginResync();
-    else setTimeout(resyncWhenIdle, QUIET_MS, dueSince);
-  };
-
-  const beginResync = () => {
-    resyncStarted = performance.now();
-    resyncSpentMs = 0;
-    resyncProblems = [];
-    timed("", () => plane.resyncNode());
-    announceKey();
-    pendingResync = [...plane.sandboxIds()];
-    setImmediate(continueResync);
-  };
-
-  const continueResync = () => {
-    const sandboxId = pendingResync.pop();
-    if (sandboxId !== undefined) {
-      timed(sandboxId, () => plane.resyncSandbox(sandboxId));
-      setImmediate(continueResync);
-      return;
-    }
-    const outcome = { repairs: repairs.take(), problems: resyncProblems };
-    if (wasRefused || outcome.repairs.length + resyncProblems.length > 0) post({ kind: "resynced", outcome });
-    wasRefused = resyncProblems.length > 0;
-    const delayMs = Math.max(
-      options.lookIntervalMs - (performance.now() - resyncStarted),
-      resyncSpentMs / RESYNC_SHARE,
-    );
-    setTimeout(resyncWhenIdle, delayMs);
+  const scheduleEncryptionCheck = (delayMs: number) => {
+    checksEncryption = [...plane.wanted.networks.values()].some(({ encryption }) => encryption === "ipsec");
+    if (checksEncryption) setTimeout(checkEncryption, delayMs);
   };
 
   const checkEncryption = () => {
@@ -188,27 +152,29 @@ function start(): void {
     if (text !== encryptionProblems) report(problems);
     encryptionProblems = text;
     const pauseMs = Math.min((threadCpuMs() - started) / ENCRYPTION_SHARE, MAX_ENCRYPTION_CHECK_MS);
-    setTimeout(checkEncryption, Math.max(pauseMs, shortestCheckMs));
+    scheduleEncryptionCheck(Math.max(pauseMs, shortestCheckMs));
   };
 
-  const count = (sandboxIds: string[]) => {
-    const untilMs = performance.now() + COUNT_SLICE_MS;
-    while (sandboxIds.length > 0 && performance.now() < untilMs) plane.collectTraffic(sandboxIds.pop()!);
-    if (sandboxIds.length > 0) setImmediate(count, sandboxIds);
-    else post({ kind: "counted", traffic: plane.traffic.take() });
+  const count = async () => {
+    for (const slice of slices(plane.sandboxIds(), (id) => plane.collectTraffic(id))) {
+      slice();
+      await nextTurn();
+    }
+    post({ kind: "counted", traffic: plane.traffic.take() });
   };
 
   port.on("message", (message: ToDataPlane) => {
     switch (message.kind) {
-      case "change":
+      case "change": {
         plane.take(message.change);
         newest = message.sequence;
-        if (!scheduled) {
-          scheduled = true;
-          setImmediate(flush);
-        }
+        const restMs = isUrgent(message.change) ? 0 : nextPassMs - performance.now();
+        if (restMs <= 0) setImmediate(flush);
+        else passTimer ??= setTimeout(flush, restMs);
         return;
+      }
       case "observe":
+        flush();
         post({
           kind: "observed",
           sequence: message.sequence,
@@ -216,7 +182,7 @@ function start(): void {
         });
         return;
       case "count":
-        count([...plane.sandboxIds()]);
+        void count();
         return;
       case "load-balancer":
         // Sandboxes that are about to go are cleared by the driver that has written to them.
@@ -227,12 +193,36 @@ function start(): void {
         if (plane.isDirty) scheduleRetry();
         return;
       case "teardown":
-        post({ kind: "done", sequence: message.sequence, problems: plane.teardown() });
+        done = newest = message.sequence;
+        post({ kind: "done", sequence: done, problems: plane.teardown() });
+        return;
+      case "stop":
+        kernel.close?.();
+        closePending();
+        process.exit();
     }
   });
   post({ kind: "ready", facts: facts() });
-  setTimeout(resyncWhenIdle, options.lookIntervalMs);
-  setTimeout(checkEncryption, shortestCheckMs);
+  void runResyncs({
+    plane,
+    repairs,
+    intervalMs: options.lookIntervalMs,
+    flush,
+    flushedMs: () => flushedMs,
+    onProblems: (problems) => {
+      report(problems);
+      announceKey();
+    },
+    onOutcome: (outcome) => post({ kind: "resynced", outcome }),
+  });
+}
+
+/** Returns whether a task's stop waits for the change, or clients do. A change that names no network is a question whether all is applied. */
+function isUrgent(change: DataPlaneChange): boolean {
+  if (change.kind === "networks") return change.networks.length === 0;
+  if (change.kind !== "rows") return false;
+  const rows: readonly Endpoint[] = change.update.endpoints;
+  return rows.some(({ state, isUnreachable }) => state === EndpointState.ENDPOINT_DRAINING || isUnreachable);
 }
 
 try {

@@ -8,14 +8,14 @@
 
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
-import type { NodeWanted } from "../../../../overlay/wanted.js";
+import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { bareAddress } from "../../../model/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
 import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
-import type { KernelPort, OverlayScope } from "../kernel/kernel-port.js";
+import type { KernelPort } from "../kernel/kernel-port.js";
 import { describeServices, SandboxServices } from "../kernel/sandbox-services.js";
 import { SandboxTraffic } from "../kernel/sandbox-traffic.js";
 import type { LocalTask } from "../local-task.js";
@@ -34,6 +34,7 @@ import type {
   LoadBalancerSetting,
 } from "./data-plane-protocol.js";
 import { DirtyState } from "./dirty-state.js";
+import { type PassScopes, passScopes } from "./pass-scopes.js";
 
 export class DataPlane {
   readonly wanted: WantedState;
@@ -52,8 +53,8 @@ export class DataPlane {
   #hostRules: PacketRules = [];
   /** The changes of containers that are still to be made, by sandbox id. */
   readonly #containerChanges = new Map<string, ContainerChange>();
-  /** The MTU of each network's links, by network id. */
-  #localNetworks: ReadonlyMap<string, number> = new Map();
+  /** The wanted links of the last pass. */
+  #lastPass: NodeWanted | undefined;
   #dirty = new DirtyState();
   #receivingKey = 0;
   /** The tasks that were refused since the last flush. */
@@ -76,6 +77,8 @@ export class DataPlane {
         return;
       case "networks":
         for (const facts of change.networks) {
+          // The links of sandboxes depend on their networks.
+          if (this.wanted.networks.has(facts.id)) this.#dirty.everything = true;
           this.wanted.networks.set(facts.id, facts);
           this.#rows.reconsider(facts.id);
         }
@@ -86,6 +89,7 @@ export class DataPlane {
       case "ingress":
         this.wanted.setIngress(change.ingress);
         this.#touchSandbox(INGRESS_SANDBOX, [change.ingress.networkId]);
+        this.#touchMesh();
         return;
       case "task":
         if (change.namespacePath !== undefined || change.files) {
@@ -122,7 +126,7 @@ export class DataPlane {
     this.#settle();
     const dirty = this.#dirty;
     this.#dirty = new DirtyState();
-    const problems = this.#reconcile(dirty, false);
+    const problems = dirty.any ? this.#reconcile(dirty, false) : [];
     if (problems.length > 0) this.#dirty.add(dirty);
     return [...this.#refusals.splice(0), ...problems];
   }
@@ -144,6 +148,19 @@ export class DataPlane {
     const dirty = new DirtyState();
     dirty.everything = true;
     return this.#reconcile(dirty, true);
+  }
+
+  /**
+   * Does the same, but reads only the namespaces that the kernel has changed, unless one of them is not as wanted.
+   * @returns also the sandboxes that have to be resynced
+   */
+  resyncChanged(): { readonly problems: readonly DataPlaneProblem[]; readonly sandboxIds: readonly string[] } {
+    const { overlay, facts } = this.#kernel;
+    const changed = this.#phase === "running" && !this.isDirty ? overlay.survey?.(this.#node(this.#dirty)) : undefined;
+    const problems = changed ? this.#reconcile(new DirtyState(), true) : this.resyncNode();
+    // IPVS and iptables do not tell whether they were changed.
+    const isKnown = changed && facts.packetFilter === "nftables" && facts.loadBalancer === "nftables";
+    return { problems, sandboxIds: isKnown ? [...changed] : this.sandboxIds() };
   }
 
   /** Returns the ids of all sandboxes, each of which is resynced separately. */
@@ -310,9 +327,8 @@ export class DataPlane {
   }
 
   #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
-    if (!dirty.any) return [];
-    const wanted = this.wanted.node();
-    const scope = this.#scope(dirty, wanted);
+    const wanted = this.#node(dirty);
+    const scopes = this.#scopes(dirty, wanted);
     const problems: DataPlaneProblem[] = [...this.#attempt("gateway addresses", () => this.wanted.saveAddresses())];
     problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
     const { hostFirewall, inside } = this.#kernel;
@@ -327,16 +343,17 @@ export class DataPlane {
     problems.push(...this.#applyTunnel("extend", wanted, tunnel, verify));
     problems.push(
       ...this.#encrypted.bringUpEncrypted(ipsec, wanted, verify, (node) =>
-        this.#kernel.overlay.extend(node, this.#withoutGone(scope)),
+        this.#kernel.overlay.extend(node, scopes.extend),
       ),
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#applyHostRules(hostWanted, verify));
-    if (dirty.everything) problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
+    if (dirty.everything || verify)
+      problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
       problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
     }
-    const trimmed = this.#kernel.overlay.trim(wanted, scope);
+    const trimmed = this.#kernel.overlay.trim(wanted, scopes.trim);
     problems.push(...trimmed);
     if (trimmed.length === 0) {
       problems.push(...this.#encrypted.trim(ipsec, verify), ...this.#applyTunnel("trim", wanted, tunnel, verify));
@@ -350,22 +367,21 @@ export class DataPlane {
     return problems;
   }
 
-  /**
-   * Returns the part of the overlay to reconcile. Networks that are added or removed are reconciled as a whole, others only where they changed.
-   */
-  #scope(dirty: DirtyState, wanted: NodeWanted): OverlayScope {
-    const before = this.#localNetworks;
-    this.#localNetworks = new Map(wanted.networks.map(({ id, mtu }) => [id, mtu]));
-    // A changed MTU concerns links everywhere, also in sandboxes.
-    const isResized = wanted.networks.some(({ id, mtu }) => (before.get(id) ?? mtu) !== mtu);
-    if (dirty.everything || isResized) return "all";
-    const networkIds = new Set([...dirty.wholeNetworkIds, ...symmetricDifference(before, this.#localNetworks)]);
+  /** Returns the wanted links, of which only those of the dirty sandboxes are worked out again. */
+  #node(dirty: DirtyState): NodeWanted {
+    const unchanged = new Map<string, Sandbox>();
+    for (const sandbox of (!dirty.everything && this.#lastPass?.sandboxes) || []) {
+      if (!dirty.sandboxIds.has(sandbox.id)) unchanged.set(sandbox.id, sandbox);
+    }
+    return this.wanted.node(unchanged);
+  }
+
+  #scopes(dirty: DirtyState, wanted: NodeWanted): PassScopes {
+    const scopes = passScopes(dirty, this.#lastPass, wanted);
+    this.#lastPass = wanted;
     // If the kernel refuses a part of these networks now, they are reconciled as a whole again.
-    for (const id of networkIds) dirty.wholeNetworkIds.add(id);
-    const entryNetworkIds = new Set(
-      [...dirty.networkIds].filter((id) => this.#localNetworks.has(id) && !networkIds.has(id)),
-    );
-    return { networkIds, entryNetworkIds, sandboxIds: dirty.sandboxIds };
+    if (scopes.trim !== "all") for (const id of scopes.trim.networkIds) dirty.wholeNetworkIds.add(id);
+    return scopes;
   }
 
   /** Moves sandboxes into the namespaces of their containers, and writes the containers' files. */
@@ -393,13 +409,6 @@ export class DataPlane {
     return unwanted.flatMap((id) => this.#attempt(id, () => containers?.release(id)));
   }
 
-  /** Leaves out the sandboxes that are to be removed, so that nothing is created for them. */
-  #withoutGone(scope: OverlayScope): OverlayScope {
-    if (scope === "all") return scope;
-    const wanted = (id: string) => id === INGRESS_SANDBOX || this.wanted.tasks.has(id);
-    return { ...scope, sandboxIds: new Set([...scope.sandboxIds].filter(wanted)) };
-  }
-
   #reconcileSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
     const problems: DataPlaneProblem[] = [];
     for (const [sandboxId, sandbox] of this.#sandboxes) {
@@ -409,7 +418,10 @@ export class DataPlane {
         ...this.#attempt(sandboxId, () => {
           if (whole) {
             sandbox.rebuild();
-            this.#repairSandbox(sandboxId, sandbox);
+            this.#kernel.inside({ sandboxId }, () => {
+              this.#kernel.packetFilter?.apply(this.wanted.sandboxRules(sandboxId));
+              sandbox.establish();
+            });
           } else if (sandbox.update(dirty.serviceKeys)) {
             this.#kernel.inside({ sandboxId }, () => sandbox.apply());
           } else return;
@@ -479,10 +491,4 @@ export class DataPlane {
       this.#marks.release(key6Of(key));
     }
   }
-}
-
-type Ids = ReadonlyMap<string, unknown>;
-
-function symmetricDifference(a: Ids, b: Ids): readonly string[] {
-  return [...[...a.keys()].filter((id) => !b.has(id)), ...[...b.keys()].filter((id) => !a.has(id))];
 }

@@ -3,6 +3,8 @@ export class DirtyState {
   everything = false;
   /** Whether the keys of encrypted networks have changed. */
   networkKeys = false;
+  /** Whether the kernel has refused a part of it before, so that the last pass does not tell what the kernel has. */
+  isRetry = false;
   readonly networkIds = new Set<string>();
   readonly wholeNetworkIds = new Set<string>();
   readonly sandboxIds = new Set<string>();
@@ -17,7 +19,9 @@ export class DirtyState {
     );
   }
 
+  /** Takes back what a pass could not apply. */
   add(other: DirtyState): void {
+    this.isRetry = true;
     this.everything ||= other.everything;
     this.networkKeys ||= other.networkKeys;
     for (const id of other.networkIds) this.networkIds.add(id);

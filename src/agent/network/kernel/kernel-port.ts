@@ -31,6 +31,11 @@ export interface OverlayPort {
   extend(wanted: NodeWanted, scope: OverlayScope): readonly DataPlaneProblem[];
   /** Removes what is not wanted. */
   trim(wanted: NodeWanted, scope: OverlayScope): readonly DataPlaneProblem[];
+  /**
+   * Compares only what the kernel has changed since the last call.
+   * @returns the sandboxes whose rules or routes may have changed; undefined when everything has to be reconciled
+   */
+  survey?(wanted: NodeWanted): ReadonlySet<string> | undefined;
   /** Compares the wanted state with the kernel's, without writing. */
   observe(wanted: NodeWanted): readonly ObservedItem[];
   /** Removes every namespace and link of this node. */
@@ -140,4 +145,6 @@ export interface KernelPort {
   inside<T>(place: TargetNamespace, work: () => T): T;
   /** Ends the UDP flows to these ports in the thread's namespace, so that a stale flow does not keep its old path. */
   forgetUdpFlows(destinationPorts: ReadonlySet<number>): void;
+  /** Closes the sockets and namespaces that are kept open. */
+  close?(): void;
 }

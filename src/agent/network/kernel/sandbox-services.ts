@@ -78,6 +78,12 @@ export class SandboxServices {
     return changed;
   }
 
+  /** Writes the services of a sandbox that is new or has changed. The thread must be inside the sandbox. */
+  establish(): void {
+    if (this.list.length > 0) this.apply();
+    else this.heal();
+  }
+
   /** Compares the kernel's state and repairs it. The thread must be inside the sandbox. @returns the number of objects repaired */
   heal(): number {
     const { balancer } = this.#options;

@@ -61,9 +61,14 @@ const TASK_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, [UN
  */
 const PUBLISHED_SYSCTLS: Readonly<Record<string, string>> = { "net/ipv4/tcp_early_demux": "0" };
 
-export function nodeWanted(state: NodeNetworkState, rows: RowTable): NodeWanted {
+/** @param unchanged sandboxes by their ids, which are not worked out again */
+export function nodeWanted(
+  state: NodeNetworkState,
+  rows: RowTable,
+  unchanged?: ReadonlyMap<string, Sandbox>,
+): NodeWanted {
   const used = usedNetworks(state);
-  const sandboxes = [...state.tasks.values()].map((task) => taskSandbox(task, state, rows));
+  const sandboxes = [...state.tasks.values()].map((task) => unchanged?.get(task.id) ?? taskSandbox(task, state, rows));
   const ingress = ingressSandbox(state);
   if (ingress) sandboxes.push(ingress);
   return {

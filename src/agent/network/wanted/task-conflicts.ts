@@ -4,7 +4,7 @@
  */
 import { describeProblem } from "../../../../overlay/errors.js";
 import { wantedProblems } from "../../../../overlay/validation.js";
-import type { LocalTask } from "../local-task.js";
+import type { LocalAttachment, LocalTask } from "../local-task.js";
 import { RowTable } from "../rows/row-table.js";
 import { type NodeNetworkState, nodeWanted } from "./node-wanted.js";
 
@@ -19,7 +19,7 @@ export function taskConflicts(
   changed: ReadonlyMap<string, LocalTask | undefined>,
 ): ReadonlyMap<string, string> {
   const refused = new Map<string, string>();
-  if (changed.size === 0 || problemOf(state) === undefined) return refused;
+  if (changed.size === 0 || problemOf({ ...state, tasks: rivalsOf(state, changed) }) === undefined) return refused;
   let tasks = new Map(state.tasks);
   for (const [id, before] of changed) {
     if (before) tasks.set(id, before);
@@ -34,6 +34,24 @@ export function taskConflicts(
     else refused.set(id, problem);
   }
   return refused;
+}
+
+/** Returns the changed tasks, and those that have one of their addresses, or one of their VNIs on another network. */
+function rivalsOf(
+  { tasks, networks }: NodeNetworkState,
+  changed: ReadonlyMap<string, unknown>,
+): Map<string, LocalTask> {
+  const own = [...changed.keys()].flatMap((id) => tasks.get(id)!.attachments);
+  const addresses = new Set(own.flatMap(({ addressPrefix, addressPrefix6 }) => [addressPrefix, addressPrefix6 ?? ""]));
+  const vnis = new Map(own.map(({ networkId }) => [networks.get(networkId)?.vni, networkId]));
+  const isRival = ({ networkId, addressPrefix, addressPrefix6 }: LocalAttachment) =>
+    addresses.has(addressPrefix) ||
+    (addressPrefix6 !== undefined && addresses.has(addressPrefix6)) ||
+    (vnis.get(networks.get(networkId)?.vni) ?? networkId) !== networkId;
+  const rivals = new Map<string, LocalTask>();
+  for (const task of tasks.values())
+    if (changed.has(task.id) || task.attachments.some(isRival)) rivals.set(task.id, task);
+  return rivals;
 }
 
 function problemOf(state: NodeNetworkState): string | undefined {

@@ -5,7 +5,7 @@
 
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
-import type { NodeWanted } from "../../../../overlay/wanted.js";
+import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
 import { rowPorts } from "../../../model/publish-rows.js";
@@ -83,12 +83,14 @@ export class WantedState {
     this.#addresses.save();
   }
 
-  node(): NodeWanted {
-    return nodeWanted(this.#nodeState, this.rows);
+  /** @param unchanged sandboxes by their ids, which are not worked out again */
+  node(unchanged?: ReadonlyMap<string, Sandbox>): NodeWanted {
+    return nodeWanted(this.#nodeState, this.rows, unchanged);
   }
 
   /** Returns why tasks that were set since the last call cannot have their sandboxes, with what each was before. */
   conflicts(): readonly { readonly taskId: string; readonly text: string; readonly before?: LocalTask }[] {
+    if (this.#changedTasks.size === 0) return [];
     const changed = new Map([...this.#changedTasks].filter(([id]) => this.tasks.has(id)));
     this.#changedTasks.clear();
     const refused = taskConflicts(this.#nodeState, changed);

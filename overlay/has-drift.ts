@@ -1,0 +1,25 @@
+/** Tells whether a part of the kernel's state differs from the wanted one, without planning a repair. */
+import { type Comparison, compare, compareNode } from "./compare.js";
+import { expectedNode } from "./expected-state.js";
+import type { KernelObject, SysctlObject } from "./kernel-objects.js";
+import { observe } from "./observe.js";
+import { readSetting } from "./observe-namespace.js";
+import type { Scope } from "./scope.js";
+import type { NodeWanted } from "./wanted.js";
+
+/** Reads and compares what is within `scope`. @throws NetlinkError, NamespaceError, SystemCallError */
+export function hasDrift(nodeId: string, wanted: NodeWanted, scope: Scope): boolean {
+  const expected = expectedNode(wanted, nodeId);
+  const comparisons = compareNode(expected, observe(expected, scope));
+  return [...comparisons.values()].some((comparison) => Object.values(comparison).some(differs));
+}
+
+/** Returns whether the thread's namespace has these settings. */
+export function hasSettings(wanted: readonly SysctlObject[]): boolean {
+  const found = wanted.map(({ path }) => readSetting(path));
+  return !differs(compare(wanted, found, () => false));
+}
+
+function differs({ missing, different, extra }: Comparison<KernelObject, KernelObject>): boolean {
+  return missing.length + different.length + extra.length > 0;
+}

@@ -1,0 +1,107 @@
+/**
+ * Finds out which part of the kernel's state a resync has to read. The kernel announces changes of links, addresses, routes and neighbours, and counts
+ * the transactions of nf_tables. Only settings change without notice, so they are read every time.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { type ChangedObject, RouteMonitor } from "../../../../native-bindings/route/index.js";
+import { listNamespaces, namespacePrefix } from "../../../../netns/index.js";
+import { expectedNode } from "../../../../overlay/expected-state.js";
+import { hasDrift, hasSettings } from "../../../../overlay/has-drift.js";
+import { HOST } from "../../../../overlay/kernel-objects.js";
+import { networkNamespace, roleOfNamespace, sandboxNamespace } from "../../../../overlay/names.js";
+import type { GatewayBridge, NodeWanted } from "../../../../overlay/wanted.js";
+import type { OpenNamespaces } from "./open-namespaces.js";
+
+const ROUTING: readonly ChangedObject[] = ["link", "address", "route", "rule"];
+/** Only in a network's namespace are the neighbours ours. Elsewhere they change with the traffic. */
+const WITH_ENTRIES: readonly ChangedObject[] = [...ROUTING, "neighbour"];
+/** The most sandboxes whose settings one resync reads. On a node with more, they take turns. */
+const SETTINGS_BATCH = 100;
+
+export interface Survey {
+  /** The sandboxes whose rules or routes may have changed. */
+  readonly sandboxIds: ReadonlySet<string>;
+  /** Whether the rules in a network's namespace may have changed. */
+  readonly hasNetworkRules: boolean;
+}
+
+export class DriftWatch {
+  readonly #nodeId: string;
+  readonly #namespaces: OpenNamespaces;
+  readonly #hasNftables: () => boolean;
+  #host: RouteMonitor | undefined;
+  #bridge: GatewayBridge | undefined;
+  #nextSettings = 0;
+
+  /** @param hasNftables returns whether the node writes to nf_tables */
+  constructor(nodeId: string, namespaces: OpenNamespaces, hasNftables: () => boolean) {
+    this.#nodeId = nodeId;
+    this.#namespaces = namespaces;
+    this.#hasNftables = hasNftables;
+  }
+
+  /**
+   * Compares what may have changed since the last call. The thread must be in the host's namespace.
+   * @returns undefined when a namespace, link, address, route, entry or setting is not as wanted
+   * @throws NamespaceError when a namespace is missing; the errors of reading the kernel's state
+   */
+  survey(wanted: NodeWanted): Survey | undefined {
+    const nodeId = this.#nodeId;
+    const names = namespacesOf(wanted, nodeId);
+    this.#namespaces.keepOnly(names);
+    const changed = this.#hasHostChanged(wanted.gatewayBridge) ? [HOST] : [];
+    const relinked: string[] = [];
+    const sandboxIds = new Set<string>();
+    let hasNetworkRules = false;
+    for (const [name, id] of names) {
+      const namespace = this.#namespaces.get(name);
+      const hasLinks = namespace.hasChanged(id === undefined ? WITH_ENTRIES : ROUTING);
+      const hasRules = this.#hasNftables() && namespace.hasForeignCommits();
+      if (!hasLinks && !hasRules) continue;
+      if (id === undefined) changed.push(name);
+      else sandboxIds.add(id);
+      if (id === undefined) hasNetworkRules ||= hasRules;
+      else if (hasLinks) relinked.push(id);
+    }
+    const isOrphan = (name: string) => !names.has(name) && roleOfNamespace(nodeId, name) !== undefined;
+    if (listNamespaces(namespacePrefix(nodeId)).some(isOrphan) || !this.#hasSettings(wanted)) return undefined;
+    const isDrifted =
+      changed.length + relinked.length > 0 && hasDrift(nodeId, wanted, { namespaces: changed, sandboxes: relinked });
+    return isDrifted ? undefined : { sandboxIds, hasNetworkRules };
+  }
+
+  close(): void {
+    this.#host?.close();
+    this.#host = undefined;
+    this.#namespaces.keepOnly(new Map());
+  }
+
+  /** The wanted bridge changes without any change of the cluster when br_netfilter is loaded. */
+  #hasHostChanged(bridge: GatewayBridge): boolean {
+    const isChanged = (this.#host?.discard() ?? true) || !isDeepStrictEqual(bridge, this.#bridge);
+    this.#host ??= RouteMonitor.open(ROUTING, { isBrief: true });
+    this.#bridge = bridge;
+    return isChanged;
+  }
+
+  #hasSettings(wanted: NodeWanted): boolean {
+    const first = this.#nextSettings < wanted.sandboxes.length ? this.#nextSettings : 0;
+    this.#nextSettings = first + SETTINGS_BATCH;
+    const networks = wanted.networks.map((network) => ({ ...network, remotes: [] }));
+    const part = { ...wanted, networks, sandboxes: wanted.sandboxes.slice(first, this.#nextSettings) };
+    return [...expectedNode(part, this.#nodeId).namespaces.values()].every(({ place, sysctls }) =>
+      place === HOST ? hasSettings(sysctls) : this.#namespaces.get(place).inside(() => hasSettings(sysctls)),
+    );
+  }
+}
+
+/** Returns the names of the wanted namespaces, those of sandboxes with their ids. */
+export function namespacesOf(
+  { networks, sandboxes }: NodeWanted,
+  nodeId: string,
+): ReadonlyMap<string, string | undefined> {
+  return new Map([
+    ...networks.map(({ id }) => [networkNamespace(nodeId, id), undefined] as const),
+    ...sandboxes.map(({ id }) => [sandboxNamespace(nodeId, id), id] as const),
+  ]);
+}
