@@ -3,7 +3,6 @@
  * Docker Swarm on the same engines. Both get the same requests of the Engine API.
  * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
  */
-import { readFileSync } from "node:fs";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
@@ -11,12 +10,20 @@ import { localSockets } from "../src/model/local-sockets.js";
 import { type LossTimes, loseLeader, untilHealthy } from "./containers/leader-loss.js";
 import { type LifeTimes, PARALLELISM, ServiceLife, startAlone } from "./containers/service-life.js";
 import { BESIDE_PEER, SwarmPeer } from "./containers/swarm-peer.js";
+import { engineCpuMs, machineCpuMs, processCpuMs } from "./process-cpu.js";
 import { type Figure, median, printFigures, spread } from "./table.js";
 
 const HOSTS = ["host1", "host2", "host3"];
 const IMAGE = "bench:1";
-/** The unit of times in /proc/PID/stat. */
-const TICK_MS = 10;
+const PROGRAMS = {
+  agents: "the agents",
+  managers: "the managers",
+  engines: "dockerd and containerd, with their children",
+  rest: "shims, runc, the kernel and this program",
+  all: "the whole machine",
+} as const;
+
+type CpuTimes = Readonly<Record<keyof typeof PROGRAMS, number>>;
 
 const [count = 60, runs = 3] = process.argv.slice(2).map(Number);
 if (![count, runs].every((number) => Number.isInteger(number) && number > 0)) {
@@ -57,13 +64,11 @@ async function measure(): Promise<readonly Figure[]> {
   const ours: LifeTimes[] = [];
   const theirs: LifeTimes[] = [];
   const alone: number[] = [];
-  const ownCpuMs: number[] = [];
+  const cpu = { ours: [] as CpuTimes[], theirs: [] as CpuTimes[] };
   for (let run = 0; run < runs; run++) {
     alone.push(await startAlone(engines, IMAGE, count));
-    const beforeMs = cpuMs();
-    ours.push(await tswarm.play(count));
-    ownCpuMs.push((cpuMs() - beforeMs) / (2 * count));
-    theirs.push(await docker.play(count));
+    ours.push(await tswarm.play(count, (update) => countCpu(update, cpu.ours)));
+    theirs.push(await docker.play(count, (update) => countCpu(update, cpu.theirs)));
   }
   const losses = { ours: [] as LossTimes[], theirs: [] as LossTimes[] };
   const byHost = (clients: readonly EngineClient[]) => new Map(HOSTS.map((name, at) => [name, clients[at]!]));
@@ -90,23 +95,45 @@ async function measure(): Promise<readonly Figure[]> {
     ];
   };
   const ofAlone = median(ours.map(({ create }) => create)) / median(alone);
+  const each = (side: readonly CpuTimes[], program: keyof CpuTimes) =>
+    spread(
+      side.map((times) => times[program] / count),
+      0,
+    );
+  const byProgram = (Object.keys(PROGRAMS) as (keyof CpuTimes)[]).map((program) => ({
+    what: `CPU ms for a replaced container: ${PROGRAMS[program]}`,
+    value: each(cpu.ours, program),
+    beside: `under Docker Swarm ${each(cpu.theirs, program)}`,
+  }));
+  const ofEngines = cpu.ours.map(({ agents, engines }) => agents / engines);
   return [
     { what: `baseline: ${count} containers by three engines ${Version} alone, s`, value: spread(alone, 2) },
-    ...compared({ ours, theirs }, "create", "create until all run", "target < 1"),
-    { what: "of the engines' time", value: ofAlone.toFixed(2), beside: "target ≤ 1.15" },
-    ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.4"),
-    ...compared({ ours, theirs }, "remove", "remove", "target ≤ 0.4"),
+    ...compared({ ours, theirs }, "create", "create until all run", "target ≤ 0.8"),
+    { what: "of the engines' time", value: ofAlone.toFixed(2) },
+    ...compared({ ours, theirs }, "update", `rolling update, ${PARALLELISM} at a time`, "target ≤ 0.65"),
+    ...compared({ ours, theirs }, "remove", "remove", "target ≤ 0.5"),
     ...compared(losses, "write", "the leader's host is lost, until the next write"),
     ...compared(losses, "tasks", "until its tasks run elsewhere"),
-    { what: "CPU time of agents and managers for the life of a container, ms", value: spread(ownCpuMs, 0) },
+    ...byProgram,
+    {
+      what: "the agents' CPU time, of dockerd's and containerd's",
+      value: spread(ofEngines, 2),
+      beside: "target ≤ 0.4",
+    },
   ];
 }
 
-/** Returns the CPU time that the daemons and the managers have used. */
-function cpuMs(): number {
-  const pids = HOSTS.flatMap((name) => [cluster.pid(name), cluster.managerPid(name)]);
-  return pids.reduce<number>((sum, pid) => {
-    const [user, system] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]!.split(" ").slice(11, 13);
-    return sum + (Number(user) + Number(system)) * TICK_MS;
-  }, 0);
+/** Adds to a list what the programs have used during `work`. While Docker Swarm works, tswarm's programs are idle. */
+async function countCpu(work: () => Promise<void>, list: CpuTimes[]): Promise<void> {
+  const sum = (of: (host: string) => number) => HOSTS.reduce((total, host) => total + of(host), 0);
+  const read = () => [
+    sum((host) => processCpuMs(cluster.pid(host))),
+    sum((host) => processCpuMs(cluster.managerPid(host)!)),
+    sum((host) => engineCpuMs(cluster.engines.of(host).pid)),
+    machineCpuMs(),
+  ];
+  const before = read();
+  await work();
+  const [agents = 0, managers = 0, engines = 0, all = 0] = read().map((after, at) => after - before[at]!);
+  list.push({ agents, managers, engines, rest: all - agents - managers - engines, all });
 }

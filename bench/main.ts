@@ -26,6 +26,7 @@ const GROUPS = [
   "schedules",
   "dispatcher",
   "process-tasks",
+  "full-node",
   "failover",
   "containers",
   "idle",

@@ -46,7 +46,8 @@ export class ServiceLife {
     return new ServiceLife(manager, engines, image, name);
   }
 
-  async play(count: number): Promise<LifeTimes> {
+  /** @param aroundUpdate runs the rolling update, to measure more than its time */
+  async play(count: number, aroundUpdate = (update: () => Promise<void>) => update()): Promise<LifeTimes> {
     const { manager } = this;
     const name = `${this.name}${++this.#services}`;
     const path = `/services/${name}`;
@@ -68,11 +69,13 @@ export class ServiceLife {
       await until(`the tasks of ${name} run`, allRun(0), WAIT);
     });
     const { Version } = await manager.json<{ readonly Version: { readonly Index: number } }>({ path });
-    const update = await seconds(async () => {
-      const query = { version: String(Version.Index) };
-      await manager.json({ method: "POST", path: `${path}/update`, query, body: spec(1) });
-      await until(`the new tasks of ${name} run`, allRun(1), WAIT);
-    });
+    const update = await seconds(() =>
+      aroundUpdate(async () => {
+        const query = { version: String(Version.Index) };
+        await manager.json({ method: "POST", path: `${path}/update`, query, body: spec(1) });
+        await until(`the new tasks of ${name} run`, allRun(1), WAIT);
+      }),
+    );
     const remove = await seconds(async () => {
       await manager.json({ method: "DELETE", path });
       const query = { limit: "1", filters: JSON.stringify({ label: [`com.docker.swarm.service.name=${name}`] }) };
