@@ -18,6 +18,8 @@ const MEASURED = 20;
 const BURST = 100;
 /** The time until a resync has checked what was written. */
 const RESYNC_MS = 6500;
+/** How long the idle agent is measured: a multiple of the intervals of its periodic work. */
+const QUIET_MS = 24_000;
 const SLEEP = { command: ["sleep", "infinity"], env: [] };
 
 if (![...SIZES, ...NETWORK_SIZES].every((size) => Number.isInteger(size) && size >= MEASURED)) {
@@ -56,19 +58,31 @@ async function measure(cluster: Cluster, operator: Operator, networkSize: number
     }
     for (const id of ids) await when(async () => (await operator.counts(id)).runningTasks === 1);
   };
-  const costs: number[] = [];
+  const costs: { readonly task: number; readonly idle: number }[] = [];
+  /** Returns the agent's CPU time during some work and the resync after it, and how long both have taken. */
+  const during = async (work: () => Promise<unknown>) => {
+    const [cpuMs, beganMs] = [processCpuMs(cluster.pid("host1")), performance.now()];
+    await work();
+    await pause(RESYNC_MS);
+    return { cpuMs: processCpuMs(cluster.pid("host1")) - cpuMs, tookMs: performance.now() - beganMs };
+  };
   for (const size of SIZES) {
     while (count < size - MEASURED) await start(Math.min(BURST, size - MEASURED - count));
     await pause(2 * RESYNC_MS);
-    const beforeMs = processCpuMs(cluster.pid("host1"));
-    while (count < size) await start(1);
-    await pause(RESYNC_MS);
-    costs.push((processCpuMs(cluster.pid("host1")) - beforeMs) / MEASURED);
+    const quiet = await during(() => pause(QUIET_MS - RESYNC_MS));
+    const busy = await during(async () => {
+      while (count < size) await start(1);
+    });
+    const idle = quiet.cpuMs / quiet.tookMs;
+    costs.push({ task: (busy.cpuMs - idle * busy.tookMs) / MEASURED, idle });
     console.error(`full-node: ${size} tasks run`);
   }
-  return costs.map((cost, at) => ({
-    what: `networks of ${networkSize}: CPU time for one more of ${SIZES[at]} tasks, ms`,
-    value: cost.toFixed(0),
-    ...(at > 0 && { beside: `${(cost / costs[0]!).toFixed(2)} of the first; target ≤ 1.3` }),
-  }));
+  return costs.flatMap(({ task, idle }, at) => [
+    {
+      what: `networks of ${networkSize}: CPU time for one more of ${SIZES[at]} tasks, ms`,
+      value: task.toFixed(0),
+      ...(at > 0 && { beside: `${(task / costs[0]!.task).toFixed(2)} of the first; target ≤ 1.3` }),
+    },
+    { what: "without what the idle agent takes, % of a core", value: (idle * 100).toFixed(1) },
+  ]);
 }

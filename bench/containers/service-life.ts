@@ -6,7 +6,7 @@ import type { EngineClient } from "../../src/agent/engine/engine-client.js";
 export const PARALLELISM = 10;
 const PATIENCE_MS = 600_000;
 /** Each look costs the engines and the manager some of the time that is measured. */
-const WAIT = { intervalMs: 100, limitMs: PATIENCE_MS };
+const WAIT = { intervalMs: 250, limitMs: PATIENCE_MS };
 
 /** In seconds. */
 export interface LifeTimes {
