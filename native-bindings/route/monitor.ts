@@ -4,7 +4,7 @@
  *
  * `wait` blocks its thread, so it belongs in a Worker that does nothing else.
  */
-import { SO_RCVBUF, SOL_NETLINK, SOL_SOCKET, setsockoptInt } from "../libc.js";
+import { SO_RCVBUF, SO_RCVBUFFORCE, SOL_NETLINK, SOL_SOCKET, setsockoptInt } from "../libc.js";
 import { NETLINK_ADD_MEMBERSHIP, NETLINK_ROUTE } from "../netlink/constants.js";
 import { NetlinkOverrunError } from "../netlink/errors.js";
 import { type NetlinkMessage, parseMessages } from "../netlink/message-reader.js";
@@ -39,8 +39,8 @@ const MAX_DATAGRAMS_PER_WAIT = 256;
 const buffer = Buffer.allocUnsafeSlow(RECEIVE_BYTES);
 
 export interface RouteMonitorOptions {
-  /** Whether the kernel queues only the first few notifications, which is enough to tell that there were any. */
-  readonly isBrief?: boolean;
+  /** How much the kernel may queue. With 0 it keeps the first notification, which is enough to tell that there were any. */
+  readonly queueBytes?: number;
 }
 
 export class RouteMonitor implements Disposable {
@@ -54,10 +54,10 @@ export class RouteMonitor implements Disposable {
    * Subscribes to changes in the thread's current network namespace, from now on.
    * @throws SystemCallError
    */
-  static open(objects: readonly ChangedObject[], { isBrief = false }: RouteMonitorOptions = {}): RouteMonitor {
+  static open(objects: readonly ChangedObject[], { queueBytes }: RouteMonitorOptions = {}): RouteMonitor {
     const transport = openKernelTransport(NETLINK_ROUTE);
     try {
-      if (isBrief) setsockoptInt(transport.fd, SOL_SOCKET, SO_RCVBUF, 0);
+      if (queueBytes !== undefined) setQueue(transport.fd, queueBytes);
       for (const group of objects.flatMap((object) => GROUPS[object])) {
         setsockoptInt(transport.fd, SOL_NETLINK, NETLINK_ADD_MEMBERSHIP, group);
       }
@@ -119,6 +119,15 @@ export class RouteMonitor implements Disposable {
       if (error instanceof NetlinkOverrunError) return Number.POSITIVE_INFINITY;
       throw error;
     }
+  }
+}
+
+/** The root user of a container may not exceed the host's limit. */
+function setQueue(fd: number, bytes: number): void {
+  try {
+    setsockoptInt(fd, SOL_SOCKET, SO_RCVBUFFORCE, bytes);
+  } catch {
+    setsockoptInt(fd, SOL_SOCKET, SO_RCVBUF, bytes);
   }
 }
 

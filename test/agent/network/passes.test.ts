@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import fc from "fast-check";
 import { inNamespace, openNamespace } from "../../../netns/namespace.js";
-import { networkNamespace, portName, sandboxNamespace } from "../../../overlay/names.js";
+import { gatewayPortName, networkNamespace, portName, sandboxNamespace } from "../../../overlay/names.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import type { DataPlaneChange } from "../../../src/agent/network/data-plane/data-plane-protocol.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
@@ -55,6 +55,10 @@ kernelTest(
       "a bridge's option": ip(net, "link set br0 type bridge mcast_snooping 1"),
       "a tunnel's option": ip(net, "link set vxlan0 type vxlan learning"),
       "the host's bridge": ip(host.namespace, `link set ${GATEWAY_BRIDGE} down`),
+      "the bridge's address": ip(host.namespace, `address flush dev ${GATEWAY_BRIDGE}`),
+      "a port of that bridge": ip(host.namespace, `link set ${gatewayPortName(host.nodeId, one)} nomaster`),
+      "that port's MTU": ip(host.namespace, `link set ${gatewayPortName(host.nodeId, one)} mtu 1300`),
+      "that port itself": ip(host.namespace, `link del ${gatewayPortName(host.nodeId, one)}`),
       "the host's setting": () => setSysctl(host.namespace, `ipv4/conf/${GATEWAY_BRIDGE}/route_localnet`, "0"),
       "the host's rules": nft(host.namespace, "delete table ip tswarm"),
       "a sandbox's namespace": () => run("ip", "netns", "del", one),
@@ -71,6 +75,11 @@ kernelTest(
       if (what.endsWith("namespace")) await untilQuiet();
       t.deepEqual(drift(), [], `${what} is repaired`);
     }
+    await untilQuiet();
+    t.deepEqual(apply(localTask("three", 2, 12)), []);
+    changes["a port of that bridge"]!();
+    resync();
+    t.deepEqual(drift(), [], "a change beside a new task is repaired");
     await untilQuiet();
     t.deepEqual(apply(rows(22)), []);
     t.false(resync().includes("two"), "the node's own write to a load balancer is not read back");

@@ -3,18 +3,28 @@
  * the transactions of nf_tables. Only settings change without notice, so they are read every time.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type ChangedObject, RouteMonitor } from "../../../../native-bindings/route/index.js";
+import { AF_INET } from "../../../../native-bindings/libc.js";
+import { type ChangedObject, RouteMonitor, RouteSocket } from "../../../../native-bindings/route/index.js";
 import { listNamespaces, namespacePrefix } from "../../../../netns/index.js";
 import { expectedNode } from "../../../../overlay/expected-state.js";
 import { hasDrift, hasSettings } from "../../../../overlay/has-drift.js";
 import { HOST } from "../../../../overlay/kernel-objects.js";
-import { networkNamespace, roleOfNamespace, sandboxNamespace } from "../../../../overlay/names.js";
+import {
+  gatewayPortName,
+  isGatewayPort,
+  networkNamespace,
+  roleOfNamespace,
+  sandboxNamespace,
+} from "../../../../overlay/names.js";
 import type { GatewayBridge, NodeWanted } from "../../../../overlay/wanted.js";
 import type { OpenNamespaces } from "./open-namespaces.js";
 
 const ROUTING: readonly ChangedObject[] = ["link", "address", "route", "rule"];
 /** Only in a network's namespace are the neighbours ours. Elsewhere they change with the traffic. */
 const WITH_ENTRIES: readonly ChangedObject[] = [...ROUTING, "neighbour"];
+/** Room for the announcements of about fifty new tasks, and the most reads that take them. */
+const HOST_QUEUE_BYTES = 1 << 20;
+const MAX_HOST_READS = 8;
 /** The most sandboxes whose settings one resync reads. On a node with more, they take turns. */
 const SETTINGS_BATCH = 100;
 
@@ -49,7 +59,8 @@ export class DriftWatch {
     const nodeId = this.#nodeId;
     const names = namespacesOf(wanted, nodeId);
     this.#namespaces.keepOnly(names);
-    const changed = this.#hasHostChanged(wanted.gatewayBridge) ? [HOST] : [];
+    const hostLinks = this.#changedHostLinks(wanted.gatewayBridge);
+    const changed: string[] = [];
     const relinked: string[] = [];
     const sandboxIds = new Set<string>();
     let hasNetworkRules = false;
@@ -63,6 +74,12 @@ export class DriftWatch {
       if (id === undefined) hasNetworkRules ||= hasRules;
       else if (hasLinks) relinked.push(id);
     }
+    // A sandbox is compared together with its port and the bridge, which are announced whenever a task starts.
+    const ports = new Set(relinked.map((id) => gatewayPortName(nodeId, sandboxNamespace(nodeId, id))));
+    const hasPort = hostLinks?.some((name) => ports.has(name));
+    const isLeft = (name: string) =>
+      name === wanted.gatewayBridge.name ? !hasPort : isGatewayPort(nodeId, name) && !ports.has(name);
+    if (hostLinks?.some(isLeft) ?? true) changed.push(HOST);
     const isOrphan = (name: string) => !names.has(name) && roleOfNamespace(nodeId, name) !== undefined;
     if (listNamespaces(namespacePrefix(nodeId)).some(isOrphan) || !this.#hasSettings(wanted)) return undefined;
     const isDrifted =
@@ -76,12 +93,29 @@ export class DriftWatch {
     this.#namespaces.keepOnly(new Map());
   }
 
-  /** The wanted bridge changes without any change of the cluster when br_netfilter is loaded. */
-  #hasHostChanged(bridge: GatewayBridge): boolean {
-    const isChanged = (this.#host?.discard() ?? true) || !isDeepStrictEqual(bridge, this.#bridge);
-    this.#host ??= RouteMonitor.open(ROUTING, { isBrief: true });
+  /**
+   * Returns the names of the host's links that were announced. The deletion of a port is announced in its sandbox too.
+   * @returns undefined when anything may have changed
+   */
+  #changedHostLinks(bridge: GatewayBridge): readonly string[] | undefined {
+    // The wanted bridge changes without any change of the cluster when br_netfilter is loaded.
+    let isKnown = this.#host !== undefined && isDeepStrictEqual(bridge, this.#bridge);
+    this.#host ??= RouteMonitor.open(ROUTING, { queueBytes: HOST_QUEUE_BYTES });
     this.#bridge = bridge;
-    return isChanged;
+    const indexes = new Set<number>();
+    for (let reads = 0; reads < MAX_HOST_READS && this.#host.hasNotices; reads++) {
+      const notices = this.#host.wait(0);
+      if (notices === "overrun") isKnown = false;
+      else
+        for (const { object, family, linkIndex } of notices) {
+          if (object === "link") indexes.add(linkIndex!);
+          else if (family === AF_INET) isKnown = false;
+        }
+    }
+    if (!isKnown || this.#host.hasNotices) return undefined;
+    if (indexes.size === 0) return [];
+    using socket = RouteSocket.open();
+    return [...indexes].flatMap((index) => socket.link({ index })?.name ?? []);
   }
 
   #hasSettings(wanted: NodeWanted): boolean {

@@ -62,7 +62,7 @@ export class OpenNamespace {
   /** Returns whether the kernel has announced a change of such objects since the last call. The first call returns true. */
   hasChanged(objects: readonly ChangedObject[]): boolean {
     if (this.#monitor) return this.#monitor.discard();
-    this.#monitor = inNamespace(this.#namespace, () => RouteMonitor.open(objects, { isBrief: true }));
+    this.#monitor = inNamespace(this.#namespace, () => RouteMonitor.open(objects, { queueBytes: 0 }));
     return true;
   }
 
