@@ -11,6 +11,9 @@ export interface Scenario extends LoadedSwarmOptions {
   readonly requests: number;
 }
 
+/** A failure names the steps that have ended so close to the first failed request. */
+const NEARBY_MS = 10_000;
+
 /** @param tag as for {@link withHosts} */
 export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Scenario): Promise<void> {
   const hosts = [...scenario.managers, ...scenario.workers];
@@ -19,7 +22,11 @@ export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Sce
     tag,
     { hosts, clients: scenario.route === "published ports" ? ["client"] : [] },
     async (cluster) => {
-      const line = (text: string) => t.log(`${new Date().toISOString().slice(11, 23)} ${text}`);
+      const shown: { readonly atMs: number; readonly text: string }[] = [];
+      const line = (text: string) => {
+        shown.push({ atMs: Date.now(), text: `${new Date().toISOString().slice(11, 23)} ${text}` });
+        t.log(shown.at(-1)!.text);
+      };
       const screen: Screen = { command: (host, words) => line(`${host}# ${words.join(" ")}`), line };
       const swarm = await LoadedSwarm.start(cluster, { screen, ...scenario });
       const { load } = swarm;
@@ -39,7 +46,10 @@ export function migrateUnderLoad(t: ExecutionContext, tag: string, scenario: Sce
         `${load.requests.length} requests, ${load.requests.filter(isSlow).length} slow; ${load.commits.length} commits`,
       );
       t.log("Failed through the moving hosts:", failureLines(load.all.filter(hasFailed)));
-      t.deepEqual(broken, []);
+      const [first] = load.failures;
+      const steps = shown.filter(({ atMs }) => first && Math.abs(atMs - first.started) < NEARBY_MS);
+      const story = [...steps.map(({ text }) => text), ...load.failures.slice(0, 5).map((one) => JSON.stringify(one))];
+      t.deepEqual(broken, [], story.join("\n"));
       t.deepEqual(failureLines(load.failures), []);
     },
   );
