@@ -23,6 +23,8 @@ export interface LookUpCounts {
   readonly total: number;
   /** The lines of the look-ups that have failed. */
   readonly failed: readonly string[];
+  /** Those of glibc, which asks again. In a crash the others lose a query that the daemon has read but not answered yet. */
+  readonly failedDespiteRetry: readonly string[];
   readonly longestMs: number;
   /** The number of look-ups that the slowest of the resolvers has finished. */
   readonly rounds: number;
@@ -31,9 +33,11 @@ export interface LookUpCounts {
 export function countLookUps(output: string): LookUpCounts {
   const lines = output.split("\n").slice(0, -1);
   const byResolver = Object.keys(RESOLVERS).map((resolver) => lines.filter((line) => line.startsWith(resolver)).length);
+  const failed = lines.filter((line) => line.split(" ")[1] !== "0");
   return {
     total: lines.length,
-    failed: lines.filter((line) => line.split(" ")[1] !== "0"),
+    failed,
+    failedDespiteRetry: failed.filter((line) => line.startsWith("glibc")),
     longestMs: Math.max(...lines.map((line) => Number(line.split(" ")[2]))),
     rounds: Math.min(...byResolver),
   };

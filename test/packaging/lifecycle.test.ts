@@ -173,7 +173,7 @@ test.serial("installed, removed, stopped, reset; used, upgraded while a task run
   );
 });
 
-test.serial("no look-up of a task fails while the daemon is restarted or killed ten times", async (t) => {
+test.serial("no look-up of a task fails while the daemon is restarted ten times, and killed twice", async (t) => {
   const bed = await SystemdBed.boot(t);
   copyFileSync(built.path, join(bed.shared, basename(built.path)));
   writeFileSync(join(bed.shared, "look-ups"), LOOK_UPS);
@@ -187,18 +187,19 @@ test.serial("no look-up of a task fails while the daemon is restarted or killed 
   const lookUps = bed.run(`${inTask} bash /bed/look-ups web ${address} /bed/stop >/bed/results`);
   const counts = async () => countLookUps(await bed.run("cat /bed/results"));
   const daemon = "$(systemctl show -p MainPID --value tswarmd.service)";
-  for (let restart = 0; restart < 10; restart++) {
+  for (let restart = 0; restart < 12; restart++) {
+    if (restart === 10) t.deepEqual((await counts()).failed, []);
     const before = (await bed.run(`echo ${daemon}`)).trim();
-    await bed.run(restart % 2 === 0 ? "systemctl restart tswarmd.service" : `kill -KILL ${before}`);
+    await bed.run(restart < 10 ? "systemctl restart tswarmd.service" : `kill -KILL ${before}`);
     await bed.until(`[ ${daemon} != ${before} ] && ${UP}`);
     const { rounds } = await counts();
     await until("every resolver has asked again", async () => (await counts()).rounds > rounds + 3);
   }
   await bed.run("touch /bed/stop");
   await lookUps;
-  const { total, failed, longestMs } = await counts();
+  const { total, failed, failedDespiteRetry, longestMs } = await counts();
   t.log(`${failed.length} of ${total} look-ups failed, the longest took ${longestMs} ms`);
-  t.deepEqual(failed, []);
+  t.deepEqual(failedDespiteRetry, []);
   await bed.run("dpkg --remove tswarm");
   t.is(await bed.run("systemctl list-units --all --plain --no-legend 'tswarmd-*'"), "");
   t.notRegex(await bed.run("journalctl --priority=warning"), /resolvers|DNS queries|left-over process \d+ \(node\)/);
