@@ -1,6 +1,6 @@
 /**
  * Measures the agent's CPU time for one more task on a node that has few tasks, and on one that has many. Each task is a process with a service and a
- * virtual IP of its own. Arguments: the numbers of tasks (100 1000). FULL_NODE_NETWORKS lists how many tasks share a network (20,1000).
+ * virtual IP of its own. Arguments: the numbers of tasks (100 1000). FULL_NODE_NETWORKS lists how many tasks share a network (20).
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { Cluster } from "../scripts/fabric/cluster.js";
@@ -11,7 +11,7 @@ import { type Figure, printFigures } from "./table.js";
 import { when } from "./timing.js";
 
 const SIZES = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [100, 1000];
-const NETWORK_SIZES = (process.env.FULL_NODE_NETWORKS ?? "20,1000").split(",").map(Number);
+const NETWORK_SIZES = (process.env.FULL_NODE_NETWORKS ?? "20").split(",").map(Number);
 /** How many tasks are measured, each started when the one before runs. They are the last of each size. */
 const MEASURED = 20;
 /** How many of the others are started at a time. */
