@@ -62,12 +62,11 @@ export class HostFabric {
     const joined = hosts.map(
       ({ namespace }, index) => `link add eth0 netns ${namespace} type veth peer name h${index} netns ${bridge}`,
     );
-    ip([], ...added, ...joined);
-    ip(
-      ["-n", bridge],
-      ...["link set lo up", "link add br0 type bridge", "link set br0 up"],
-      ...hosts.map((_, index) => `link set h${index} master br0 up`),
-    );
+    // The bridge comes first, so that no pair has the same index at both ends: the kernel would take up to a second to notice its carrier.
+    ip([], ...added);
+    ip(["-n", bridge], "link set lo up", "link add br0 type bridge", "link set br0 up");
+    ip([], ...joined);
+    ip(["-n", bridge], ...hosts.map((_, index) => `link set h${index} master br0 up`));
     quietBridgeFilter(bridge);
     for (const { namespace, address } of hosts) {
       ip(["-n", namespace], "link set lo up", `addr add ${address}/24 dev eth0`, "link set eth0 up");

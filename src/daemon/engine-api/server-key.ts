@@ -3,12 +3,13 @@
  * connect to, which node certificates do not contain. So users give this certificate to their clients as the CA (`--tlscacert`).
  */
 import { readFileSync } from "node:fs";
-import { hostname, networkInterfaces } from "node:os";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { ipToBytes } from "../../../native-bindings/address-text.js";
 import type { ServerKey } from "../../engine-api/server/client-authenticator.js";
 import { replaceFileSync } from "../../security/at-rest/replace-file.js";
 import { selfSignedCertificate } from "../../security/pki/self-signed.js";
+import { hostInterfaces } from "../addresses/interfaces.js";
 
 /** Returns where a server's key and certificate are kept. The certificate holds no secret, and is world-readable. */
 export function serverKeyFiles(
@@ -36,8 +37,8 @@ export function serverKey(
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
-  const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  const addresses = new Set([host, ...own.map(({ address }) => address)]);
+  // Node's own list lacks the interfaces that have no carrier yet, as at a boot, and the certificate is made only once.
+  const addresses = new Set([host, ...hostInterfaces().flatMap((one) => one.addresses)]);
   const made = selfSignedCertificate(
     {
       organization: "tswarm",
