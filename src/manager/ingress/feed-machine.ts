@@ -43,7 +43,14 @@ export interface Progress {
 /** A config without its revision. It is the same object for as long as it is unchanged. */
 type Edition = Omit<ProxyConfig, "revision">;
 
-const DISABLED: Edition = { isEnabled: false, trustedProxies: [], routes: [], hosts: [], challenges: [] };
+const DISABLED: Edition = {
+  isEnabled: false,
+  trustedProxies: [],
+  routes: [],
+  hosts: [],
+  challenges: [],
+  passwordFiles: [],
+};
 
 interface Link {
   /** The last config that was sent, and its revision. */
@@ -75,7 +82,7 @@ export class FeedMachine {
   /** Sets what the chosen nodes serve. Until the first call they get nothing, and keep what they have. */
   serve({ trustedProxies, routes, certificates, challenges }: ProxyContent): void {
     const hosts = [...certificates.keys()].sort().map((host) => ({ host, certificateId: certificates.get(host)!.id }));
-    const edition = { isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges] };
+    const edition = { isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles: [] };
     if (isDeepStrictEqual(edition, this.#edition)) return;
     this.#edition = edition;
     this.#certificates = new Map([...certificates.values()].map((certificate) => [certificate.id, certificate]));

@@ -61,6 +61,7 @@ export const FEATURES = [
   "backup-checks",
   "pinned-directories",
   "anonymous-volumes",
+  "route-rules",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 
