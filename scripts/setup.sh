@@ -7,7 +7,7 @@
 #   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test     that, and what the tests and the bench need
-#   setup.sh promises that, and the example application
+#   setup.sh promises that, the example application and HAProxy 3.0
 #   setup.sh soak     that, and the servers of the long tests
 #   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems  what the tests need, and what boots whole machines
@@ -99,6 +99,7 @@ busybox busybox-static'
 
 packages_of_promises='
 git git
+patchelf patchelf
 python3 python3'
 
 # gencat comes with the headers of libc.
@@ -193,6 +194,7 @@ esac
 if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   install "$packages_of_promises"
   bash scripts/setup/fetch-miniflux.sh 9>&-
+  bash scripts/setup/fetch-haproxy.sh 9>&-
 fi
 
 if [ "$mode" = soak ]; then
