@@ -19,6 +19,7 @@ export const BUNDLES = {
   remount: "src/daemon/engine-api/remount.ts",
   "state-writer": "src/daemon/state/state-writer.ts",
   "proxy-starter": "src/agent/ingress/proxy-starter.ts",
+  "password-hashes": "src/agent/ingress/passwords/hash-worker.ts",
   "socket-keeper": "src/agent/dns/keeper/main.ts",
   "volume-blocks": "src/agent/volumes/transfer/blocks/main.ts",
   "engine-api": "src/daemon/engine-api/api-thread.ts",

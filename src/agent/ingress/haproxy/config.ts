@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { HaproxyError } from "./haproxy-error.js";
 import type { Paths } from "./paths.js";
 import { requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
+import { accessSections } from "./rules/access-sections.js";
 
 /** What HAProxy was given when it was started. */
 export interface StartSettings {
@@ -49,6 +50,7 @@ export function configOf(paths: Paths, settings: StartSettings): Config {
     ),
     successor(paths, "http"),
     successor(paths, "https"),
+    accessSections(paths),
     // HAProxy loads only maps that a rule names. This one records which service has which backend.
     `backend ${UNAVAILABLE}\n  http-request deny if FALSE { be_name,map_str(${paths.maps.services}) -m found }\n`,
   ].join("\n");

@@ -11,6 +11,7 @@ import { HaproxyError } from "./haproxy-error.js";
 import type { Layout } from "./layout.js";
 import { MAP_NAMES, type Paths } from "./paths.js";
 import { EMPTY_LEDGER, type Ledger } from "./request-ledger.js";
+import { ACCESS_SCRIPT } from "./rules/access-script.js";
 import { serverSettings, slotName } from "./servers.js";
 
 export interface Owner {
@@ -97,6 +98,7 @@ export class HaproxyFolder {
     // HAProxy makes the first certificate of a list its default, which cannot be removed. With strict-sni it is never served.
     const { certificatePem, keyPem } = selfSignedCertificate({ commonName: "none", dnsNames: ["invalid"] }, Date.now());
     this.#replace(this.paths.placeholder, certificatePem + keyPem);
+    this.#replace(this.paths.accessScript, ACCESS_SCRIPT);
   }
 
   #writeBackends(layout: Layout, before: Layout | undefined): void {

@@ -19,6 +19,9 @@ export interface Paths {
   readonly placeholder: string;
   readonly maps: Readonly<Record<MapName, string>>;
   readonly output: string;
+  readonly accessScript: string;
+  /** The agent listens there. */
+  readonly passwordSocket: string;
   /** The only folder in which HAProxy can write. */
   readonly sockets: string;
   readonly masterSocket: string;
@@ -40,6 +43,8 @@ export function pathsOf(folder: string): Paths {
     placeholder: `${folder}/placeholder.pem`,
     maps: Object.fromEntries(MAP_NAMES.map((name) => [name, `${folder}/${name}.map`])) as Record<MapName, string>,
     output: `${folder}/${HAPROXY_OUTPUT}`,
+    accessScript: `${folder}/access.lua`,
+    passwordSocket: `${folder}/passwords`,
     sockets: `${folder}/sockets`,
     masterSocket: `${folder}/sockets/master`,
     workerSocket: `${folder}/sockets/admin`,
