@@ -4,6 +4,7 @@ import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { IMAGES } from "./images/feature.js";
 import { INGRESS } from "./ingress/feature.js";
+import { ROUTE_RULES } from "./ingress/rules-feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
@@ -16,6 +17,7 @@ export const FEATURES: Features = combineFeatures([
   LOAD_BALANCING,
   PUBLISH_ADDRESSES,
   INGRESS,
+  ROUTE_RULES,
   HOST_DIRECTORIES,
   VOLUMES,
   BACKUPS,

@@ -30,6 +30,33 @@ export const INGRESS_GROUP: GroupEntry = {
       load: async () => (await import("./inspect.js")).INGRESS_INSPECT_COMMAND,
     },
     {
+      usage: "policy",
+      summary: "Manage settings that many routes share",
+      details: "Without a subcommand, it lists the policies",
+      load: async () => (await import("./policy.js")).POLICY_LS_COMMAND,
+      subcommands: [
+        {
+          usage: "set <name> [key=value...]",
+          summary: "Create a policy, or change some of its keys",
+          details:
+            'The keys are allow, rate-limit, basic-auth, forward-auth, forward-auth-headers, header.NAME, hsts, cors, cors-credentials and compress. A route takes a policy by the label tswarm.http.policy, and all routes take the policy "default"',
+          load: async () => (await import("./policy.js")).POLICY_SET_COMMAND,
+        },
+        {
+          usage: "ls",
+          aliases: ["list"],
+          summary: "List policies",
+          load: async () => (await import("./policy.js")).POLICY_LS_COMMAND,
+        },
+        {
+          usage: "rm <name>",
+          aliases: ["remove"],
+          summary: "Remove a policy that no service names",
+          load: async () => (await import("./policy.js")).POLICY_RM_COMMAND,
+        },
+      ],
+    },
+    {
       usage: "ca",
       summary: "Print the root certificate of the private CA",
       load: async () => (await import("./private-root.js")).INGRESS_CA_COMMAND,

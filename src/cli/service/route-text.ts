@@ -16,11 +16,11 @@ export function hostsCell(spec: ServiceSpec | undefined): string {
 export function routeSections(spec: ServiceSpec | undefined): Section[] {
   const routing = serviceRouting(spec);
   if (!routing) return [];
-  const { hosts, paths, target, weight, certificate } = routing;
+  const { hosts, paths, target, weight, certificate } = routing.routes[0];
   const details: Section[] = [
     ["Hosts", hosts],
     ["Paths", paths],
-    ["Port", `${target.port} ${target.isH2c ? "h2c" : "http"}`],
+    ["Port", target ? `${target.port} ${target.isH2c ? "h2c" : "http"}` : ""],
     ["Weight", weight?.toString() ?? ""],
     ["Certificate", formatCertificateSource(certificate)],
   ];

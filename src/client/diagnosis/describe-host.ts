@@ -107,7 +107,11 @@ function rivalClaims(snapshot: ClusterSnapshot, routes: readonly HttpRoute[], no
   return [...snapshot.services.values()]
     .filter((service) => {
       const routing = routingOf(service);
-      return routing && !holders.includes(service) && claimsOf(routing).some((claim) => names.has(siteName(claim)));
+      return (
+        routing &&
+        !holders.includes(service) &&
+        routing.routes.flatMap(claimsOf).some((claim) => names.has(siteName(claim)))
+      );
     })
     .slice(0, MAX_SERVICES)
     .map((service) => ({ snapshot, service, nowMs }))

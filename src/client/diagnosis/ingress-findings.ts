@@ -51,7 +51,7 @@ function shareText(route: HttpRoute, share: Share): string {
     route.shares.length > 1 && `${percentOf(route, share)}%`,
     backend && counted(backend.activeTasks, "active task"),
   ].filter(Boolean);
-  const port = routingOf(service)?.target.port;
+  const port = routingOf(service)?.target?.port;
   return `${serviceName(service)}${port ? `:${port}` : ""}${facts.length > 0 ? ` (${facts.join(", ")})` : ""}`;
 }
 

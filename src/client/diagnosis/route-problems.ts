@@ -92,7 +92,7 @@ function inactiveCause(
   { slots, summary, isComplete }: ServiceDiagnosis,
 ): Pick<Trouble, "cause" | "command"> | undefined {
   const name = serviceName(service);
-  if (routingOf(service)?.weight === 0) {
+  if (routingOf(service)?.routes[0].weight === 0) {
     const command = tsctl(`service update --http-weight ${MAX_WEIGHT}`, name);
     return { cause: "every service of that route has the weight 0", command };
   }

@@ -78,12 +78,12 @@ function servedRoutes({ ingress, services }: ClusterSnapshot): HttpRoute[] {
 function labelledRoutes({ services }: ClusterSnapshot): HttpRoute[] {
   const routes = new Map<string, HttpRoute & { readonly shares: Share[] }>();
   for (const service of services.values()) {
-    const routing = routingOf(service);
-    if (!routing) continue;
-    const share = { service, weight: routing.weight ?? MAX_WEIGHT, backend: undefined };
-    const isPlain = routing.certificate.kind === "none";
-    for (const site of claimsOf(routing)) {
-      getOrAdd(routes, siteName(site), () => ({ ...site, isPlain, shares: [] })).shares.push(share);
+    for (const routing of routingOf(service)?.routes ?? []) {
+      const share = { service, weight: routing.weight ?? MAX_WEIGHT, backend: undefined };
+      const isPlain = routing.certificate.kind === "none";
+      for (const site of claimsOf(routing)) {
+        getOrAdd(routes, siteName(site), () => ({ ...site, isPlain, shares: [] })).shares.push(share);
+      }
     }
   }
   return [...routes.values()];
@@ -93,7 +93,7 @@ export function routingOf({ spec }: Service): HttpRouting | undefined {
   return serviceRouting(spec);
 }
 
-export function claimsOf({ hosts, paths }: HttpRouting): readonly Site[] {
+export function claimsOf({ hosts, paths }: HttpRouting["routes"][number]): readonly Site[] {
   return hosts.flatMap((host) => paths.map((path) => ({ host, path })));
 }
 

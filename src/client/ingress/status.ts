@@ -20,8 +20,8 @@ export function requireIngress(connection: Connection): Promise<IngressStatus> {
 }
 
 /** Throws the error, or a better one for a manager that does not know the ingress. */
-export function explainOutdated(error: unknown): never {
+export function explainOutdated(error: unknown, lacks = "ingress"): never {
   if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
-  const text = "a manager runs an earlier release of tswarm, which has no ingress: upgrade all managers first";
+  const text = `a manager runs an earlier release of tswarm, which has no ${lacks}: upgrade all managers first`;
   throw new RpcError(text, Status.UNIMPLEMENTED);
 }

@@ -1,10 +1,9 @@
 /** Keeps the secrets of targets on the managers: no service gets one, and none is removed while its target is there. */
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
-import { serviceRouting } from "../../model/http-routes.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
-import { resolvedSource } from "../ingress/route-secrets.js";
+import { routeSecrets } from "../ingress/route-secrets.js";
 import { isOver } from "../task-life.js";
 import { specDependencies } from "../task-references.js";
 import { TARGETS } from "./records.js";
@@ -56,9 +55,7 @@ export function checkSecretsUnused(read: StoreReader, target: BackupTarget): voi
 }
 
 function secretsOfService(read: StoreReader, spec: ServiceSpec | undefined): readonly string[] {
-  const routing = serviceRouting(spec);
-  const certificate = routing && resolvedSource(read, spec, routing.certificate);
-  return [...secretsOfTask(read, spec?.task), ...(certificate?.kind === "secret" ? [certificate.name] : [])];
+  return [...secretsOfTask(read, spec?.task), ...routeSecrets(read, spec)];
 }
 
 function secretsOfTask(read: StoreReader, task: TaskSpec | undefined): readonly string[] {

@@ -2,7 +2,8 @@
 
 import { IngressService } from "../../api/generated/tswarm/v1/ingress.js";
 import { HTTP_ROUTES } from "../../model/docker-limits.js";
-import { HTTP_LABELS, serviceRouting } from "../../model/http-routes.js";
+import { HTTP_LABELS } from "../../model/http-labels.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { CHOSEN, WITH_ROLLBACK } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { hostnameOf } from "../names.js";
@@ -16,7 +17,7 @@ import { PROXY_NODES } from "./proxy-nodes.js";
 import { checkProxyPorts } from "./proxy-ports.js";
 import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from "./route-checks.js";
 import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
-import { ingressSettings, SETTINGS } from "./settings.js";
+import { ingressSettings, SETTINGS, withoutGuard } from "./settings.js";
 
 const ENABLED = `its ingress is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
 const IS_PROXY = `it is a proxy of the ingress, and Docker's nodes serve no routes: exclude it with "tsctl ingress enable --constraint"`;
@@ -70,7 +71,9 @@ export const INGRESS: Feature<LeaderIngress> = {
       onLeader: (leader) => leader.service(),
     },
   ],
-  events: ({ object, previous }) =>
-    object.kind === SETTINGS.kind ? ingressEvent(previous && SETTINGS.of(previous), SETTINGS.of(object)) : undefined,
+  events: ({ object, previous }) => {
+    if (object.kind !== SETTINGS.kind) return undefined;
+    return ingressEvent(previous && withoutGuard(SETTINGS.of(previous)), withoutGuard(SETTINGS.of(object)));
+  },
   metrics: (page, store, leader) => leader && store.view((read) => addIngress(page, leader.status(), read, Date.now())),
 };

@@ -23,6 +23,7 @@ const MAX_VERSION_LENGTH = 40;
 export interface ProxyContent {
   readonly trustedProxies: readonly string[];
   readonly routes: readonly ProxyRoute[];
+  readonly passwordFiles?: ProxyConfig["passwordFiles"];
   /** By host. */
   readonly certificates: ReadonlyMap<string, ProxyCertificate>;
   readonly challenges: readonly ProxyChallenge[];
@@ -80,9 +81,9 @@ export class FeedMachine {
   #revision = 0;
 
   /** Sets what the chosen nodes serve. Until the first call they get nothing, and keep what they have. */
-  serve({ trustedProxies, routes, certificates, challenges }: ProxyContent): void {
+  serve({ trustedProxies, routes, passwordFiles = [], certificates, challenges }: ProxyContent): void {
     const hosts = [...certificates.keys()].sort().map((host) => ({ host, certificateId: certificates.get(host)!.id }));
-    const edition = { isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles: [] };
+    const edition = { isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles };
     if (isDeepStrictEqual(edition, this.#edition)) return;
     this.#edition = edition;
     this.#certificates = new Map([...certificates.values()].map((certificate) => [certificate.id, certificate]));

@@ -1,5 +1,5 @@
 /** Derives the events of the ingress from the changes of its settings. The module is pure. */
-import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import type { IngressPolicy, IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { Fields } from "../../model/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clippedChanges } from "../events/wording.js";
@@ -15,6 +15,25 @@ export function ingressEvent(before: IngressSettings | undefined, settings: Ingr
     return settings.isEnabled ? event("enable", "enabled") : event("disable", "disabled");
   }
   return changes.length > 0 ? event("update", "updated") : undefined;
+}
+
+export function policyEvent(before: IngressPolicy | undefined, policy: IngressPolicy, isRemoved: boolean): NewEvent {
+  const fieldsOfPolicy = ({ settings }: IngressPolicy): Fields => {
+    const fields = new Fields();
+    for (const [key, text] of Object.entries(settings)) fields.set(key, text || '""');
+    return fields;
+  };
+  const changes = isRemoved ? [] : clippedChanges(fieldsOfPolicy(policy).since(before && fieldsOfPolicy(before)));
+  const done = isRemoved ? "removed" : before ? "updated" : "created";
+  const message = `ingress policy ${policy.name} ${done}${changesText(changes)}`;
+  return {
+    type: "ingress",
+    id: "ingress",
+    action: "update",
+    attributes: { name: "ingress", policy: policy.name },
+    message,
+    changes,
+  };
 }
 
 function fieldsOf(settings: IngressSettings): Fields {

@@ -11,12 +11,12 @@ import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
 import type { Dependencies } from "../dependencies.js";
-import { addExtension } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";
+import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
 import { ProxyFeed } from "./proxy-feed.js";
 import { nameOf, routeStatuses } from "./route-status.js";
-import { ingressSettings, SETTINGS } from "./settings.js";
+import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
 import { checkAgainstCluster, checkedSettings } from "./settings-checks.js";
 
 export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
@@ -47,7 +47,10 @@ export class LeaderIngress {
 
   /** Creates the handlers of tswarm.v1.Ingress. */
   service(): UntypedServiceImplementation {
+    const { store, nodeId } = this.#options;
     return unaryService(IngressService, this.#options, {
+      setPolicy: (request, cause) => store.update((tx) => setPolicy(tx, request, nodeId), cause).then(() => ({})),
+      removePolicy: ({ name }, cause) => store.update((tx) => removePolicy(tx, name), cause).then(() => ({})),
       configure: (request, cause) => this.#configure(request, cause).then(() => ({})),
       getIngress: () => this.status(),
     });
@@ -61,8 +64,7 @@ export class LeaderIngress {
       if (previous && !isSame(previous, ingressSettings(tx)))
         throw new StoreError("out-of-sequence", "resource", SETTINGS.kind);
       checkAgainstCluster(tx, settings, nodeId);
-      addExtension(tx, SETTINGS.kind);
-      SETTINGS.put(tx, settings);
+      storeSettings(tx, settings);
     }, cause);
   }
 
@@ -74,6 +76,7 @@ export class LeaderIngress {
       settings: store.view(ingressSettings),
       routes: store.view((read) => routeStatuses(read, routes, (id) => this.proxies.requests(id))),
       unmet: store.view((read) => unmet.map((one) => ({ ...one, serviceName: nameOf(read, one.serviceId) }))),
+      policies: store.view(policyStatuses),
       certificates: this.#certificates.statuses(),
       privateRoot: this.#certificates.privateRoot(),
       ...this.proxies.statuses(),

@@ -3,12 +3,14 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
+import { forReleasedProxy } from "../../model/released-proxy.js";
 import type { ResponseStream } from "../../rpc/server-call.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import { Coalescer } from "../link/coalescer.js";
 import type { Certificates, Proxies } from "./contract.js";
 import { FeedMachine, type Requests } from "./feed-machine.js";
+import { POLICIES } from "./policy-records.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { isDown, proxyStatuses, stoppingStatus } from "./proxy-status.js";
 import { changesRoutes, type RouteTable, routeTable } from "./route-table.js";
@@ -36,7 +38,7 @@ export class ProxyFeed implements Proxies {
   /** Undefined unless the feed runs. */
   #certificates: CertificateFeed | undefined;
   /** Undefined while it must be read again. */
-  #table: Pick<RouteTable, "routes" | "unmet"> | undefined;
+  #table: Omit<RouteTable, "sources"> | undefined;
   #isStale = true;
   #endWatch: () => void = () => {};
 
@@ -48,9 +50,12 @@ export class ProxyFeed implements Proxies {
   start(certificates: CertificateFeed): void {
     this.#certificates = certificates;
     certificates.onChange(() => this.#contentChanged());
-    this.#endWatch = this.#store.watch([{ kind: "service" }, { kind: "node" }, SETTINGS.selector], (events) => {
-      for (const event of events) this.#handleEvent(event);
-    });
+    this.#endWatch = this.#store.watch(
+      [{ kind: "service" }, { kind: "node" }, { kind: "secret" }, SETTINGS.selector, POLICIES.selector],
+      (events) => {
+        for (const event of events) this.#handleEvent(event);
+      },
+    );
     this.#chooseAll();
     this.#feedAll();
   }
@@ -115,7 +120,7 @@ export class ProxyFeed implements Proxies {
     return [...this.#running].flatMap((nodeId) => this.#node(nodeId)?.status?.addr || []).sort();
   }
 
-  table(): Pick<RouteTable, "routes" | "unmet"> {
+  table(): Omit<RouteTable, "sources"> {
     this.#table ??= this.#store.view(routeTable);
     return this.#table;
   }
@@ -130,7 +135,9 @@ export class ProxyFeed implements Proxies {
     this.#refresh();
     const nowMs = this.#store.clock.now();
     return {
-      proxies: this.#store.view((read) => proxyStatuses(read, (id) => this.#machine.progress(id, true), nowMs)),
+      proxies: this.#store.view((read) =>
+        proxyStatuses(read, (id) => this.#machine.progress(id, true), nowMs, this.table().routes),
+      ),
       stopping: [...this.#stopping].flatMap((nodeId) => {
         const node = this.#node(nodeId);
         return node ? [stoppingStatus(node, this.#machine.progress(nodeId, false), nowMs)] : [];
@@ -141,6 +148,9 @@ export class ProxyFeed implements Proxies {
   #handleEvent(event: StoreEvent): void {
     if (event.kind === "service") {
       if (!changesRoutes(event.object, event.action === "update" ? event.previous : undefined)) return;
+      this.#table = undefined;
+      this.#contentChanged();
+    } else if (event.kind === "secret" || (event.kind === "resource" && event.object.kind === POLICIES.kind)) {
       this.#table = undefined;
       this.#contentChanged();
     } else if (event.kind === "node") {
@@ -200,7 +210,8 @@ export class ProxyFeed implements Proxies {
     if (!isEnabled) return;
     this.#isStale = false;
     const [certificates, challenges] = [this.#certificates.served(), this.#certificates.challenges()];
-    this.#machine.serve({ trustedProxies, routes: this.table().routes, certificates, challenges });
+    const { routes, passwordFiles } = this.table();
+    this.#machine.serve({ trustedProxies, routes: forReleasedProxy(routes), passwordFiles, certificates, challenges });
   }
 
   #checkWaiters(): void {

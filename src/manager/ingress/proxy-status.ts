@@ -1,8 +1,9 @@
 /** Says whether each chosen node serves, and why not. The module is pure. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ProxyRoute, ProxyStatus, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { forReleasedProxy } from "../../model/released-proxy.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../names.js";
 import type { Progress } from "./feed-machine.js";
@@ -24,6 +25,7 @@ export function proxyStatuses(
   read: StoreReader,
   progressOf: (nodeId: string) => Progress | undefined,
   nowMs: number,
+  routes: readonly ProxyRoute[],
 ): readonly ProxyStatus[] {
   const settings = ingressSettings(read);
   if (!settings.isEnabled) return [];
@@ -37,7 +39,7 @@ export function proxyStatuses(
       const problem =
         unfitness(node) ??
         (clash && `${clashText(clash)}, and gets its connections: remove that port from the service`) ??
-        linkProblem(node, progress, nowMs);
+        (linkProblem(node, progress, nowMs) || unknownRules(node, routes));
       return statusOf(node, progress, problem);
     });
   return statuses.sort((a, b) => a.hostname.localeCompare(b.hostname) || a.nodeId.localeCompare(b.nodeId));
@@ -59,6 +61,18 @@ function unfitness(node: Node): string | undefined {
   if (isDockerNode(node.description)) return `the node runs Docker: run "tsctl migrate host" there, ${EXCLUDE}`;
   if (hasFeature(node.description, "http-routes")) return undefined;
   return `the node runs an earlier release of tswarm: upgrade it, ${EXCLUDE}`;
+}
+
+function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
+  if (hasFeature(node.description, "route-rules")) return "";
+  const hasShare = (test: (share: RouteShare) => unknown) =>
+    forReleasedProxy(routes).find(({ shares }) => shares.some(test));
+  const closed = hasShare(({ hiddenWeight }) => hiddenWeight);
+  const first = closed ?? hasShare(({ rules }) => rules);
+  const effect = closed ? "answers 503 for" : "ignores the settings of";
+  return first
+    ? `the node runs an earlier release of tswarm, which ${effect} ${first.host}${first.path}: upgrade it, ${EXCLUDE}`
+    : "";
 }
 
 function linkProblem(node: Node, progress: Progress | undefined, nowMs: number): string {

@@ -3,21 +3,27 @@
  * The form of the labels is checked before, with the rest of the specification.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import {
   formatCertificateSource,
   HTTP_CERTIFICATE_LABEL,
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
   HttpLabelError,
+  type HttpRoute,
   type HttpRouting,
   hasSameHttpLabels,
   parseHttpRouting,
+  routeLabel,
   serviceRouting,
 } from "../../model/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
+import { restrictsPorts } from "../../model/publish-label.js";
+import { isProtected } from "../../model/released-proxy.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -26,9 +32,10 @@ import { serviceName } from "../names.js";
 import { orInvalid } from "../refusals.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
-import { queueClaims, type RoutedService, routedServices, routeNames } from "./route-claims.js";
+import { namesOf, queueClaims, type RoutedService, routedServices, routeNames, sourceOfHost } from "./route-claims.js";
+import { resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
-import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable } from "./route-table.js";
+import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable, type UnmetClaim } from "./route-table.js";
 import { ingressSettings } from "./settings.js";
 
 /** @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION) */
@@ -37,7 +44,7 @@ export function checkRoutes(write: ServiceWrite, read: StoreReader): void {
   const routing = serviceRouting(spec);
   if (!routing) return;
   const before = serviceRouting(stored?.spec);
-  checkNetworks(read, spec, before && stored?.spec);
+  if (routing.target) checkNetworks(read, spec, before?.target && stored?.spec);
   if (hasSameHttpLabels(spec.annotations?.labels, stored?.spec?.annotations?.labels)) return;
   const others = routedServices(read).filter(({ service }) => service.id !== serviceId);
   // The services of its own stack may still have its routes while their deployment is under way.
@@ -47,27 +54,59 @@ export function checkRoutes(write: ServiceWrite, read: StoreReader): void {
   const newHosts = routing.hosts.filter((host) => !before?.hosts.includes(host));
   checkSources(read, spec, newHosts, rivals);
   checkLimits(routing, before, others);
-  const isSameSource =
-    before && formatCertificateSource(before.certificate) === formatCertificateSource(routing.certificate);
-  if (newHosts.length > 0 || !isSameSource) checkSecret(read, spec, context.store.clock.now());
+  for (const route of routing.routes) {
+    const isKnown = (host: string) => isDeepStrictEqual(sourceOfHost(before, host), route.certificate);
+    if (!route.hosts.every(isKnown)) checkCertificate(read, spec, route, context.store.clock.now());
+  }
+  checkRules(read, spec, stored?.spec);
 }
 
-/** Checks the secret that a service's certificate comes from, if any. @throws StatusError (INVALID_ARGUMENT) */
-function checkSecret(read: StoreReader, spec: ServiceSpec | undefined, nowMs: number): void {
-  const routing = serviceRouting(spec);
-  const source = routing && resolvedSource(read, spec, routing.certificate);
-  const problem = source?.kind === "secret" && checkOwnCertificate(read, source.name, routing!.hosts, nowMs);
-  if (problem) throw invalidArgument(`label ${HTTP_CERTIFICATE_LABEL}: ${problem}`);
+/** Checks the secret that a route's certificate comes from, if any. @throws StatusError (INVALID_ARGUMENT) */
+function checkCertificate(read: StoreReader, spec: ServiceSpec | undefined, route: HttpRoute, nowMs: number): void {
+  const source = resolvedSource(read, spec, route.certificate);
+  const problem = source.kind === "secret" && checkOwnCertificate(read, source.name, route.hosts, nowMs);
+  if (problem) throw invalidArgument(`label ${routeLabel(route.name, "certificate")}: ${problem}`);
+}
+
+/** Refuses labels that would close a route, as a misspelled policy does. A missing login service gets a warning, since it may be deployed next. */
+function checkRules(read: StoreReader, spec: ServiceSpec, stored: ServiceSpec | undefined): void {
+  const resolved = (one: ServiceSpec | undefined) => {
+    const routing = serviceRouting(one);
+    return routing ? resolveRoutes(read, { spec: one }, routing) : [];
+  };
+  const known = resolved(stored).map(({ rules }) => rules?.closedBecause);
+  for (const { route, rules, awaitsService } of resolved(spec)) {
+    if (!rules?.closedBecause || awaitsService || known.includes(rules.closedBecause)) continue;
+    throw invalidArgument(`route ${namesOf(route)[0]}: ${rules.closedBecause}`);
+  }
 }
 
 /** Lists what keeps the routes of these services from working as their labels say. */
 export function routeWarnings(read: StoreReader, serviceIds: readonly string[]): readonly string[] {
   const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
   if (routed.size === 0) return [];
-  const unmet = routeTable(read).unmet.filter(({ serviceId }) => routed.has(serviceId));
+  const table = routeTable(read);
+  const unmet = [...table.unmet, ...bypasses(read, table.routes)].filter(({ serviceId }) => routed.has(serviceId));
   const lines = unmet.map(({ serviceId, text }) => `service ${serviceName(read.get("service", serviceId)!)}: ${text}`);
   const more = lines.length > MAX_WARNINGS ? [`and ${lines.length - MAX_WARNINGS} more warnings about routes`] : [];
   return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...lines.slice(0, MAX_WARNINGS), ...more];
+}
+
+/** Finds the services that publish the port of a protected route too. */
+function bypasses(read: StoreReader, routes: readonly ProxyRoute[]): readonly UnmetClaim[] {
+  const found = new Map<string, UnmetClaim>();
+  for (const { serviceId, target, rules } of routes.flatMap(({ shares }) => shares)) {
+    const { spec } = read.get("service", serviceId) ?? {};
+    if (
+      !isProtected(rules) ||
+      restrictsPorts(spec) ||
+      !spec?.endpoint?.ports.some(({ targetPort }) => targetPort === target?.port)
+    )
+      continue;
+    const text = `port ${target!.port} is also published, where the access rules of its route do not apply: remove the published port`;
+    found.set(serviceId, { serviceId, text });
+  }
+  return [...found.values()];
 }
 
 /** A service may have thousands of routes. */
@@ -91,12 +130,14 @@ function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec
 }
 
 function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, rivals: readonly RoutedService[]): void {
-  const [wanted, known] = [new Set(routeNames(routing)), new Set(routeNames(before))];
-  for (const { service, routing: other } of rivals) {
-    if (canShare(routing, other)) continue;
+  const [wanted, known] = [routesByName(routing), routesByName(before)];
+  for (const { service, routing: rival } of rivals) {
+    const clashes = (own: HttpRoute | undefined, other: HttpRoute) => own !== undefined && !canShare(own, other);
     // A rollback may have stored the conflict, which must not block every other change.
-    const isNew = (route: string) => wanted.has(route) && !(before && known.has(route) && !canShare(before, other));
-    const route = routeNames(other).find(isNew);
+    const [route] =
+      [...routesByName(rival)].find(
+        ([name, other]) => clashes(wanted.get(name), other) && !clashes(known.get(name), other),
+      ) ?? [];
     if (route === undefined) continue;
     throw invalidArgument(
       `route ${route} is already in use by service ${serviceName(service)}: remove it there, or set ${HTTP_WEIGHT_LABEL} on both services to share it`,
@@ -104,7 +145,11 @@ function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, riva
   }
 }
 
-function canShare(a: HttpRouting, b: HttpRouting): boolean {
+function routesByName(routing: HttpRouting | undefined): ReadonlyMap<string, HttpRoute> {
+  return new Map(routing?.routes.flatMap((route) => namesOf(route).map((name) => [name, route] as const)));
+}
+
+function canShare(a: HttpRoute, b: HttpRoute): boolean {
   return a.weight !== undefined && b.weight !== undefined;
 }
 
@@ -115,10 +160,10 @@ function checkSources(
   newHosts: readonly string[],
   rivals: readonly RoutedService[],
 ): void {
-  const sourceOf = (one: ServiceSpec | undefined) =>
-    formatCertificateSource(resolvedSource(read, one, serviceRouting(one)!.certificate));
-  const wanted = sourceOf(spec);
   for (const host of newHosts) {
+    const sourceOf = (one: ServiceSpec | undefined) =>
+      formatCertificateSource(resolvedSource(read, one, sourceOfHost(serviceRouting(one), host)!));
+    const wanted = sourceOf(spec);
     const present = rivals.filter(({ routing }) => routing.hosts.includes(host)).map(({ service }) => service);
     if (present.length === 0 || present.some((service) => sourceOf(service.spec) === wanted)) continue;
     throw invalidArgument(
@@ -131,11 +176,7 @@ function checkLimits(routing: HttpRouting, before: HttpRouting | undefined, othe
   const withOthers = (own: HttpRouting | undefined) => [...others.map((one) => one.routing), ...(own ? [own] : [])];
   const limits = [
     ["hosts", MAX_CLUSTER_HOSTS, (all: readonly HttpRouting[]) => new Set(all.flatMap(({ hosts }) => hosts)).size],
-    [
-      "routes",
-      MAX_CLUSTER_ROUTES,
-      (all: readonly HttpRouting[]) => all.reduce((sum, one) => sum + one.hosts.length * one.paths.length, 0),
-    ],
+    ["routes", MAX_CLUSTER_ROUTES, (all: readonly HttpRouting[]) => all.flatMap(routeNames).length],
   ] as const;
   for (const [what, limit, countOf] of limits) {
     const count = countOf(withOthers(routing));
@@ -164,7 +205,8 @@ export function reviewRoutes({ read, writes, secrets, isRollback, nowMs, attempt
   // A new version of a stack's secret changes no label.
   const renewed = isRollback ? [] : secrets.flatMap(({ spec }) => routesUsing(read, spec?.annotations?.name ?? ""));
   for (const service of read.all("service").filter((one) => renewed.includes(serviceName(one)))) {
-    attempt(service, () => checkSecret(read, service.spec, nowMs));
+    for (const route of serviceRouting(service.spec)?.routes ?? [])
+      attempt(service, () => checkCertificate(read, service.spec, route, nowMs));
   }
   return routeWarnings(
     read,
@@ -176,7 +218,7 @@ export function reviewRoutes({ read, writes, secrets, isRollback, nowMs, attempt
 export function checkNetworkRemoval(read: StoreReader, network: Network): void {
   if (!network.spec?.ingress) return;
   const refusal = `ingress network ${network.spec.annotations?.name} cannot be removed`;
-  const routed = read.all("service").find(({ spec }) => serviceRouting(spec));
+  const routed = read.all("service").find(({ spec }) => serviceRouting(spec)?.target);
   if (routed) throw failedPrecondition(`${refusal}: service ${serviceName(routed)} has HTTP routes over it`);
   if (ingressSettings(read).isEnabled)
     throw failedPrecondition(`${refusal}: the ingress proxy needs it; run "tsctl ingress disable" first`);

@@ -2,10 +2,12 @@
  * Records in which order services came to a route or a host that several of them claim. A rollback is never refused, so it can claim a route that another
  * service has taken meanwhile, and the versions of the two do not tell which came first. It also records which services were given their port by this release.
  */
+import { isDeepStrictEqual } from "node:util";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { timestampMs } from "../../api/time.js";
 import {
-  formatCertificateSource,
+  type CertificateSource,
+  type HttpRoute,
   type HttpRouting,
   hasSameHttpLabels,
   serviceRouting,
@@ -51,7 +53,16 @@ export function routedServices(read: StoreReader): readonly RoutedService[] {
 
 /** Lists each host with each path, as in "example.com/api". */
 export function routeNames(routing: HttpRouting | undefined): readonly string[] {
-  return routing?.hosts.flatMap((host) => routing.paths.map((path) => host + path)) ?? [];
+  return routing?.routes.flatMap(namesOf) ?? [];
+}
+
+export function namesOf({ hosts, paths }: HttpRoute): readonly string[] {
+  return hosts.flatMap((host) => paths.map((path) => host + path));
+}
+
+/** Returns where the labels want the certificate of one of their hosts from. */
+export function sourceOfHost(routing: HttpRouting | undefined, host: string): CertificateSource | undefined {
+  return routing?.routes.find(({ hosts }) => hosts.includes(host))?.certificate;
 }
 
 /**
@@ -66,12 +77,8 @@ export function queueClaims(
   const [routing, earlier] = [serviceRouting(service.spec), serviceRouting(before?.spec)];
   if (hasSameHttpLabels(service.spec?.annotations?.labels, before?.spec?.annotations?.labels)) return;
   const kept = new Set(routeNames(earlier));
-  if (
-    routing &&
-    earlier &&
-    formatCertificateSource(routing.certificate) === formatCertificateSource(earlier.certificate)
-  ) {
-    for (const host of earlier.hosts) kept.add(host);
+  for (const host of earlier?.hosts ?? []) {
+    if (isDeepStrictEqual(sourceOfHost(routing, host), sourceOfHost(earlier, host))) kept.add(host);
   }
   const claims = new Set(claimsOf(routing));
   const known = LATER_CLAIMS.get(tx, service.id)?.places ?? [];

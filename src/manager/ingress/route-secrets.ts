@@ -1,7 +1,7 @@
-/** Finds the secret that the label `tswarm.http.certificate=secret:NAME` means. The module is pure. */
+/** Finds the secrets that routes and policies mean by `secret:NAME`. The module is pure. */
 import type { Secret } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { CertificateSource } from "../../model/http-routes.js";
+import { type CertificateSource, secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import { STACK_LABEL, VERSION_LABEL, versionNumber } from "../../model/labels/stack-labels.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 
@@ -15,9 +15,20 @@ export function resolvedSource(
   source: CertificateSource,
 ): CertificateSource {
   if (source.kind !== "secret") return source;
-  const stack = spec?.annotations?.labels[STACK_LABEL];
-  const secret = (stack ? newestOf(read, `${stack}_${source.name}`) : undefined) ?? newestOf(read, source.name);
+  const secret = secretNamed(read, source.name, spec?.annotations?.labels[STACK_LABEL]);
   return { kind: "secret", name: secret?.spec?.annotations?.name ?? source.name };
+}
+
+export function secretNamed(read: StoreReader, name: string, stack: string | undefined): Secret | undefined {
+  return (stack ? newestOf(read, `${stack}_${name}`) : undefined) ?? newestOf(read, name);
+}
+
+/** Lists the full names of the secrets that a service's labels name. */
+export function routeSecrets(read: StoreReader, spec: ServiceSpec | undefined): readonly string[] {
+  const stack = spec?.annotations?.labels[STACK_LABEL];
+  return secretsOfRouting(serviceRouting(spec)).map(
+    (name) => secretNamed(read, name, stack)?.spec?.annotations?.name ?? name,
+  );
 }
 
 /** `tsctl stack deploy` stores a renewed certificate under another name, and leaves the label as it is. */

@@ -5,7 +5,8 @@
  * or its choice of a certificate, and the next one takes over when it lets go.
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
+import type { ProxyRoute, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
+import { type PasswordFile, RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import {
   type CertificateSource,
@@ -15,21 +16,29 @@ import {
   serviceRouting,
 } from "../../model/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
+import { isProtected } from "../../model/released-proxy.js";
 import type { StoreReader } from "../../store/tables.js";
-import { type RoutedService, routedServices } from "./route-claims.js";
+import { namesOf, type RoutedService, routedServices, routeNames } from "./route-claims.js";
+import { closedRules, type ResolvedRoute, resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
 
 /** With these limits, and names and paths of the greatest length, a proxy's config stays below the 4 MiB of a gRPC message. */
 export const MAX_CLUSTER_HOSTS = 2000;
 /** A route that services share counts once for each. */
 export const MAX_CLUSTER_ROUTES = 5000;
+/** The rules of all routes, each counted for every host and path, and the password files. */
+const MAX_RULES_BYTES = 768 * 1024;
+const OWN_LOGIN = "its login page needs a login itself: give it the label tswarm.http.forward-auth=none";
+const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB: shorten some, or use wildcards`;
 
 export interface RouteTable {
   /** Sorted by host, then by path. */
   readonly routes: readonly ProxyRoute[];
   /** Where each host's certificate comes from, with the full name of a secret. It changes with the secrets too. */
   readonly sources: ReadonlyMap<string, CertificateSource>;
-  /** What the labels of services ask for in vain. */
+  readonly passwordFiles: readonly PasswordFile[];
+  /** What the labels of services ask for, but do not get. */
   readonly unmet: readonly UnmetClaim[];
 }
 
@@ -39,28 +48,39 @@ export interface UnmetClaim {
   readonly text: string;
 }
 
+/** One route of a service. */
+type Claimant = RoutedService & ResolvedRoute;
+
 export function routeTable(read: StoreReader): RouteTable {
   const unmet: UnmetClaim[] = [];
   const routes: ProxyRoute[] = [];
   const sources = new Map<string, CertificateSource>();
-  const sourceOf = ({ service, routing }: RoutedService) => resolvedSource(read, service.spec, routing.certificate);
-  for (const [host, claimants] of sortedByKey(claimantsByHost(routedServices(read), unmet))) {
+  const sourceOf = ({ service, route }: Claimant) => resolvedSource(read, service.spec, route.certificate);
+  const all = claimantsOf(read, unmet);
+  const byHost = new Map<string, Claimant[]>();
+  for (const one of all) for (const host of one.route.hosts) getOrAdd(byHost, host, () => []).push(one);
+  for (const [host, claimants] of sortedByKey(byHost)) {
     const [chooser, ...others] = inQueue(claimants, host);
     const source = sourceOf(chooser!);
     const chosen = formatCertificateSource(source);
     sources.set(host, source);
-    for (const other of others.filter((one) => formatCertificateSource(sourceOf(one)) !== chosen)) {
+    for (const serviceId of new Set(
+      others.filter((one) => formatCertificateSource(sourceOf(one)) !== chosen).map(idOf),
+    )) {
       const text = `host ${host} keeps the certificate ${chosen} as long as service ${nameOf(chooser!)} asks for it`;
-      unmet.push({ serviceId: other.service.id, text });
+      unmet.push({ serviceId, text });
     }
-    const byPath = new Map<string, RoutedService[]>();
-    for (const one of claimants) for (const path of one.routing.paths) getOrAdd(byPath, path, () => []).push(one);
+    const byPath = new Map<string, Claimant[]>();
+    for (const one of claimants) for (const path of one.route.paths) getOrAdd(byPath, path, () => []).push(one);
     for (const [path, queue] of sortedByKey(byPath)) {
       const shares = sharesOf(host + path, inQueue(queue, host + path), unmet);
       routes.push({ host, path, shares, isPlain: source.kind === "none" });
     }
   }
-  return { routes, sources, unmet };
+  const passwordFiles = new Map(
+    all.flatMap(({ passwordFile: file }) => (file ? [[file.secretId, file] as const] : [])),
+  );
+  return { routes, sources, passwordFiles: [...passwordFiles.values()], unmet };
 }
 
 /**
@@ -70,50 +90,91 @@ export function routeTable(read: StoreReader): RouteTable {
 export function changesRoutes(service: Service | undefined, previous: Service | undefined): boolean {
   if (!serviceRouting(service?.spec) && !serviceRouting(previous?.spec)) return false;
   const [labels, before] = [service, previous].map((one) => one?.spec?.annotations?.labels);
-  return !hasSameHttpLabels(labels, before) || labels?.[STACK_LABEL] !== before?.[STACK_LABEL];
+  return (
+    !hasSameHttpLabels(labels, before) ||
+    [STACK_LABEL, ALGORITHM_LABEL].some((name) => labels?.[name] !== before?.[name])
+  );
 }
 
-/** Groups services by their hosts. Those that would exceed the cluster's limits are left out. */
-function claimantsByHost(
-  services: readonly RoutedService[],
-  unmet: UnmetClaim[],
-): ReadonlyMap<string, RoutedService[]> {
-  const byHost = new Map<string, RoutedService[]>();
-  let routeCount = 0;
-  for (const one of services) {
-    const { hosts, paths } = one.routing;
-    const hostCount = byHost.size + hosts.filter((host) => !byHost.has(host)).length;
-    if (hostCount > MAX_CLUSTER_HOSTS || routeCount + hosts.length * paths.length > MAX_CLUSTER_ROUTES) {
+/** Lists the routes of all services. Services that would exceed the cluster's limits are left out. */
+function claimantsOf(read: StoreReader, unmet: UnmetClaim[]): readonly Claimant[] {
+  const claimants: Claimant[] = [];
+  const hosts = new Set<string>();
+  const secretIds = new Set<string>();
+  let [routeCount, bytes] = [0, 0];
+  for (const one of routedServices(read)) {
+    const { service, routing } = one;
+    const count = routeNames(routing).length;
+    const hostCount = hosts.size + routing.hosts.filter((host) => !hosts.has(host)).length;
+    if (hostCount > MAX_CLUSTER_HOSTS || routeCount + count > MAX_CLUSTER_ROUTES) {
       const text = `its routes are not served: a cluster has at most ${MAX_CLUSTER_HOSTS} hosts and ${MAX_CLUSTER_ROUTES} routes`;
-      unmet.push({ serviceId: one.service.id, text });
+      unmet.push({ serviceId: service.id, text });
       continue;
     }
-    routeCount += hosts.length * paths.length;
-    for (const host of hosts) getOrAdd(byHost, host, () => []).push(one);
+    routeCount += count;
+    for (const host of routing.hosts) hosts.add(host);
+    const routes = resolveRoutes(read, service, routing);
+    if (routes.every(({ rules }) => rules?.forwardAuth?.serviceId === service.id))
+      unmet.push({ serviceId: service.id, text: OWN_LOGIN });
+    for (const wanted of routes) {
+      const { route, rules, passwordFile: file } = wanted;
+      const names = namesOf(route);
+      const ofFile = file && !secretIds.has(file.secretId) ? file.text.length : 0;
+      const size = rules ? RouteRules.encode(rules).finish().length * names.length + ofFile : 0;
+      const resolved = bytes + size > MAX_RULES_BYTES ? { route, rules: closedRules(TOO_LARGE) } : wanted;
+      if (resolved === wanted) bytes += size;
+      if (resolved === wanted && file) secretIds.add(file.secretId);
+      const cause = resolved.rules?.closedBecause;
+      if (cause) unmet.push({ serviceId: service.id, text: `route ${names[0]} is closed, and answers 503: ${cause}` });
+      claimants.push({ ...one, ...resolved });
+    }
   }
-  return byHost;
+  return claimants;
 }
 
-function sharesOf(route: string, queue: readonly RoutedService[], unmet: UnmetClaim[]): ProxyRoute["shares"] {
+function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[]): ProxyRoute["shares"] {
   const holder = queue[0]!;
-  const hasWeight = ({ routing }: RoutedService) => routing.weight !== undefined;
-  const isServed = (one: RoutedService) => one === holder || (hasWeight(holder) && hasWeight(one));
-  for (const { service } of queue.filter((one) => !isServed(one))) {
-    unmet.push({
-      serviceId: service.id,
-      text: `route ${route} stays with service ${nameOf(holder)}, which had it first`,
-    });
-  }
-  const served = queue.filter(isServed);
-  if (served.every(({ routing }) => routing.weight === 0)) {
-    const text = `route ${route} sends no requests to any task: all of its services have the weight 0`;
-    for (const { service } of served) unmet.push({ serviceId: service.id, text });
-  }
-  return served.map(({ service, routing }) => ({ serviceId: service.id, weight: routing.weight ?? MAX_WEIGHT }));
+  const tell = (some: readonly Claimant[], text: string) =>
+    unmet.push(...some.map((one) => ({ serviceId: idOf(one), text })));
+  const hasWeight = ({ route }: Claimant) => route.weight !== undefined;
+  const served = queue.filter((one) => one === holder || (hasWeight(holder) && hasWeight(one)));
+  tell(
+    queue.filter((one) => !served.includes(one)),
+    `route ${name} stays with service ${nameOf(holder)}, which had it first`,
+  );
+  if (served.every(({ route }) => route.weight === 0))
+    tell(served, `route ${name} sends no requests to any task: all of its services have the weight 0`);
+  // A canary that lacks the access rules must not open its part of the route.
+  const guard = served.find(({ rules }) => isProtected(rules));
+  const open = guard ? served.filter(({ rules }) => !isProtected(rules)) : [];
+  if (guard)
+    tell(open, `route ${name} has the access rules of service ${nameOf(guard)}, which shares it: give both the same`);
+  return served.map((one): RouteShare => {
+    const { name: route, weight = MAX_WEIGHT, target, redirect } = one.route;
+    const rules = open.includes(one) ? withAccessOf(guard!.rules!, one.rules) : one.rules;
+    return {
+      serviceId: idOf(one),
+      weight,
+      ...(route && { route }),
+      ...(target && !redirect && { target }),
+      ...(rules && { rules }),
+    };
+  });
 }
 
-function inQueue(services: readonly RoutedService[], claim: string): readonly RoutedService[] {
-  return services.length === 1 ? services : services.toSorted((a, b) => a.placeOf(claim) - b.placeOf(claim));
+function withAccessOf(
+  { closedBecause, allowed, identityHeaders, basicAuth, forwardAuth }: RouteRules,
+  rules = RouteRules.create(),
+): RouteRules {
+  return { ...rules, closedBecause, allowed, identityHeaders, basicAuth, forwardAuth };
+}
+
+function inQueue(claimants: readonly Claimant[], claim: string): readonly Claimant[] {
+  return claimants.length === 1 ? claimants : claimants.toSorted((a, b) => a.placeOf(claim) - b.placeOf(claim));
+}
+
+function idOf({ service }: RoutedService): string {
+  return service.id;
 }
 
 function sortedByKey<T>(map: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {

@@ -1,13 +1,38 @@
 /** The record of the ingress settings in the store. */
 import { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { getOrAdd } from "../../async/get-or-add.js";
+import { DEFAULT_POLICY } from "../../model/http-labels.js";
+import { restrictsAccess } from "../../model/http-settings.js";
 import type { StoreReader } from "../../store/tables.js";
-import { Records } from "../resource-records.js";
+import { addExtension, Records, type RecordWriter } from "../resource-records.js";
+import { POLICIES } from "./policy-records.js";
 
 const KEY = "cluster";
 const NEVER_ENABLED = IngressSettings.create();
 
 export const SETTINGS = new Records("tswarm.ingress-settings", "tswarm.v1.IngressSettings", IngressSettings, () => KEY);
 
+/**
+ * A leader of 87e7ad40 would serve all routes without the default policy. So while that restricts access, the stored settings have this constraint,
+ * which no node matches: such a leader stops the proxies. Later leaders do not see it.
+ */
+const GUARD = "node.labels.tswarm.default-policy==needs-a-newer-leader";
+const UNGUARDED = new WeakMap<IngressSettings, IngressSettings>();
+
 export function ingressSettings(read: StoreReader): IngressSettings {
-  return SETTINGS.get(read, KEY) ?? NEVER_ENABLED;
+  return withoutGuard(SETTINGS.get(read, KEY) ?? NEVER_ENABLED);
+}
+
+export function withoutGuard(stored: IngressSettings): IngressSettings {
+  if (!stored.constraints.includes(GUARD)) return stored;
+  return getOrAdd(UNGUARDED, stored, () => ({
+    ...stored,
+    constraints: stored.constraints.filter((one) => one !== GUARD),
+  }));
+}
+
+export function storeSettings(tx: RecordWriter, settings: IngressSettings): void {
+  const isGuarded = restrictsAccess(POLICIES.get(tx, DEFAULT_POLICY)?.settings ?? {});
+  addExtension(tx, SETTINGS.kind);
+  SETTINGS.put(tx, isGuarded ? { ...settings, constraints: [...settings.constraints, GUARD] } : settings);
 }

@@ -13,6 +13,9 @@ export interface LabelFault {
   readonly isRefused: boolean;
 }
 
+/** A message lists no more labels than these. */
+const MAX_CHOICES = 10;
+
 const WHERE: Partial<Record<LabelPlace, string>> = {
   service: "service (--label, or deploy.labels in Compose)",
   container: "container (--container-label, or labels outside of deploy in Compose)",
@@ -80,8 +83,10 @@ function unknownFault(place: LabelPlace, name: string, known: readonly Label[]):
   const family = usable.find((one) => one.reserves?.test(name) && (one.restrictsAccess || one.places.includes(place)));
   if (!isOurs && !meant && !family) return undefined;
   const where = !meant || meant.places.includes(place) ? "" : ` on the ${whereOf(meant)}`;
-  const relatives = usable.flatMap((one) => (family?.reserves?.test(one.name) ? one.name : [])).join(", ");
-  const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${relatives || "one of those in docs/labels.md"}`;
+  const relatives = usable.flatMap((one) => (family?.reserves?.test(one.name) ? one.name : []));
+  const choice =
+    relatives.length > 0 && relatives.length <= MAX_CHOICES ? relatives.join(", ") : "one of those in docs/labels.md";
+  const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${choice}`;
   const isRefused = family !== undefined || meant?.restrictsAccess === true;
   return { text: `label ${quoted(name).slice(1, -1)} is unknown: ${advice}`, isRefused };
 }

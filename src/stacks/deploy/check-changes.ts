@@ -7,7 +7,7 @@ import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { checkScheduleSupport } from "../../client/jobs/calls.js";
 import { asksForRoutes, tryChanges } from "../../client/route-warnings.js";
-import { serviceRouting } from "../../model/http-routes.js";
+import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { PayloadKind } from "./payload-versions.js";
 import { changesAnything, type Plan, type ServicePlan } from "./plan.js";
@@ -54,19 +54,18 @@ function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckCh
   const networks = plan.networks.map((spec) =>
     Network.fromPartial({ id: newId("network", spec.annotations?.name), spec }),
   );
-  const certificates = new Set(
-    plan.services.flatMap(({ wanted }) => {
-      const source = serviceRouting(wanted.spec)?.certificate;
-      return source?.kind === "secret" ? [source.name, `${plan.stack}_${source.name}`] : [];
-    }),
+  const ofRoutes = new Set(
+    plan.services
+      .flatMap(({ wanted }) => secretsOfRouting(serviceRouting(wanted.spec)))
+      .flatMap((name) => [name, `${plan.stack}_${name}`]),
   );
   const [secrets = [], configs = []] = (["secret", "config"] satisfies PayloadKind[]).map((wanted) =>
     plan.payloads
       .filter(({ kind, action }) => kind === wanted && action === "create")
       .map(({ kind, name, fileName, spec }) => {
-        // The size was checked when the file was read, so only the content of a template or a certificate matters.
+        // The size was checked when the file was read, so only the content of a template or of a route's secret matters.
         const data =
-          spec.templating || certificates.has(fileName) ? spec.data : Buffer.alloc(Math.min(1, spec.data.length));
+          spec.templating || ofRoutes.has(fileName) ? spec.data : Buffer.alloc(Math.min(1, spec.data.length));
         return { id: newId(kind, name), meta: undefined, internal: false, spec: { ...(spec as SecretSpec), data } };
       }),
   );

@@ -49,7 +49,7 @@ export function serving(
   const hasReplicas = ({ spec }: Service) => spec?.mode?.$case === "replicated" && spec.mode.value.replicas > 0;
   const { tasks = services.filter(hasReplicas).map((one) => task(one)), lastMinute = [0, 0], ...fields } = facts;
   const claims = services.flatMap((one) => {
-    const { hosts = [], paths = [], weight = 100 } = serviceRouting(one.spec) ?? {};
+    const { hosts = [], paths = [], weight = 100 } = serviceRouting(one.spec)?.routes[0] ?? {};
     const activeTasks = tasks.filter(
       ({ serviceId, status }) => serviceId === one.id && status?.state === TaskState.RUNNING,
     ).length;

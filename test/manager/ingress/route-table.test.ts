@@ -123,7 +123,8 @@ test("of claims that an earlier release has stored, that of the older service co
   const bed = new Bed();
   await bed.write([routed("z", { host: A, certificate: "none" }), routed("a", { host: A })], false);
   const { routes, unmet } = bed.store.view(routeTable);
-  t.deepEqual(routes, [{ host: A, path: "/", shares: [{ serviceId: "z", weight: 100 }], isPlain: true }]);
+  const share = { serviceId: "z", weight: 100, target: { port: 80, isH2c: false } };
+  t.deepEqual(routes, [{ host: A, path: "/", shares: [share], isPlain: true }]);
   t.deepEqual(unmet, [
     { serviceId: "a", text: "host a.test keeps the certificate none as long as service z asks for it" },
     { serviceId: "a", text: "route a.test/ stays with service z, which had it first" },

@@ -149,7 +149,7 @@ test("a clash that came about all the same is the problem of the nodes that it c
   const progress = { isCurrent: true, owesSinceMs: undefined, problem: "", version: "" };
   const problems = async (spec: ServiceSpec) =>
     (await storeWith(on, traefik(spec)))
-      .view((read) => proxyStatuses(read, () => progress, 0))
+      .view((read) => proxyStatuses(read, () => progress, 0, []))
       .map(({ isCurrent, problem }) => isCurrent || problem.split(",")[0]);
   t.deepEqual(await problems(HOST), ["service traefik publishes port 80 in host mode", true]);
   t.deepEqual(await problems(MESH), many(2, "service traefik publishes port 443 in the routing mesh"));

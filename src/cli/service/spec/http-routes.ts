@@ -41,7 +41,7 @@ export function addHttpFlags(command: Command, of: FlagsOf): void {
   }
   command
     .option("--http-port <port>", "Port on which the tasks listen for the routed requests")
-    .option("--http-protocol <protocol>", "Protocol of the tasks (http, or h2c for gRPC; default: http)")
+    .option("--http-protocol <protocol>", "Protocol of the tasks (http, https, or h2c for gRPC; default: http)")
     .option(
       "--http-weight <weight>",
       `Share of the requests, among services that have a route in common (0 to 100${of === "update" ? '; "" for none' : ""})`,
@@ -65,7 +65,7 @@ export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedVa
   const hasSettings = isAsked(paths) || Object.values(settings).some((text) => text !== undefined);
   if (!hasSettings && !isAsked(hosts)) return (labels) => labels;
   return (labels) => {
-    const routing = httpRoutingOf(labels);
+    const routing = httpRoutingOf(labels)?.routes[0];
     const itemsOf = (label: string) => labels[label]?.split(",").map((item) => item.trim()) ?? [];
     const newHosts = edited(routing?.hosts ?? itemsOf(HTTP_HOST_LABEL), hosts, "host");
     if (newHosts.length === 0 && !hasSettings) {
@@ -106,8 +106,9 @@ function inTermsOfFlags<T>(suffix: string, parse: () => T): T {
     return parse();
   } catch (error) {
     if (!(error instanceof HttpLabelError)) throw error;
-    const flagOf = (_: string, before: string, name: string) =>
-      `${before.replace("label ", "")}--http-${name}${name === "host" || name === "path" ? suffix : ""}`;
-    throw new UsageError(error.message.replace(/(^label |: set )tswarm\.http\.(\w+)/g, flagOf));
+    const flagOf = (_: string, name: string) => `--http-${name}${name === "host" || name === "path" ? suffix : ""}`;
+    throw new UsageError(
+      error.message.replace(/^label tswarm\.http\.(host|path|port|protocol|weight|certificate)\b/, flagOf),
+    );
   }
 }

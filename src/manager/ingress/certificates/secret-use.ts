@@ -8,8 +8,10 @@ import { unusableSecret } from "./own-certificate.js";
 /** Returns the names of the services whose routes get their certificate from a secret. */
 export function routesUsing(read: StoreReader, secretName: string): readonly string[] {
   return routedServices(read).flatMap(({ service: { spec }, routing }) => {
-    const source = resolvedSource(read, spec, routing.certificate);
-    return source.kind === "secret" && source.name === secretName ? [spec?.annotations?.name ?? ""] : [];
+    const sources = routing.routes.map(({ certificate }) => resolvedSource(read, spec, certificate));
+    return sources.some((one) => one.kind === "secret" && one.name === secretName)
+      ? [spec?.annotations?.name ?? ""]
+      : [];
   });
 }
 
