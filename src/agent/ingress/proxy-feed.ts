@@ -21,7 +21,7 @@ export class ProxyFeed {
       if (this.#certificates.size < MAX_CERTIFICATES) this.#certificates.set(id, Uint8Array.from(pem));
     }
     if (!config) return undefined;
-    const { revision, isEnabled, trustedProxies, routes, challenges } = config;
+    const { revision, isEnabled, trustedProxies, routes, challenges, passwordFiles } = config;
     const hosts = new Map<string, string>();
     const named = new Map<string, Uint8Array>();
     for (const { host, certificateId } of isEnabled ? config.hosts : []) {
@@ -31,7 +31,7 @@ export class ProxyFeed {
       named.set(certificateId, pem);
     }
     this.#certificates = new Map(named);
-    const settings = { trustedProxies, routes, challenges, hosts, certificates: named };
+    const settings = { trustedProxies, routes, challenges, passwordFiles, hosts, certificates: named };
     return { revision, settings: isEnabled ? settings : undefined };
   }
 }

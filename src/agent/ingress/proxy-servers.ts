@@ -28,7 +28,7 @@ export function proxyServers(
   }
   const serversOf = (active: readonly Endpoint[]): readonly WantedServer[] =>
     preferReachable(active)
-      .map(({ taskId, address, http }) => ({ taskId, address, port: http!.port, isH2c: http!.isH2c }))
+      .map(({ taskId, address, http }) => ({ taskId, address, ...http! }))
       .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));
 }

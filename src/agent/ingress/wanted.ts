@@ -1,5 +1,6 @@
 /** What a node's HAProxy is to serve. */
 import type { HttpTarget, ProxyChallenge, ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
+import type { PasswordFile } from "../../api/generated/tswarm/v1/route_rules.js";
 
 export interface WantedServer extends HttpTarget {
   readonly taskId: string;
@@ -17,6 +18,7 @@ export interface ProxyWanted {
   /** Chains with their keys in PEM, by id. */
   readonly certificates: ReadonlyMap<string, Uint8Array>;
   readonly challenges: readonly ProxyChallenge[];
+  readonly passwordFiles: readonly PasswordFile[];
 }
 
 /** What a proxy serves, but for its servers. */

@@ -17,7 +17,7 @@ const SILENCE = /^$/;
 export function commandsOf(step: Step, paths: Paths): Command[] {
   switch (step.kind) {
     case "add-server": {
-      const settings = serverSettings(step.server.slice(step.server.indexOf("/") + 1));
+      const settings = serverSettings(step.server.slice(step.server.indexOf("/") + 1), paths);
       return [{ line: `add server ${step.server} ${settings} disabled`, success: /New server registered/ }];
     }
     case "enable-server":

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { HaproxyError } from "./haproxy-error.js";
 import type { Paths } from "./paths.js";
-import { requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
+import { CLOSED, requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
 import { accessSections } from "./rules/access-sections.js";
 
 /** What HAProxy was given when it was started. */
@@ -53,6 +53,7 @@ export function configOf(paths: Paths, settings: StartSettings): Config {
     accessSections(paths),
     // HAProxy loads only maps that a rule names. This one records which service has which backend.
     `backend ${UNAVAILABLE}\n  http-request deny if FALSE { be_name,map_str(${paths.maps.services}) -m found }\n`,
+    `backend ${CLOSED}\n  http-request return status 503 content-type text/plain string "503 This route is closed, since its settings cannot be applied\\n"\n`,
   ].join("\n");
   const global = globalSection(paths, settings);
   const template = createHash("sha256").update(global).update(sections).digest("hex").slice(0, 16);

@@ -9,6 +9,7 @@ import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import type { Config } from "./config.js";
 import { HaproxyError } from "./haproxy-error.js";
 import type { Layout } from "./layout.js";
+import type { Outside } from "./outside.js";
 import { MAP_NAMES, type Paths } from "./paths.js";
 import { EMPTY_LEDGER, type Ledger } from "./request-ledger.js";
 import { ACCESS_SCRIPT } from "./rules/access-script.js";
@@ -22,7 +23,9 @@ export interface Owner {
 /** What a new agent needs besides HAProxy's own files. */
 interface Notes {
   readonly "counts.json": Ledger;
+  readonly "addresses.json": Outside["addresses"];
   readonly "wanted.json": Pick<ProxyWanted, "trustedProxies" | "routes" | "challenges"> & {
+    readonly passwordFiles?: ProxyWanted["passwordFiles"];
     readonly hosts: readonly (readonly [host: string, id: string])[];
     readonly files: readonly (readonly [id: string, name: string])[];
   };
@@ -54,7 +57,10 @@ export class HaproxyFolder {
     const before = this.#written;
     this.#written = undefined;
     if (!before) this.#makeFolders();
-    this.#writeBackends(layout, before);
+    const { roots, addresses } = layout.outside;
+    if (roots && roots !== before?.outside.roots) this.#replace(this.paths.roots, roots.pem);
+    if (addresses !== before?.outside.addresses) this.#writeNote("addresses.json", addresses);
+    const backends = this.#writeBackends(layout, before);
     if (layout.certificates !== before?.certificates) this.#writeCertificates(layout, before);
     const maps = MAP_NAMES.filter((name) => layout.maps[name] !== before?.maps[name]);
     for (const name of maps) {
@@ -62,11 +68,22 @@ export class HaproxyFolder {
     }
     if (!before) this.#replace(this.paths.config, this.config.text);
     if (maps.length > 0 || layout.certificates !== before?.certificates) {
-      const { trustedProxies, routes, challenges } = wanted;
+      const { trustedProxies, routes, challenges, passwordFiles } = wanted;
       const files = [...layout.certificates].map(([name, { id }]) => [id, name] as const);
-      this.#writeNote("wanted.json", { trustedProxies, routes, challenges, hosts: [...wanted.hosts], files });
+      this.#writeNote("wanted.json", {
+        trustedProxies,
+        routes,
+        challenges,
+        passwordFiles,
+        hosts: [...wanted.hosts],
+        files,
+      });
     }
     if (layout.certificates !== before?.certificates) removeOthers(this.paths.certificates, layout.certificates);
+    if (!before) removeOthers(this.paths.backends, backends);
+    for (const name of before?.backends.keys() ?? []) {
+      if (!layout.backends.has(name)) rmSync(`${this.paths.backends}/${name}.cfg`, { force: true });
+    }
     this.#written = layout;
   }
 
@@ -77,7 +94,11 @@ export class HaproxyFolder {
     if (!note) return undefined;
     const { files, hosts, ...rest } = note;
     const certificates = new Map(files.map(([id, name]) => [id, readFileSync(`${paths.certificates}/${name}`)]));
-    return { ...rest, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
+    return { passwordFiles: [], ...rest, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
+  }
+
+  readAddresses(): Outside["addresses"] {
+    return readNote(this.paths, "addresses.json") ?? {};
   }
 
   readLedger(): Ledger {
@@ -101,17 +122,19 @@ export class HaproxyFolder {
     this.#replace(this.paths.accessScript, ACCESS_SCRIPT);
   }
 
-  #writeBackends(layout: Layout, before: Layout | undefined): void {
+  /** @returns the files that it has written */
+  #writeBackends(layout: Layout, before: Layout | undefined): Set<string> {
     const files = new Set<string>();
-    for (let index = 0; index < layout.poolSize; index++) {
-      const slot = slotName(index);
-      const names = layout.servers.get(slot);
-      if (before && index < before.poolSize && areEqual(names, before.servers.get(slot))) continue;
-      const servers = [...(names ?? [])].map((name) => `  server ${name} ${serverSettings(name)}\n`);
-      this.#replace(`${this.paths.backends}/${slot}.cfg`, `backend ${slot}\n${servers.join("")}`);
-      files.add(`${slot}.cfg`);
-    }
-    if (!before) removeOthers(this.paths.backends, files);
+    const write = (backend: string, rules: string, exists: boolean): void => {
+      const names = layout.servers.get(backend);
+      if (exists && areEqual(names, before?.servers.get(backend))) return;
+      const servers = [...(names ?? [])].map((name) => `  server ${name} ${serverSettings(name, this.paths)}\n`);
+      this.#replace(`${this.paths.backends}/${backend}.cfg`, `backend ${backend}\n${rules}${servers.join("")}`);
+      files.add(`${backend}.cfg`);
+    };
+    for (let index = 0; index < layout.poolSize; index++) write(slotName(index), "", index < (before?.poolSize ?? 0));
+    for (const [backend, rules] of layout.backends) write(backend, rules, before?.backends.has(backend) === true);
+    return files;
   }
 
   #writeCertificates(layout: Layout, before: Layout | undefined): void {

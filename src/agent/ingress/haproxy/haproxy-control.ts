@@ -4,15 +4,17 @@ import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js"
 import { KeyedQueue } from "../../../async/keyed-queue.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import { ApiSession, CommandRefused } from "./api-session.js";
+import { machinesOf } from "./backends.js";
 import { type CheckedCertificate, checkCertificate } from "./certificates.js";
 import { commandsOf } from "./commands.js";
 import { type Config, configOf, type StartSettings } from "./config.js";
 import { HaproxyFolder, type Owner } from "./folder.js";
 import { HaproxyError } from "./haproxy-error.js";
-import { createLayOut, type Entries, FIRST_POOL, type Layout, type Pool } from "./layout.js";
+import { createLayOut, type Entries, FIRST_POOL, type LayOut, type Layout, type Pool } from "./layout.js";
 import { observe, observeCounts, observeMap, observeRetired, observeWorker, type Worker } from "./observe.js";
+import { OutsideWatch, type Resolve } from "./outside.js";
 import { type Paths, pathsOf } from "./paths.js";
-import { needsReload, plan, planServersOnly, planSweep, type Served, type Step, servedAfter } from "./plan.js";
+import { needsReload, plan, planSweep, planWithoutReload, type Served, type Step, servedAfter } from "./plan.js";
 import { reloadWorker, unlessSilent } from "./reload.js";
 import { EMPTY_LEDGER, withReading } from "./request-ledger.js";
 
@@ -25,6 +27,8 @@ export interface HaproxyOptions extends StartSettings {
   readonly owner?: Owner;
   /** How often everything is observed anew, and how long a retired server is kept at least. It must exceed a request's retries. */
   readonly sweepSeconds?: number;
+  /** Finds the machines outside of the cluster; by default as the host's programs do. */
+  readonly resolve?: Resolve;
 }
 
 const SWEEP_SECONDS = 30;
@@ -39,7 +43,8 @@ export class HaproxyControl {
   readonly #sweepSeconds: number;
   readonly #queue = new KeyedQueue();
   readonly #closing = new AbortController();
-  readonly #layOut = createLayOut();
+  readonly #layOut: LayOut;
+  readonly #outside: OutsideWatch;
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
   #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
@@ -48,11 +53,13 @@ export class HaproxyControl {
   #sweptMs = performance.now();
   #failedReload: { readonly atMs: number; readonly error: unknown } | undefined;
 
-  constructor({ folder, owner, listeners, maxDescriptors, sweepSeconds = SWEEP_SECONDS }: HaproxyOptions) {
+  constructor({ folder, owner, listeners, maxDescriptors, sweepSeconds = SWEEP_SECONDS, resolve }: HaproxyOptions) {
     this.#paths = pathsOf(folder);
     this.#config = configOf(this.#paths, { listeners, maxDescriptors });
     this.#folder = new HaproxyFolder(this.#paths, this.#config, owner);
     this.#sweepSeconds = sweepSeconds;
+    this.#layOut = createLayOut(this.#paths);
+    this.#outside = new OutsideWatch(() => this.#folder.readAddresses(), resolve);
   }
 
   /** A line for each wanted value that is left out, such as a certificate that HAProxy cannot load. Everything else is served. */
@@ -96,6 +103,7 @@ export class HaproxyControl {
       if (!this.#wanted) return;
       const isDue = performance.now() - this.#sweptMs >= this.#sweepSeconds * 1000;
       if (isDue) this.#known = undefined;
+      this.#outside.refresh(isDue ? "all" : "failed");
       const layout = await this.#converge(this.#wanted);
       if (isDue) await this.#sweep(layout);
     });
@@ -136,11 +144,12 @@ export class HaproxyControl {
       const isSame = checked.size === this.#checked.size && [...checked.keys()].every((id) => this.#checked.has(id));
       if (!isSame) this.#checked = checked;
     }
+    if (wanted.routes !== this.#wanted?.routes) await this.#outside.watch(machinesOf(wanted.routes));
     this.#wanted = wanted;
   }
 
   #write(wanted: ProxyWanted, pool: Pool): Layout {
-    this.#layout = this.#layOut(wanted, this.#checked, pool);
+    this.#layout = this.#layOut(wanted, this.#checked, pool, this.#outside.current);
     this.#folder.write(wanted, this.#layout);
     return this.#layout;
   }
@@ -169,20 +178,21 @@ export class HaproxyControl {
     }
     const served = this.#known?.workerId === worker.id ? this.#known.served : await observe(session, this.#paths);
     const layout = this.#write(wanted, poolOf(served));
-    if (needsReload(served, layout)) return this.#reloadOrFollowTasks(session, worker, wanted);
+    if (needsReload(served, layout, worker.version)) return this.#reloadOrFollowTasks(session, worker, wanted);
     const steps = plan(served, layout);
     await this.#run(session, steps);
     this.#known = { workerId: worker.id, served: servedAfter(served, layout, steps) };
     return layout;
   }
 
-  /** When the reload fails, the old worker serves on, and must not be left with tasks that are gone. */
+  /** When the reload fails, the old worker serves on, and must be left neither with tasks that are gone nor with routes that should be protected. */
   async #reloadOrFollowTasks(session: ApiSession, worker: Worker, wanted: ProxyWanted): Promise<undefined> {
     try {
       await this.#reload(session, worker);
     } catch (error) {
       const served = await unlessSilent(observe(session, this.#paths));
-      const steps = served ? planServersOnly(served, this.#layOut(wanted, this.#checked, poolOf(served))) : [];
+      const layout = served && this.#layOut(wanted, this.#checked, poolOf(served), this.#outside.current);
+      const steps = layout ? planWithoutReload(served, layout, wanted.servers, worker.version) : [];
       await unlessSilent(this.#run(session, steps));
       throw error;
     }

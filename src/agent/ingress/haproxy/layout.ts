@@ -1,20 +1,23 @@
 /** Translates what is wanted into HAProxy's terms: backends, servers, entries of maps, certificates. This module is pure. */
 import type { ProxyChallenge, ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
 import { formatRange, rangeOf } from "../../../model/address.js";
-import type { ProxyWanted } from "../wanted.js";
+import type { ProxyWanted, WantedServer } from "../wanted.js";
+import { type Backend, type Placement, placeRoutes } from "./backends.js";
 import { type CertificateEntry, type CheckedCertificate, certificateEntries } from "./certificates.js";
-import type { MapName } from "./paths.js";
+import { NOTHING_OUTSIDE, type Outside } from "./outside.js";
+import type { MapName, Paths } from "./paths.js";
 import { CHALLENGE_PATH } from "./request-rules.js";
-import { routeMaps } from "./route-maps.js";
-import { serverName, slotName } from "./servers.js";
-import { invalid, isChallenge, isRoute, isServer } from "./values.js";
+import { routeKey, routeMaps } from "./route-maps.js";
+import { bucketEntries } from "./rules/balancing.js";
+import { chosenServer, isSlot, machineServerName, serverName, slotName, type TaskChoice } from "./servers.js";
+import { invalid, isChallenge, isServer } from "./values.js";
 
 export type Entries = ReadonlyMap<string, string>;
 
 /** Backends cannot be added at run time. Each service takes one from a pool, which a reload doubles when it is used up. */
 export interface Pool {
   readonly size: number;
-  /** The service of each backend that is taken. It stays taken for a while after the service's last route: see planSweep. */
+  /** The service of each backend that is taken, also outside of the pool. It stays taken for a while after the service's last route: see planSweep. */
   readonly owners: Entries;
 }
 
@@ -23,42 +26,57 @@ export const FIRST_POOL: Pool = { size: 128, owners: new Map() };
 export interface Layout {
   readonly poolSize: number;
   readonly maps: Readonly<Record<MapName, Entries>>;
-  /** The names of the servers that get requests, for the backend of each routed service. */
+  /** The rules of each backend outside of the pool. */
+  readonly backends: ReadonlyMap<string, string>;
+  /** The names of the servers that get requests, for each backend that is used. */
   readonly servers: ReadonlyMap<string, ReadonlySet<string>>;
+  /** The keys of the routes that keep some clients out. */
+  readonly guarded: ReadonlySet<string>;
   readonly certificates: ReadonlyMap<string, CertificateEntry>;
+  readonly outside: Outside;
   /** A line for each value that is left out. */
   readonly refusals: readonly string[];
 }
 
-export type LayOut = (wanted: ProxyWanted, checked: ReadonlyMap<string, CheckedCertificate>, pool: Pool) => Layout;
+export type LayOut = (
+  wanted: ProxyWanted,
+  checked: ReadonlyMap<string, CheckedCertificate>,
+  pool: Pool,
+  outside?: Outside,
+) => Layout;
+
+type Names = ReadonlyMap<Backend, string>;
 
 /**
  * Returns a function that lays out. The parts of its result whose inputs are the same objects as in the call before are the same objects too, so
  * that a task's change neither computes nor compares the routes.
  */
-export function createLayOut(): LayOut {
-  const routesOf = rememberLast(checkRoutes);
-  const slotsOf = rememberLast(assignSlots);
-  const mapsOf = rememberLast((routes: readonly ProxyRoute[], slots: Entries, taskless: string) =>
-    routeMaps(routes, slots, new Set(taskless.split(" "))),
+export function createLayOut(paths: Paths): LayOut {
+  const placementOf = rememberLast(
+    (routes: readonly ProxyRoute[], passwordFiles: ProxyWanted["passwordFiles"], rootsDigest: string | undefined) =>
+      summarize(placeRoutes(routes, { paths, passwordFiles, rootsDigest })),
   );
+  const namesOf = rememberLast(assignNames);
+  const mapsOf = rememberLast((routes: Placement["routes"], names: Names, taskless: string) =>
+    routeMaps(routes, (backend) => names.get(backend)!, new Set(taskless.split(" "))),
+  );
+  const clientsOf = rememberLast(clientEntries);
   const certificatesOf = rememberLast(certificateEntries);
   const trustedOf = rememberLast(trustedEntries);
   const challengesOf = rememberLast(challengeEntries);
-  return (wanted, checked, pool) => {
-    const { routes, services, sharing, refusals } = routesOf(wanted.routes);
-    const { size, owners, slots } = slotsOf(services, pool.owners, pool.size);
+  return (wanted, checked, pool, outside = NOTHING_OUTSIDE) => {
+    const placed = placementOf(wanted.routes, wanted.passwordFiles, outside.roots?.digest);
+    const { size, owners, names } = namesOf(placed.backends, pool.owners, pool.size);
     const servers = new Map<string, ReadonlySet<string>>();
     const badServers: string[] = [];
-    for (const [serviceId, slot] of slots) {
-      const names = new Set<string>();
-      for (const server of wanted.servers.get(serviceId) ?? []) {
-        if (isServer(server)) names.add(serverName(server));
-        else badServers.push(invalid("the server", serverName(server)));
-      }
-      servers.set(slot, names);
+    for (const [{ serviceId = "", tasks, machine }, name] of names) {
+      const addresses = machine?.isNamed ? outside.addresses[machine.host] : machine && [machine.host];
+      const ofMachine = new Set(addresses?.map((address) => machineServerName(machine!, address)));
+      servers.set(name, tasks ? taskServers(wanted.servers.get(serviceId), tasks, badServers) : ofMachine);
     }
-    const taskless = sharing.filter((serviceId) => servers.get(slots.get(serviceId) ?? "")?.size === 0);
+    const named = (backends: readonly Backend[]): string[] => backends.map((backend) => names.get(backend)!);
+    const taskless = named(placed.sharing).filter((name) => servers.get(name)?.size === 0);
+    const byClient = named(placed.byClient).map((name) => [name, ...servers.get(name)!].join(" "));
     const certificates = certificatesOf(wanted.hosts, checked);
     const trusted = trustedOf(wanted.trustedProxies);
     const challenges = challengesOf(wanted.challenges);
@@ -68,46 +86,73 @@ export function createLayOut(): LayOut {
         services: owners,
         trusted: trusted.entries,
         challenges: challenges.entries,
-        ...mapsOf(routes, slots, taskless.join(" ")),
+        clients: clientsOf(byClient.join("\n")),
+        ...mapsOf(placed.routes, names, taskless.join(" ")),
       },
-      servers,
-      certificates: certificates.entries,
-      refusals: [refusals, badServers, certificates.refusals, trusted.refusals, challenges.refusals].flat(),
+      ...{ backends: placed.texts, servers, guarded: placed.guarded, certificates: certificates.entries, outside },
+      refusals: [
+        placed.refusals,
+        badServers,
+        certificates.refusals,
+        trusted.refusals,
+        challenges.refusals,
+        outside.problems,
+      ].flat(),
     };
   };
 }
 
-function checkRoutes(wanted: readonly ProxyRoute[]) {
-  const routes = wanted.filter(isRoute);
-  const servicesOf = (some: readonly ProxyRoute[]): string[] => [
-    ...new Set(some.flatMap(({ shares }) => shares.map(({ serviceId }) => serviceId))),
-  ];
+/** Returns the names of a backend's servers. @param refusals gets a line for each that is left out */
+export function taskServers(
+  tasks: readonly WantedServer[] | undefined,
+  choice: TaskChoice,
+  refusals: string[] = [],
+): Set<string> {
+  const names = new Set<string>();
+  for (const task of tasks ?? []) {
+    const server = chosenServer(task, choice);
+    if (server && isServer(server)) names.add(serverName(server));
+    else if (server) refusals.push(invalid("the server", serverName(server)));
+  }
+  return names;
+}
+
+function summarize(placement: Placement) {
+  const { routes, backends } = placement;
+  const sharing = new Set(routes.flatMap(({ shares }) => (shares.length > 1 ? shares : [])).map((one) => one.backend));
   return {
-    routes,
-    services: servicesOf(routes),
-    sharing: servicesOf(routes.filter(({ shares }) => shares.length > 1)),
-    refusals: wanted.filter((route) => !isRoute(route)).map(({ host, path }) => invalid("the route", host + path)),
+    ...placement,
+    texts: new Map(backends.flatMap(({ own }) => (own ? [[own.name, own.text] as const] : []))),
+    guarded: new Set(routes.filter(({ isGuarded }) => isGuarded).map(routeKey)),
+    sharing: backends.filter((backend) => sharing.has(backend) && (backend.tasks ?? backend.machine)),
+    byClient: backends.filter(({ isByClient }) => isByClient),
   };
 }
 
-/** @returns the pool afterwards, and the backend of each of the services */
-function assignSlots(services: readonly string[], taken: Entries, poolSize: number): Pool & { slots: Entries } {
-  const held = new Map([...taken].map(([slot, serviceId]) => [serviceId, slot]));
+/** @returns the pool afterwards, and the name of each of the backends */
+function assignNames(backends: readonly Backend[], taken: Entries, poolSize: number): Pool & { names: Names } {
+  const held = new Map([...taken].filter(([name]) => isSlot(name)).map(([slot, serviceId]) => [serviceId, slot]));
   const owners = new Map(taken);
-  const slots = new Map<string, string>();
+  const names = new Map<Backend, string>();
   let next = 0;
-  for (const serviceId of services) {
-    let slot = held.get(serviceId);
-    if (slot === undefined) {
+  for (const backend of backends) {
+    let name = backend.own?.name ?? held.get(backend.serviceId ?? "");
+    if (name === undefined) {
       while (owners.has(slotName(next))) next++;
-      slot = slotName(next);
-      owners.set(slot, serviceId);
+      name = slotName(next);
     }
-    slots.set(serviceId, slot);
+    if (backend.serviceId !== undefined) owners.set(name, backend.serviceId);
+    names.set(backend, name);
   }
   let size = Math.max(poolSize, 1);
   while (size <= next) size *= 2;
-  return { size, owners: owners.size === taken.size ? taken : owners, slots };
+  return { size, owners: owners.size === taken.size ? taken : owners, names };
+}
+
+/** @param backends a line for each backend, with its name and those of its servers. Unlike lists, texts are the same when they are equal. */
+function clientEntries(backends: string): Entries {
+  const lists = backends.split("\n").map((line) => line.split(" "));
+  return new Map(lists.flatMap(([backend = "", ...servers]) => bucketEntries(backend, servers)));
 }
 
 function trustedEntries(proxies: readonly string[]): { entries: Entries; refusals: string[] } {

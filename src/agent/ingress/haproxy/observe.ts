@@ -8,7 +8,7 @@ import { HaproxyError } from "./haproxy-error.js";
 import type { Entries } from "./layout.js";
 import { MAP_NAMES, type MapName, type Paths } from "./paths.js";
 import type { RetiredServer, Served } from "./plan.js";
-import { isSlot } from "./servers.js";
+import { isManaged, isSlot } from "./servers.js";
 
 export interface Worker {
   /** Another worker has another id. In a PID namespace, a process id alone comes again at each start. */
@@ -40,8 +40,10 @@ export async function observe(session: ApiSession, paths: Paths): Promise<Served
     if (isActive(row)) getOrAdd(servers, row.be_name ?? "", () => new Set()).add(row.srv_name ?? "");
     else retired.add(`${row.be_name}/${row.srv_name}`);
   }
-  const poolSize = (await session.ask("show backend")).split("\n").filter(isSlot).length;
-  return { poolSize, maps, servers, retired, ...(await observeCertificates(session, paths)) };
+  const names = (await session.ask("show backend")).split("\n").filter(isManaged);
+  const backends = new Map(names.filter((name) => !isSlot(name)).map((name) => [name, true]));
+  const poolSize = names.length - backends.size;
+  return { poolSize, backends, maps, servers, retired, ...(await observeCertificates(session, paths)) };
 }
 
 /** @param settleSeconds how long a server is in maintenance before it counts as settled */
@@ -60,9 +62,9 @@ export async function observeRetired(session: ApiSession, settleSeconds: number)
   });
 }
 
-/** Returns the counts of each backend of the pool since the worker started. HAProxy counts a request when it has ended. */
+/** Returns the counts of each backend since the worker started. HAProxy counts a request when it has ended. */
 export async function observeCounts(session: ApiSession): Promise<Map<string, RequestCounts>> {
-  const rows = rowsOf(await session.ask("show stat -1 2 -1"), ",").filter((row) => isSlot(row.pxname ?? ""));
+  const rows = rowsOf(await session.ask("show stat -1 2 -1"), ",").filter((row) => isManaged(row.pxname ?? ""));
   const count = (text: string | undefined): number => Number(text) || 0;
   return new Map(
     rows.map((row) => [
@@ -94,7 +96,7 @@ async function observeCertificates(
 }
 
 async function serverRows(session: ApiSession): Promise<Row[]> {
-  return rowsOf(await session.ask("show servers state"), " ").filter((row) => isSlot(row.be_name ?? ""));
+  return rowsOf(await session.ask("show servers state"), " ").filter((row) => isManaged(row.be_name ?? ""));
 }
 
 /** The flags are those of maintenance and draining, but for 0x04, which only remembers that the server was added as disabled. */

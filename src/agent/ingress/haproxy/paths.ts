@@ -3,7 +3,7 @@ import { HaproxyError } from "./haproxy-error.js";
 
 /** The file, in HAProxy's folder, to which its standard output and error are appended. */
 export const HAPROXY_OUTPUT = "haproxy.log";
-export const MAP_NAMES = ["services", "trusted", "challenges", "shares", "routes"] as const;
+export const MAP_NAMES = ["services", "trusted", "challenges", "clients", "shares", "routes"] as const;
 export type MapName = (typeof MAP_NAMES)[number];
 
 /** The path of a socket has at most 107 bytes, and HAProxy appends its process id and ".tmp" while it binds one. */
@@ -17,6 +17,8 @@ export interface Paths {
   readonly certificates: string;
   readonly certificateList: string;
   readonly placeholder: string;
+  /** A copy of the host's root certificates. */
+  readonly roots: string;
   readonly maps: Readonly<Record<MapName, string>>;
   readonly output: string;
   readonly accessScript: string;
@@ -41,6 +43,7 @@ export function pathsOf(folder: string): Paths {
     certificates: `${folder}/certificates`,
     certificateList: `${folder}/certificates.list`,
     placeholder: `${folder}/placeholder.pem`,
+    roots: `${folder}/roots.pem`,
     maps: Object.fromEntries(MAP_NAMES.map((name) => [name, `${folder}/${name}.map`])) as Record<MapName, string>,
     output: `${folder}/${HAPROXY_OUTPUT}`,
     accessScript: `${folder}/access.lua`,

@@ -1,12 +1,17 @@
 /** Compares what HAProxy serves with a layout, and orders the steps so that no request meets a half-built route. This module is pure. */
+import type { ProxyWanted } from "../wanted.js";
 import type { CertificateEntry } from "./certificates.js";
-import type { Entries, Layout } from "./layout.js";
+import { type Entries, type Layout, taskServers } from "./layout.js";
 import type { MapName } from "./paths.js";
+import { unavailableRoute } from "./route-maps.js";
+import { choiceOfName, isSlot, serverOfName } from "./servers.js";
 
 /** What a worker of HAProxy serves. */
 export interface Served {
   readonly poolSize: number;
   readonly maps: Readonly<Record<MapName, Entries>>;
+  /** The backends outside of the pool, by name. */
+  readonly backends: ReadonlyMap<string, unknown>;
   /** The names of the servers that get requests, by backend. */
   readonly servers: ReadonlyMap<string, ReadonlySet<string>>;
   /** The servers in maintenance, as BACKEND/NAME. */
@@ -19,8 +24,13 @@ export interface Served {
   readonly uncommitted?: string;
 }
 
+interface ServerStep {
+  readonly kind: "add-server" | "enable-server" | "retire-server" | "delete-server";
+  readonly server: string;
+}
+
 export type Step =
-  | { readonly kind: "add-server" | "enable-server" | "retire-server" | "delete-server"; readonly server: string }
+  | ServerStep
   | { readonly kind: "add-entries"; readonly map: MapName; readonly entries: readonly (readonly [string, string])[] }
   | { readonly kind: "set-entry"; readonly map: MapName; readonly key: string; readonly value: string }
   | { readonly kind: "delete-entry"; readonly map: MapName; readonly key: string }
@@ -33,10 +43,12 @@ export type Step =
 export const MAX_PAYLOAD_BYTES = 15_000;
 const BARRIER: Step = { kind: "barrier" };
 
-/** Whether the layout cannot be reached at run time. */
-export function needsReload(served: Served, layout: Layout): boolean {
+/** Whether the layout cannot be reached at run time. @param version the worker's */
+export function needsReload(served: Served, layout: Layout, version: string): boolean {
   return (
     layout.poolSize > served.poolSize ||
+    [...layout.backends.keys()].some((name) => !served.backends.has(name)) ||
+    (!addsTlsServers(version) && planServers(served, layout).additions.some(isNewTlsServer)) ||
     newCertificates(served, layout).some(([, { pem }]) => pem.length > MAX_PAYLOAD_BYTES)
   );
 }
@@ -56,6 +68,7 @@ export function plan(served: Served, layout: Layout): Step[] {
     ...certificates.additions,
     ...whole("trusted"),
     ...whole("challenges"),
+    ...whole("clients"),
     ...shares.additions,
     ...shares.updates,
     ...routes,
@@ -65,11 +78,40 @@ export function plan(served: Served, layout: Layout): Step[] {
   ];
 }
 
-/** Returns the steps that keep the servers of the present routes current while a reload fails, so that tasks can still be replaced. */
-export function planServersOnly(served: Served, layout: Layout): Step[] {
-  const servers = new Map([...layout.servers].filter(([slot]) => served.maps.services.has(slot)));
+/**
+ * Returns the steps for a worker that serves on because a reload fails. Routes that are new, or whose access rules it lacks, answer 503, and removed
+ * ones go. The others stay as they are, and their servers follow the tasks, so that tasks can still be replaced.
+ */
+export function planWithoutReload(
+  served: Served,
+  layout: Layout,
+  tasks: ProxyWanted["servers"],
+  version: string,
+): Step[] {
+  const routes = new Map<string, string>();
+  for (const [key, value] of layout.maps.routes) {
+    const present = served.maps.routes.get(key);
+    const stays = present === value || (present !== undefined && !layout.guarded.has(key));
+    routes.set(key, stays ? present : unavailableRoute(value));
+  }
+  const servers = new Map(served.servers);
+  for (const [name, serviceId] of served.maps.services) {
+    const choice = choiceOfName(name);
+    if (choice) servers.set(name, taskServers(tasks.get(serviceId), choice));
+  }
+  for (const [name, wanted] of layout.servers) {
+    if (isSlot(name) ? served.maps.services.has(name) : served.backends.has(name)) servers.set(name, wanted);
+  }
   const { additions, retirements } = planServers(served, { ...layout, servers });
-  return [...additions, ...retirements, BARRIER];
+  const impossible = new Set(
+    addsTlsServers(version) ? [] : additions.filter(isNewTlsServer).map(({ server }) => server),
+  );
+  return [
+    ...Object.values(planMap("routes", served.maps.routes, routes)).flat(),
+    ...additions.filter(({ server }) => !impossible.has(server)),
+    ...retirements,
+    BARRIER,
+  ];
 }
 
 /** Returns what is served once the steps of {@link plan} have succeeded. */
@@ -80,7 +122,7 @@ export function servedAfter(served: Served, layout: Layout, steps: readonly Step
     if (step.kind === "enable-server") retired.delete(step.server);
   }
   const { maps, servers, certificates } = layout;
-  return { poolSize: served.poolSize, maps, servers, retired, certificates, unlisted: [] };
+  return { poolSize: served.poolSize, backends: served.backends, maps, servers, retired, certificates, unlisted: [] };
 }
 
 export interface RetiredServer {
@@ -126,14 +168,22 @@ function planMap(
   };
 }
 
-function planServers(served: Served, layout: Layout): Record<"additions" | "retirements", Step[]> {
+function planServers(served: Served, layout: Layout): Record<"additions" | "retirements", ServerStep[]> {
   return {
-    additions: missingFrom(served.servers, layout.servers).flatMap((server): Step[] => [
+    additions: missingFrom(served.servers, layout.servers).flatMap((server): ServerStep[] => [
       ...(served.retired.has(server) ? [] : [{ kind: "add-server", server } as const]),
       { kind: "enable-server", server },
     ]),
     retirements: missingFrom(layout.servers, served.servers).map((server) => ({ kind: "retire-server", server })),
   };
+}
+
+function addsTlsServers(version: string): boolean {
+  return !/^2\.4\b/.test(version);
+}
+
+function isNewTlsServer({ kind, server }: ServerStep): boolean {
+  return kind === "add-server" && serverOfName(server).isTls === true;
 }
 
 function missingFrom(some: Layout["servers"], others: Layout["servers"]): string[] {

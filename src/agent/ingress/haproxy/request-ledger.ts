@@ -22,18 +22,20 @@ export function withReading(
   reading: ReadonlyMap<string, RequestCounts>,
   owners: ReadonlyMap<string, string>,
 ): Ledger {
-  const totals = new Map(Object.entries(ledger.totals));
-  const summed = [...owners].map(([slot, serviceId]): [string, RequestCounts] => {
-    const total = totals.get(serviceId) ?? NONE;
-    const now = reading.get(slot) ?? NONE;
-    const read = (workerId === ledger.workerId && ledger.read[slot]) || NONE;
+  const earlier = new Map(Object.entries(ledger.totals));
+  const totals = new Map<string, RequestCounts>();
+  for (const [backend, serviceId] of owners) {
+    const total = totals.get(serviceId) ?? earlier.get(serviceId) ?? NONE;
+    const now = reading.get(backend) ?? NONE;
+    const read = (workerId === ledger.workerId && ledger.read[backend]) || NONE;
     const before = read.requests <= now.requests ? read : NONE;
     const sum = (key: keyof RequestCounts): number => total[key] + Math.max(0, now[key] - before[key]);
-    return [
-      serviceId,
-      { requests: sum("requests"), clientErrors: sum("clientErrors"), serverErrors: sum("serverErrors") },
-    ];
-  });
+    totals.set(serviceId, {
+      requests: sum("requests"),
+      clientErrors: sum("clientErrors"),
+      serverErrors: sum("serverErrors"),
+    });
+  }
   const read = Object.fromEntries([...reading].filter(([, counts]) => counts.requests > 0));
-  return { workerId, read, totals: Object.fromEntries(summed) };
+  return { workerId, read, totals: Object.fromEntries(totals) };
 }

@@ -6,11 +6,16 @@
  * `TOTAL-1@TARGET`.
  */
 import type { Paths } from "./paths.js";
+import { CLIENT_VARIABLE, clientRules } from "./rules/client.js";
 
 export type Scheme = "http" | "https";
 
 /** A backend without servers, which answers 503. */
 export const UNAVAILABLE = "unavailable";
+/** Answers 503 for a route whose rules cannot be applied. */
+export const CLOSED = "closed";
+/** Begins the name of a table of shares in which a client always draws the same lot. */
+export const BY_CLIENT = "by-client-";
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
 const PORTS: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
@@ -119,11 +124,15 @@ const REDIRECT =
   "http-request redirect code 308 location https://%[var(txn.host)]%[pathq] if { var(txn.route) -m sub :https: } !secure";
 
 function sharing(paths: Paths): string[] {
-  const draw = `rand,mod(txn.total),concat(@,txn.target),map_str(${paths.maps.shares},${UNAVAILABLE})`;
+  const draw = `var(txn.lot),concat(@,txn.target),map_str(${paths.maps.shares},${UNAVAILABLE})`;
   return [
     "http-request allow if { var(txn.route) -m sub :1: }",
     "http-request set-var(txn.target) var(txn.route),field(1,:)",
     "http-request set-var(txn.total) var(txn.route),field(3,:)",
+    "http-request set-var(txn.lot) rand,mod(txn.total)",
+    ...clientRules(paths),
+    // Scaling, unlike a remainder, moves few clients when the weights change.
+    `http-request set-var(txn.lot) var(${CLIENT_VARIABLE}),crc32(1),and(65535),mul(txn.total),div(65536) if { var(txn.target) -m beg ${BY_CLIENT} }`,
     `http-request set-var(txn.route) ${draw}`,
   ];
 }

@@ -18,7 +18,7 @@ const task = (taskId: string): WantedServer => ({ taskId, address: "10.0.0.5", p
 function layoutOf(wishes: Wishes, pool: Pool = FIRST_POOL): Layout {
   const wanted = wantedOf(wishes);
   const checked = new Map([...wanted.certificates.keys()].map((id) => [id, { pem: "PEM\n", isRsa: false }]));
-  return createLayOut()(wanted, checked, pool);
+  return createLayOut(PATHS)(wanted, checked, pool);
 }
 
 const servedOf = (layout: Layout): Served => ({ ...layout, retired: new Set(), unlisted: [] });
@@ -91,7 +91,7 @@ for (const [title, before, after, steps] of PLANS) {
 }
 
 test("a task's change leaves the maps and the certificates the same objects", (t) => {
-  const [layOut, checked, wanted] = [createLayOut(), new Map(), wantedOf(CANARY)];
+  const [layOut, checked, wanted] = [createLayOut(PATHS), new Map(), wantedOf(CANARY)];
   const before = layOut(wanted, checked, poolOf(layOut(wanted, checked, FIRST_POOL)));
   const servers = new Map(wanted.servers).set("web", [task("w2")]);
   const after = layOut({ ...wanted, servers }, checked, poolOf(before));
@@ -104,7 +104,10 @@ test("the pool doubles only when it is used up, and a backend is freed only when
   const full = layoutOf(routesOf("a", "b"), { size: 2, owners: new Map() });
   t.is(full.poolSize, 2);
   const grown = layoutOf(routesOf("c"), poolOf(full));
-  t.deepEqual([grown.poolSize, [...grown.servers.keys()], needsReload(servedOf(full), grown)], [4, ["s2"], true]);
+  t.deepEqual(
+    [grown.poolSize, [...grown.servers.keys()], needsReload(servedOf(full), grown, "2.6.12")],
+    [4, ["s2"], true],
+  );
   const retired = [
     { server: "s0/recent", isSettled: false, hasConnections: false },
     { server: "s1/busy", isSettled: true, hasConnections: true },

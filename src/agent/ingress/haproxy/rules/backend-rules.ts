@@ -1,0 +1,27 @@
+/** Puts the rules of a route in their order. They stand in its backend, where no request can get past them. This module is pure. */
+import type { RouteRules } from "../../../../api/generated/tswarm/v1/route_rules.js";
+import { type AccessContext, accessRules } from "./access.js";
+import { balancingRules } from "./balancing.js";
+import { CLIENT_VARIABLE, clientRules } from "./client.js";
+import { redirectRules, stripRules } from "./prefix.js";
+import { preflightRules, responseRules } from "./responses.js";
+
+/** @param prefix the route's path @returns with a refusal, lines that must not be used */
+export function backendRules(
+  rules: RouteRules,
+  prefix: string,
+  context: AccessContext,
+): { lines: string[]; refusal: string | undefined } {
+  const { admission, signIn, refusal } = accessRules(rules, context);
+  const lines = [
+    ...responseRules(rules),
+    ...admission,
+    ...(rules.cors ? preflightRules() : []),
+    ...signIn,
+    ...(rules.redirect ? redirectRules(rules.redirect, prefix) : []),
+    ...(rules.stripsPrefix ? stripRules(prefix) : []),
+    ...balancingRules(rules.algorithm, context.paths),
+  ];
+  const needsClient = lines.some((line) => line.includes(CLIENT_VARIABLE));
+  return { lines: needsClient ? [...clientRules(context.paths), ...lines] : lines, refusal };
+}
