@@ -12,6 +12,8 @@ export const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]{0,63})$/;
 const MAX_ITEMS = 100;
 const MAX_HEADERS = 30;
 const MAX_HEADER_LENGTH = 4096;
+/** HAProxy keeps only so much room in a response. */
+const MAX_HEADER_BYTES = 12_000;
 const HEADER_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 /** These frame or route a message, so nobody but the proxy may change them. */
 const FRAMING_HEADERS = "connection content-encoding content-length host keep-alive te transfer-encoding upgrade".split(
@@ -126,7 +128,11 @@ export function settingProblem(key: string, text: string): string | undefined {
 
 /** Returns what is wrong with settings as a whole, once all that they inherit is merged into them. */
 export function combinationProblem(settings: HttpSettings): string | undefined {
-  if (responseHeadersOf(settings).length > MAX_HEADERS) return `a route has at most ${MAX_HEADERS} response headers`;
+  const headers = responseHeadersOf(settings);
+  const bytes = headers.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
+  if (headers.length > MAX_HEADERS || bytes > MAX_HEADER_BYTES) {
+    return `a route has at most ${MAX_HEADERS} response headers of ${MAX_HEADER_BYTES} bytes in all: remove some`;
+  }
   const cors = corsOf(settings);
   if (!cors?.allowsCredentials || cors.origins[0] !== "*") return undefined;
   return "cors=* with cors-credentials would let every site act for a user: list the origins";

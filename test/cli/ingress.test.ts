@@ -277,3 +277,52 @@ test("a manager of an earlier release is named as the reason", async (t) => {
     t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
   }
 });
+
+test("a policy reaches the proxies before the command ends, and its passwords reach no client", async (t) => {
+  const { nodes, tsctl, output } = await twoNodes(t);
+  await output(...ENABLE);
+  const users = join(temporaryDirectory(t), "users");
+  writeFileSync(users, "anna:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n");
+  await output("secret", "create", "users", users);
+  t.is(await output("ingress", "policy", "set", "staff", "basic-auth=secret:users", "hsts=1d"), "staff\n");
+  const create = [
+    "service",
+    "create",
+    "-d",
+    "--name",
+    "shop",
+    "--replicas",
+    "0",
+    "--http-host",
+    "shop.test",
+    "--http-port",
+    "80",
+  ];
+  const withPolicy = (name: string) => [
+    ...create,
+    "--label",
+    `tswarm.http.policy=${name}`,
+    "--runtime",
+    "process",
+    "/bin/true",
+  ];
+  t.regex((await tsctl(...withPolicy("staf"))).stderr, /^tsctl: route shop.test\/: there is no policy staf: /);
+  await output(...withPolicy("staff"));
+
+  await output("ingress", "policy", "set", "staff", "compress=true", "--rm", "hsts");
+  t.like(nodes[1].configs.at(-1), {
+    routes: [{ shares: [{ weight: 0, hiddenWeight: 100, rules: { compresses: true, hsts: "" } }] }],
+    passwordFiles: [{ text: "anna:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\n" }],
+  });
+  t.regex(
+    await output("ingress", "policy", "ls"),
+    /^NAME +SERVICES +SETTINGS\nstaff +1 +basic-auth=secret:users compress=true\n$/,
+  );
+  t.notRegex(await output("ingress", "ls", "--format", "json"), /W6ph5/);
+  t.regex((await tsctl("secret", "rm", "users")).stderr, /in use by .*ingress policy staff/);
+  t.like(await tsctl("ingress", "policy", "set", "staff", "compress"), { status: 2 });
+  t.like(await tsctl("ingress", "policy", "rm", "staff"), { status: 1 });
+  await output("service", "rm", "shop");
+  await output("ingress", "policy", "rm", "staff");
+  t.deepEqual(nodes[1].configs.at(-1)?.passwordFiles, []);
+});
