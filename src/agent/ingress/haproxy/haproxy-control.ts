@@ -2,6 +2,7 @@
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
+import { PasswordChecker } from "../passwords/password-checker.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
 import { ApiSession, CommandRefused } from "./api-session.js";
 import { machinesOf } from "./backends.js";
@@ -45,6 +46,7 @@ export class HaproxyControl {
   readonly #closing = new AbortController();
   readonly #layOut: LayOut;
   readonly #outside: OutsideWatch;
+  readonly #passwords: PasswordChecker;
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
   #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
@@ -60,11 +62,12 @@ export class HaproxyControl {
     this.#sweepSeconds = sweepSeconds;
     this.#layOut = createLayOut(this.#paths);
     this.#outside = new OutsideWatch(() => this.#folder.readAddresses(), resolve);
+    this.#passwords = new PasswordChecker(this.#paths.passwordSocket, owner?.gid);
   }
 
   /** A line for each wanted value that is left out, such as a certificate that HAProxy cannot load. Everything else is served. */
   get refusals(): readonly string[] {
-    return this.#layout?.refusals ?? [];
+    return [...(this.#layout?.refusals ?? []), ...this.#passwords.problems];
   }
 
   /** Writes the files for a start. HAProxy must not be running. */
@@ -123,6 +126,7 @@ export class HaproxyControl {
   close(): void {
     this.#closing.abort(new HaproxyError("HAProxy is no longer controlled"));
     this.#folder.close();
+    this.#passwords.close();
   }
 
   #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
@@ -156,6 +160,7 @@ export class HaproxyControl {
 
   /** Another round follows a reload, a certificate that HAProxy has refused, and a step that failed because what was known was outdated. */
   async #converge(wanted: ProxyWanted): Promise<Layout> {
+    await this.#passwords.serve(wanted.passwordFiles);
     for (let reloads = 0; reloads < 2; ) {
       const [known, checked] = [this.#known, this.#checked];
       try {

@@ -32,8 +32,8 @@ const KEEP_MS = 60_000;
 const IDLE_MS = 30_000;
 
 export class PasswordChecker {
-  /** Why the last password could not be hashed. */
-  problem: string | undefined;
+  /** Says why the last password could not be hashed. */
+  problems: readonly string[] = [];
   readonly #files = new Map<string, { readonly hashes: ReadonlyMap<string, string>; readonly wantedMs: number }>();
   readonly #queue = new FairQueue<Check>(WAITING);
   /** A browser sends many requests at once, which then share one check. */
@@ -55,7 +55,7 @@ export class PasswordChecker {
     const wantedMs = performance.now();
     for (const users of files.map(usersOf)) if (users) this.#files.set(users.id, { hashes: users.hashes, wantedMs });
     for (const [id, file] of this.#files) if (wantedMs - file.wantedMs > KEEP_MS) this.#files.delete(id);
-    if (this.#files.size === 0) this.problem = undefined;
+    if (this.#files.size === 0) this.problems = [];
     else if (!this.#server?.listening && !this.#isClosed) await this.#listen();
   }
 
@@ -136,10 +136,10 @@ export class PasswordChecker {
       this.#worker.unref();
       this.#worker.postMessage([password, hash]);
       const [isRight] = await answer;
-      this.problem = undefined;
+      this.problems = [];
       return isRight === true ? 200 : 401;
     } catch (error) {
-      this.problem = `passwords cannot be checked: ${(error as Error).message}`;
+      this.problems = [`passwords cannot be checked: ${(error as Error).message}`];
       return 503;
     }
   }

@@ -49,7 +49,7 @@ core.register_action("check-password", { "http-req" }, function(txn, path, file)
 end, 2)
 
 local function question_of(txn, backend, host, target)
-  local client, scheme = txn.sf:var("txn.client"), txn:get_var("txn.scheme")
+  local client, scheme = txn.sf:var("txn.address"), txn:get_var("txn.scheme")
   local name, port = txn.sf:req_fhdr("host"):lower():match("^(.-)%.*%f[:\0](.*)$")
   local lines = {
     "GET " .. target .. " HTTP/1.1",

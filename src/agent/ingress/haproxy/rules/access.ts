@@ -77,7 +77,8 @@ function unavailable(text: string, condition: string): string[] {
 }
 
 function withLua(action: string): string[] {
-  return [".if feature(LUA)", `http-request lua.${action}`, ".endif"];
+  const withoutLua = unavailable("Signing in needs a HAProxy with Lua", "if TRUE");
+  return [".if feature(LUA)", `http-request lua.${action}`, ".else", ...withoutLua, ".endif"];
 }
 
 /** Each family has its own list, since HAProxy would find an IPv4 address in IPv6 addresses such as 2002:a00:1::1. */
@@ -177,6 +178,7 @@ function login(url: string, identity: readonly string[], { paths, loginBackend =
   return [
     // The login service may have rules for paths, and take /public/../admin for a public one.
     String.raw`http-request deny deny_status 400 if { path,url_dec -m reg '[/\\][.][.]([/\\;#]|$)' }`,
+    "http-request set-var(txn.address) var(txn.client)",
     "http-request set-var(txn.scheme) str(http)",
     "http-request set-var(txn.scheme) str(https) if { ssl_fc } || { req.hdr(x-forwarded-proto,1) -i https }",
     ...withLua(`ask-login ${words.map((word) => `'${word}'`).join(" ")}`),
