@@ -61,5 +61,12 @@ export const INGRESS_GROUP: GroupEntry = {
       summary: "Print the root certificate of the private CA",
       load: async () => (await import("./private-root.js")).INGRESS_CA_COMMAND,
     },
+    {
+      usage: "convert [service...]",
+      summary: "Print the labels that replace those of Traefik",
+      details:
+        "It reads a Compose file or the running services, and changes nothing. A route whose middlewares it cannot convert is printed closed, and the exit status is then 1",
+      load: async () => (await import("./convert.js")).INGRESS_CONVERT_COMMAND,
+    },
   ],
 };

@@ -78,7 +78,7 @@ export async function readRequest({ terminal, args, ...invocation }: Invocation)
 }
 
 /** Reads a file, which may be a pipe or a device that never ends. @throws Error as `readFileSync` does, and when it is too large */
-function readLimited(path: string): Buffer {
+export function readLimited(path: string): Buffer {
   const bytes = readBounded(path, MAX_FILE_BYTES);
   if (bytes.length > MAX_FILE_BYTES) throw new Error(TOO_LARGE);
   return Buffer.from(bytes);

@@ -44,7 +44,7 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
 }
 
 /** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
-function readVariables(
+export function readVariables(
   { env, envFile, directory, name }: StackRequest,
   folder: string,
   reader: ProjectReader,

@@ -104,7 +104,7 @@ export class LiteralVariables extends Variables {
 }
 
 /** Finds the brace that closes the one before `from`; those of variables and of templates such as `{{.Node.ID}}` within a default are left out. */
-function closingBrace(text: string, from: number): number {
+export function closingBrace(text: string, from: number): number {
   let open = 1;
   for (let at = from; at < text.length; at++) {
     const endOfTemplate = text.startsWith("{{", at) ? text.indexOf("}}", at) : -1;

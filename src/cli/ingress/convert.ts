@@ -1,0 +1,112 @@
+import { byName, findService, listConfigs, listServices, serviceName } from "../../client/objects.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { composeText, scriptText } from "../../stacks/traefik/conversion-text.js";
+import { type Conversion, convert } from "../../stacks/traefik/convert.js";
+import { UNCONVERTED } from "../../stacks/traefik/labels.js";
+import { type Input, readClusterInput, readComposeInput } from "../../stacks/traefik/sources.js";
+import { type CommandDefinition, repeated } from "../command-maker.js";
+import { CommandError, UsageError } from "../failure.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
+import type { Action, Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { visible } from "../render/table.js";
+import { wrap } from "../render/wrap.js";
+import { readLimited, readOrRefuse, readRequest } from "../stack/load.js";
+
+/** Implements `tsctl ingress convert`, which changes nothing. */
+const convertLabels: Action = async (invocation) => {
+  const { terminal, settings, flags } = invocation;
+  const others = new FlagReader(flags).values("--traefik-file", nonEmpty);
+  const isCompose = flags.composeFile !== undefined;
+  const [input, remarks] = isCompose
+    ? [await composeInput(invocation, others), []]
+    : await clusterInput(invocation, others);
+  const conversion = convert(input);
+  const { services, commands } = conversion;
+  const notes = [
+    ...conversion.notes,
+    ...(services.length > 0 ? remarks.map((text) => ({ kind: "remark", text })) : []),
+  ];
+  if (settings.format === "json") {
+    const shown = services.map(({ subject, labels }) => ({
+      name: subject.source.name,
+      labels: Object.fromEntries(
+        labels.map(({ label, value }) => [label, isCompose ? input.variables.forCompose(value) : value]),
+      ),
+    }));
+    printJson(invocation, { services: shown, commands, notes });
+  } else {
+    terminal.write((isCompose ? composeText : scriptText)(conversion, input.variables));
+    const columns = terminal.isScreen ? terminal.columns() : Number.POSITIVE_INFINITY;
+    for (const { kind, text } of notes) {
+      terminal.writeError(
+        `${wrap(`${kind === "remark" ? "note" : "not converted"}: ${visible(text)}`, columns).join("\n")}\n`,
+      );
+    }
+  }
+  const failure = failureOf(conversion, others.length > 0);
+  if (failure) throw new CommandError(failure);
+};
+
+function failureOf({ services, notes }: Conversion, hasFiles: boolean): string | undefined {
+  if (notes.every(({ kind }) => kind === "remark"))
+    return services.length > 0 ? undefined : "no router of Traefik was found that could become a route";
+  const closed = notes.filter(({ kind }) => kind === "closed").map(({ text }) => text);
+  const steps = [
+    closed.some((text) => / not found/.test(text)) &&
+      `name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
+    closed.some((text) => text.includes("${")) && "set the variables named above",
+  ].filter(Boolean);
+  const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
+  const state =
+    closed.length > 0
+      ? `: the cluster refuses labels with a policy ${UNCONVERTED}… until you create that policy or remove it from the label`
+      : "";
+  return `not everything was converted${state}${retry}`;
+}
+
+async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {
+  if (invocation.args.length > 0)
+    throw new UsageError("SERVICE names a running service: leave it out, or leave out --compose-file");
+  const request = await readRequest(invocation);
+  return readOrRefuse(() => readComposeInput(request, others));
+}
+
+/** @returns also what to remark */
+async function clusterInput(
+  { args, flags, terminal, connect }: Invocation,
+  others: readonly string[],
+): Promise<[Input, string[]]> {
+  const connection = await connect();
+  const [all, configs] = await Promise.all([listServices(connection), listConfigs(connection)]);
+  const named = await Promise.all(args.map((name) => findService(connection, name)));
+  const chosen = all
+    .filter(({ id }) => args.length === 0 || named.some((one) => one.id === id))
+    .sort((a, b) => byName(serviceName(a), serviceName(b)));
+  const envFile = new FlagReader(flags).values("--env-file", nonEmpty);
+  const request = { files: [], env: terminal.env, envFile, directory: process.cwd(), readFile: readLimited };
+  const isOfStack = chosen.some(({ spec }) => spec?.annotations?.labels[STACK_LABEL] !== undefined);
+  const remarks = isOfStack
+    ? ["the next deployment of a stack removes labels that its file lacks: convert that with --compose-file"]
+    : [];
+  return [readOrRefuse(() => readClusterInput({ all, chosen, configs }, request, others)), remarks];
+}
+
+/** Defines `tsctl ingress convert` and its flags. */
+export const INGRESS_CONVERT_COMMAND: CommandDefinition = {
+  configure(command) {
+    command
+      .option(
+        "-c, --compose-file <path>",
+        "Convert a Compose file, or - for standard input; later files override earlier ones (repeatable)",
+        repeated,
+      )
+      .option(
+        "--traefik-file <path>",
+        "File that defines middlewares or entry points: another Compose file, or Traefik's own in YAML (repeatable)",
+        repeated,
+      )
+      .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);
+  },
+  run: convertLabels,
+};
