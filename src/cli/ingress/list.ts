@@ -4,7 +4,16 @@ import type { Action } from "../invocation.js";
 import { withTemplates } from "../leaf-command.js";
 import { printList, printRemarks } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
-import { certificateText, remarkLines, routeJson, routeRows, routeText, serviceText } from "./route-rows.js";
+import {
+  backendsText,
+  certificateText,
+  detailsText,
+  remarkLines,
+  routeJson,
+  routeRows,
+  routeText,
+  serviceText,
+} from "./route-rows.js";
 
 /** Implements `tsctl ingress ls`. */
 const listRoutes: Action = async (invocation) => {
@@ -17,15 +26,17 @@ const listRoutes: Action = async (invocation) => {
     columns: [
       { title: "ROUTE", value: ({ route }) => routeText(route) },
       { title: "SERVICE", value: serviceText },
-      { title: "BACKENDS", value: ({ backend }) => String(backend.activeTasks), align: "right" },
+      { title: "BACKENDS", value: backendsText, align: "right" },
       { title: "REQUESTS", value: ({ backend }) => String(backend.counts?.requests ?? 0), align: "right" },
       { title: "ERRORS", value: ({ backend }) => String(backend.counts?.serverErrors ?? 0), align: "right" },
       { title: "CERTIFICATE", value: (row) => certificateText(row, nowMs) },
+      ...(rows.some(detailsText) ? [{ title: "DETAILS", value: detailsText }] : []),
     ],
     fields: {
       Host: ({ route }) => route.host,
       Path: ({ route }) => route.path,
       Service: ({ backend }) => backend.serviceName,
+      Details: detailsText,
       Weight: ({ weight }) => String(weight),
       Expires: ({ certificate }) => timestampText(certificate?.notAfter),
     },

@@ -5,8 +5,10 @@ import type {
   IngressStatus,
   ProxyRoute,
 } from "../../api/generated/tswarm/v1/ingress.js";
+import type { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { detourText, protectionsOf } from "../../client/ingress/rule-text.js";
 import { nameList } from "../../client/name-list.js";
 import { timestampText } from "../render/time-ago.js";
 import { problemLines } from "./wait.js";
@@ -18,6 +20,9 @@ export interface RouteRow {
   readonly route: ProxyRoute;
   readonly backend: BackendStatus;
   readonly weight: number;
+  /** The name of the service's route; empty for the main one. */
+  readonly name: string;
+  readonly rules: RouteRules | undefined;
   /** Absent for plain HTTP, and possibly while the ingress is disabled. */
   readonly certificate: CertificateStatus | undefined;
 }
@@ -26,7 +31,8 @@ export function routeRows({ routes, certificates }: IngressStatus): readonly Rou
   const byHost = new Map(certificates.map((one) => [one.host, one]));
   return routes.flatMap(({ route, backends }) =>
     backends.map((backend, at) => {
-      return { route: route!, backend, weight: route!.shares[at]!.weight, certificate: byHost.get(route!.host) };
+      const { weight, route: name = "", rules } = route!.shares[at]!;
+      return { route: route!, backend, weight, name, rules, certificate: byHost.get(route!.host) };
     }),
   );
 }
@@ -42,6 +48,17 @@ export function serviceText({ route, backend, weight }: RouteRow): string {
   return `${backend.serviceName} ${weight === 0 ? 0 : Number(((100 * weight) / total).toFixed(1))}%`;
 }
 
+/** Says what a route has beside its host, its path and its tasks: "admin: allow, basic-auth". */
+export function detailsText({ name, rules }: RouteRow): string {
+  const words = [...protectionsOf(rules), detourText(rules)].filter(Boolean).join(", ");
+  return name && words ? `${name}: ${words}` : name || words;
+}
+
+/** A redirect and an upstream need no tasks. */
+export function backendsText({ backend, rules }: RouteRow): string {
+  return detourText(rules) ? "-" : String(backend.activeTasks);
+}
+
 /** Returns the source and the time that is left: "acme, 61 days". */
 export function certificateText({ route, certificate }: RouteRow, nowMs: number): string {
   if (route.isPlain) return "none";
@@ -54,13 +71,18 @@ export function certificateText({ route, certificate }: RouteRow, nowMs: number)
   return `${source}, ${leftMs >= 2 * DAY_MS ? `${Math.floor(leftMs / DAY_MS)} days` : humanDuration(leftMs)}`;
 }
 
-export function routeJson({ route, backend, weight, certificate }: RouteRow): Record<string, unknown> {
+export function routeJson({ route, backend, weight, name, rules, certificate }: RouteRow): Record<string, unknown> {
   const { requests = 0, clientErrors = 0, serverErrors = 0 } = backend.counts ?? {};
   return {
     ...{ host: route.host, path: route.path, https: !route.isPlain },
     ...{ service: backend.serviceName, serviceId: backend.serviceId, weight, backends: backend.activeTasks },
     ...{ requests, clientErrors, serverErrors },
     certificate: certificate ? certificateJson(certificate) : null,
+    ...(name && { name }),
+    ...(rules && { protections: protectionsOf(rules) }),
+    ...(rules?.closedBecause && { closedBecause: rules.closedBecause }),
+    ...(rules?.redirect && { redirect: rules.redirect.location }),
+    ...(rules?.upstream && { upstream: rules.upstream.url }),
   };
 }
 

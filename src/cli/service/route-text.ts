@@ -1,6 +1,7 @@
 /** Describes the HTTP routes of a service. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { formatCertificateSource, serviceRouting } from "../../model/http-routes.js";
+import { formatCertificateSource, type HttpRoute, policiesOf, serviceRouting } from "../../model/http-routes.js";
+import { NONE } from "../../model/http-settings.js";
 import type { Section } from "../render/sections.js";
 
 export function routedHosts(spec: ServiceSpec | undefined): readonly string[] {
@@ -14,15 +15,27 @@ export function hostsCell(spec: ServiceSpec | undefined): string {
 }
 
 export function routeSections(spec: ServiceSpec | undefined): Section[] {
-  const routing = serviceRouting(spec);
-  if (!routing) return [];
-  const { hosts, paths, target, weight, certificate } = routing.routes[0];
-  const details: Section[] = [
+  const [main, ...named] = serviceRouting(spec)?.routes ?? [];
+  if (!main) return [];
+  return [
+    ["HTTP routes", [...detailsOf(main), ...named.map((route): Section => [`Route ${route.name}`, detailsOf(route)])]],
+  ];
+}
+
+/** A named route is shown with what it inherits. */
+function detailsOf(route: HttpRoute): Section[] {
+  const { hosts, paths, target, weight, certificate, redirect, upstream, stripsPrefix, layers } = route;
+  const settings = Object.entries<string>(Object.assign({}, ...layers.filter((layer) => typeof layer !== "string")));
+  return [
     ["Hosts", hosts],
     ["Paths", paths],
-    ["Port", target ? `${target.port} ${target.isH2c ? "h2c" : "http"}` : ""],
+    ["Port", target && !redirect ? `${target.port} ${target.isTls ? "https" : target.isH2c ? "h2c" : "http"}` : ""],
+    ["Redirect", redirect ? `${redirect.location} (${redirect.status})` : ""],
+    ["Upstream", upstream && !redirect ? upstream.url + (upstream.skipsVerification ? " (not verified)" : "") : ""],
+    ["Strip prefix", stripsPrefix ? "yes" : ""],
     ["Weight", weight?.toString() ?? ""],
     ["Certificate", formatCertificateSource(certificate)],
+    ["Policies", [...(layers.includes(NONE) ? [NONE] : []), ...policiesOf(route)].join(", ")],
+    ["Settings", settings.map((pair) => pair.join("=")).sort()],
   ];
-  return [["HTTP routes", details]];
 }

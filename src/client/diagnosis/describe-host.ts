@@ -14,9 +14,10 @@ import { type NodeTrouble, nodeDiagnosis } from "./node-problems.js";
 import type { Problem } from "./problem.js";
 import { routeProblems } from "./route-problems.js";
 import {
-  activeTasksOf,
   claimsOf,
   type HttpRoute,
+  isClosed,
+  lacksTasks,
   parseSite,
   routesOf,
   routesOfHost,
@@ -25,6 +26,7 @@ import {
   type Site,
   servicesOf,
   siteName,
+  usesTasks,
 } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
 import { hostSubject, MAX_ALIKE, tsctl } from "./wording.js";
@@ -54,7 +56,7 @@ export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: num
   });
   const certificate = all.certificates.get(routes[0]!.host);
   const hasCertificate = !certificate || certificateState(certificate, nowMs) === "valid";
-  const isServed = routes.every((route) => activeTasksOf(route) > 0);
+  const isServed = !routes.some(lacksTasks);
   const serviceId = services.length === 1 ? services[0]!.id : undefined;
   return {
     subject,
@@ -119,10 +121,15 @@ function rivalClaims(snapshot: ClusterSnapshot, routes: readonly HttpRoute[], no
 }
 
 function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: boolean): string {
-  const services = servicesOf(routes);
-  const routed = `routed to ${nameList(services.map(serviceName))}`;
+  const all = routes.flatMap((route) => route.shares);
+  const targets = all.map(
+    ({ service, rules }) => rules?.redirect?.location ?? rules?.upstream?.url ?? serviceName(service),
+  );
+  const routed = `${all.every(({ rules }) => rules?.redirect) ? "redirected" : "routed"} to ${nameList([...new Set(targets)])}`;
   if (!isOn) return routed;
-  const shares = routes.flatMap((route) => route.shares).filter(({ weight }) => weight > 0);
+  if (routes.every(isClosed)) return `${routed}, but closed`;
+  if (!all.some(usesTasks)) return hasCertificate ? routed : `${routed}, with no valid certificate`;
+  const shares = all.filter((share) => share.weight > 0 && usesTasks(share));
   const active = new Map(shares.map(({ service, backend }) => [service, backend?.activeTasks ?? 0]));
   const tasks = [...active.values()].reduce((sum, count) => sum + count, 0);
   return `${routed}, with ${counted(tasks, "active task")}${hasCertificate ? "" : " and no valid certificate"}`;

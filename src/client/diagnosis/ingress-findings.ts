@@ -5,12 +5,23 @@ import { humanDuration, timestampMs } from "../../api/time.js";
 import { certificateState, secretOf } from "../../model/host-certificate.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { detourText, protectionsOf } from "../ingress/rule-text.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import type { Finding } from "./explanation.js";
 import { isDown } from "./facts.js";
 import { hasManyErrors } from "./route-problems.js";
-import { activeTasksOf, type HttpRoute, percentOf, routesOf, routingOf, type Share, urlOf } from "./routes.js";
+import {
+  type HttpRoute,
+  isClosed,
+  lacksTasks,
+  percentOf,
+  routesOf,
+  routingOf,
+  type Share,
+  urlOf,
+  usesTasks,
+} from "./routes.js";
 import { hostOf, readable } from "./wording.js";
 
 /** @param only limits the requests to those of this service */
@@ -26,7 +37,7 @@ export function routeFindings(
   const findings: readonly Finding[] = [
     ...routes.map((route): Finding => {
       const text = `${urlOf(route)} → ${route.shares.map((share) => shareText(route, share)).join(", ")}`;
-      return { source: "routes", isWrong: state === "on" && activeTasksOf(route) === 0, text };
+      return { source: "routes", isWrong: state === "on" && (lacksTasks(route) || isClosed(route)), text };
     }),
     ...hosts
       .flatMap((host) => certificates.get(host) ?? [])
@@ -46,13 +57,17 @@ export function routeFindings(
 }
 
 function shareText(route: HttpRoute, share: Share): string {
-  const { service, backend } = share;
+  const { service, name, rules, backend } = share;
   const facts = [
+    !usesTasks(share) && `service ${serviceName(service)}`,
+    name && `route ${name}`,
     route.shares.length > 1 && `${percentOf(route, share)}%`,
-    backend && counted(backend.activeTasks, "active task"),
+    usesTasks(share) && backend && counted(backend.activeTasks, "active task"),
+    ...protectionsOf(rules),
   ].filter(Boolean);
-  const port = routingOf(service)?.target?.port;
-  return `${serviceName(service)}${port ? `:${port}` : ""}${facts.length > 0 ? ` (${facts.join(", ")})` : ""}`;
+  const port = routingOf(service)?.routes.find((one) => one.name === name)?.target?.port;
+  const target = detourText(rules) || `${serviceName(service)}${port ? `:${port}` : ""}`;
+  return `${target}${facts.length > 0 ? ` (${facts.join(", ")})` : ""}`;
 }
 
 function certificateText(certificate: CertificateStatus, nowMs: number): string {

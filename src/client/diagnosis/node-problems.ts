@@ -119,7 +119,8 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const proxy = proxies.get(node.id)?.problem;
     if (proxy) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
-      const command = hasFeature(node.description, "http-routes") ? onHost(node, "tsctl doctor") : LIST_INGRESS;
+      const remedy = proxy.includes("runs an earlier release") ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
+      const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : LIST_INGRESS;
       add("proxy", "its proxy does not serve the current routes", proxy, command, outage);
     }
     const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));

@@ -8,6 +8,7 @@ import {
   HttpLabelError,
   MAX_WEIGHT,
   parseHttpRouting,
+  routeLabel,
 } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { isUpdating } from "../convergence/assess.js";
@@ -16,11 +17,10 @@ import { serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { rollBackCommand } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
-import { activeTasksOf, type HttpRoute, routesOf, routingOf, siteName } from "./routes.js";
+import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
+import { closedRoutes, lostMiddlewares, type Trouble, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
-
-type Trouble = Pick<Problem, "severity" | "summary" | "cause" | "command">;
 
 /** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
 const MANY_ERRORS = { part: 0.05, perMinute: 6 };
@@ -33,14 +33,17 @@ export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): re
   if (service.spec?.annotations?.labels[HTTP_HOST_LABEL] === undefined) return [];
   const routing = routingOf(service);
   const routes = routesOf(snapshot);
-  if (routing && routes.state !== "on") return [];
   const own = routes.byService.get(service.id) ?? [];
   const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
+  const whileOn = (): Record<string, Trouble | undefined> => {
+    const [closed, login] = [closedRoutes(the, own), withoutLogin(the, own)];
+    const traffic = isExplained
+      ? undefined
+      : (withoutTasks(the, own, diagnosis) ?? (closed || login ? undefined : serverErrors(the, own)));
+    return { closed, login, claim: unmetClaims(the, own), traffic };
+  };
   const troubles = routing
-    ? {
-        claim: unmetClaims(the, own),
-        traffic: isExplained ? undefined : (withoutTasks(the, own, diagnosis) ?? serverErrors(the, own)),
-      }
+    ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(the) }
     : { labels: unreadableLabels(the) };
   return Object.entries(troubles).flatMap(([kind, trouble]) => {
     const about = { key: `ingress/${kind}/${service.id}`, subject: serviceSubject(service), sinceMs: undefined };
@@ -62,20 +65,27 @@ function unreadableLabels({ snapshot, service }: ServiceCase): Trouble | undefin
 
 /** A second claim is refused too, but a rollback never is. */
 function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): Trouble | undefined {
-  const [first, ...more] = snapshot.ingress?.unmet.filter(({ serviceId }) => serviceId === service.id) ?? [];
+  // A closed route is a problem of its own.
+  const [first, ...more] =
+    snapshot.ingress?.unmet.filter(
+      ({ serviceId, text }) => serviceId === service.id && !/^route \S+ is closed/.test(text),
+    ) ?? [];
   if (!first) return undefined;
-  const remedy = `change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both they share a route`;
+  const hasRemedy = first.text.includes(": give ");
+  const remedy = hasRemedy
+    ? ""
+    : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both they share a route`;
   return {
     severity: own.length === 0 ? "error" : "warning",
     summary: own.length === 0 ? "none of its routes is served" : "its routes are not served as its labels say",
-    cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}; ${remedy}`,
+    cause: `${readable(snapshot, first.text)}${more.length > 0 ? ` (and ${more.length} more)` : ""}${remedy}`,
     command: LIST_INGRESS,
   };
 }
 
 function withoutTasks(the: ServiceCase, own: readonly HttpRoute[], diagnosis: ServiceDiagnosis): Trouble | undefined {
-  const dead = own.filter((route) => activeTasksOf(route) === 0 && isAnswerable(route, the.service));
-  const why = dead.length > 0 && inactiveCause(the, diagnosis);
+  const dead = own.filter((route) => lacksTasks(route) && isAnswerable(route, the.service));
+  const why = dead.length > 0 && inactiveCause(the, dead[0]!, diagnosis);
   if (!why) return undefined;
   return { severity: "error", summary: `no task takes the requests for ${nameList(dead.map(siteName))}`, ...why };
 }
@@ -89,11 +99,14 @@ function isAnswerable({ shares }: HttpRoute, service: Service): boolean {
 /** @returns undefined while tasks are on their way */
 function inactiveCause(
   { service, nowMs }: ServiceCase,
+  { shares }: HttpRoute,
   { slots, summary, isComplete }: ServiceDiagnosis,
 ): Pick<Trouble, "cause" | "command"> | undefined {
   const name = serviceName(service);
-  if (routingOf(service)?.routes[0].weight === 0) {
-    const command = tsctl(`service update --http-weight ${MAX_WEIGHT}`, name);
+  const share = shares.find((one) => one.service === service);
+  if (share?.weight === 0) {
+    const flag = share.name ? `--label-add ${routeLabel(share.name, "weight")}=` : "--http-weight ";
+    const command = tsctl(`service update ${flag}${MAX_WEIGHT}`, name);
     return { cause: "every service of that route has the weight 0", command };
   }
   if (!isComplete || isUpdating(service)) return undefined;

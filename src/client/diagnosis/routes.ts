@@ -1,6 +1,7 @@
 /** Looks up the HTTP routes of a snapshot. This module is pure. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/http-routes.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -8,7 +9,11 @@ import { byName } from "../objects.js";
 
 export interface Share {
   readonly service: Service;
+  /** The name of the service's route; empty for the main one. */
+  readonly name: string;
   readonly weight: number;
+  /** Unless the ingress is on, only a redirect and an upstream are known. */
+  readonly rules: RouteRules | undefined;
   /** Undefined unless the ingress is known to be on. */
   readonly backend: BackendStatus | undefined;
 }
@@ -67,9 +72,9 @@ export function routesOf(snapshot: ClusterSnapshot): Routes {
 /** The status and the services were not read at the same moment, so a service may be gone. */
 function servedRoutes({ ingress, services }: ClusterSnapshot): HttpRoute[] {
   return (ingress?.routes ?? []).flatMap(({ route, backends }) => {
-    const shares = (route?.shares ?? []).flatMap(({ serviceId, weight }, at) => {
+    const shares = (route?.shares ?? []).flatMap(({ serviceId, route: name = "", weight, rules }, at) => {
       const service = services.get(serviceId);
-      return service ? { service, weight, backend: backends[at] } : [];
+      return service ? { service, name, weight, rules, backend: backends[at] } : [];
     });
     return route && shares.length > 0 ? { host: route.host, path: route.path, isPlain: route.isPlain, shares } : [];
   });
@@ -79,7 +84,14 @@ function labelledRoutes({ services }: ClusterSnapshot): HttpRoute[] {
   const routes = new Map<string, HttpRoute & { readonly shares: Share[] }>();
   for (const service of services.values()) {
     for (const routing of routingOf(service)?.routes ?? []) {
-      const share = { service, weight: routing.weight ?? MAX_WEIGHT, backend: undefined };
+      const { name, weight = MAX_WEIGHT, redirect, upstream } = routing;
+      const share = {
+        service,
+        name,
+        weight,
+        rules: RouteRules.fromPartial({ redirect, upstream }),
+        backend: undefined,
+      };
       const isPlain = routing.certificate.kind === "none";
       for (const site of claimsOf(routing)) {
         getOrAdd(routes, siteName(site), () => ({ ...site, isPlain, shares: [] })).shares.push(share);
@@ -139,9 +151,29 @@ export function servicesOf(routes: readonly HttpRoute[]): readonly Service[] {
   return [...new Set(routes.flatMap(({ shares }) => shares.map(({ service }) => service)))];
 }
 
+/** Returns whether the requests of a share go to tasks, and not to a redirect or an upstream. */
+export function usesTasks({ rules }: Share): boolean {
+  return !rules?.redirect && !rules?.upstream;
+}
+
+export function isClosed({ shares }: HttpRoute): boolean {
+  return shares.some(({ rules }) => rules?.closedBecause);
+}
+
 /** Counts the tasks that get a route's requests. */
 export function activeTasksOf({ shares }: HttpRoute): number {
-  return shares.reduce((sum, { weight, backend }) => sum + (weight > 0 ? (backend?.activeTasks ?? 0) : 0), 0);
+  return shares
+    .filter(usesTasks)
+    .reduce((sum, { weight, backend }) => sum + (weight > 0 ? (backend?.activeTasks ?? 0) : 0), 0);
+}
+
+/** Returns whether nothing takes the requests of a route that is open. */
+export function lacksTasks(route: HttpRoute): boolean {
+  return (
+    !isClosed(route) &&
+    activeTasksOf(route) === 0 &&
+    route.shares.every((share) => share.weight === 0 || usesTasks(share))
+  );
 }
 
 /** Returns a service's part of a route's requests by the weights, in whole percent. */

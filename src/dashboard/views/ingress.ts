@@ -7,15 +7,19 @@ import { isDown } from "../../client/diagnosis/facts.js";
 import { INGRESS_OFF_KEY, isOfIngress } from "../../client/diagnosis/ingress-problems.js";
 import { hasManyErrors } from "../../client/diagnosis/route-problems.js";
 import {
-  activeTasksOf,
   type HttpRoute,
   INGRESS_UNKNOWN,
+  isClosed,
+  lacksTasks,
   percentOf,
   type Routes,
   routesOf,
   siteName,
+  usesTasks,
 } from "../../client/diagnosis/routes.js";
+import { deadLogin } from "../../client/diagnosis/rule-problems.js";
 import { ENABLE_INGRESS } from "../../client/diagnosis/wording.js";
+import { detourText, protectionsOf } from "../../client/ingress/rule-text.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { certificateState, secretOf } from "../../model/host-certificate.js";
 import type { Route } from "../protocol.js";
@@ -48,6 +52,8 @@ export interface IngressData {
 export interface ShareRow extends Reference {
   /** Undefined for a route of one service. */
   readonly percent: number | undefined;
+  /** The name of the service's route, what protects it, and its redirect or upstream; absent without any. */
+  readonly details?: readonly string[];
   /** These are of the service as a whole, and undefined unless the ingress is on. */
   readonly activeTasks: number | undefined;
   readonly lastMinute: RequestCounts | undefined;
@@ -122,7 +128,9 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
       ? { tone: "error", text: "No certificate" }
       : { tone: "busy", text: "Getting certificate" };
   }
-  if (activeTasksOf(route) === 0) return { tone: "error", text: "No active task" };
+  if (isClosed(route)) return { tone: "error", text: "Closed" };
+  if (lacksTasks(route)) return { tone: "error", text: "No active task" };
+  if (route.shares.some((share) => deadLogin(snapshot, share))) return { tone: "error", text: "No login service" };
   const isFailing = route.shares.some(({ backend }) => hasManyErrors(backend?.lastMinute ?? NO_COUNTS));
   return isFailing ? { tone: "warning", text: "Server errors" } : { tone: "ok", text: "Serving" };
 }
@@ -150,12 +158,18 @@ export function routeRows(snapshot: ClusterSnapshot, query: Route, nowMs: number
     shares: route.shares.slice(0, MAX_SHARES).map((share) => ({
       ...serviceReference(share.service),
       percent: route.shares.length > 1 ? percentOf(route, share) : undefined,
-      activeTasks: share.backend?.activeTasks,
+      ...detailsOf(share),
+      activeTasks: usesTasks(share) ? share.backend?.activeTasks : undefined,
       lastMinute: share.backend?.lastMinute,
       total: share.backend?.counts,
     })),
     moreShares: Math.max(0, route.shares.length - MAX_SHARES),
   }));
+}
+
+function detailsOf({ name, rules }: HttpRoute["shares"][number]): Pick<ShareRow, "details"> {
+  const details = [name && `route ${name}`, ...protectionsOf(rules), cut(detourText(rules))].filter(Boolean);
+  return details.length > 0 ? { details } : {};
 }
 
 export function certificateRows(snapshot: ClusterSnapshot, query: Route, nowMs: number): Page<CertificateRow> {

@@ -25,6 +25,7 @@ import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import { restrictsPorts } from "../../model/publish-label.js";
 import { isProtected } from "../../model/released-proxy.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
+import { lackingMiddlewares, surroundingsOf } from "../../model/traefik/counterparts.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { DryRun, ServiceWrite } from "../control/hooks.js";
@@ -32,6 +33,7 @@ import { serviceName } from "../names.js";
 import { orInvalid } from "../refusals.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
+import { POLICIES } from "./policy-records.js";
 import { namesOf, queueClaims, type RoutedService, routedServices, routeNames, sourceOfHost } from "./route-claims.js";
 import { resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
@@ -86,10 +88,23 @@ export function routeWarnings(read: StoreReader, serviceIds: readonly string[]):
   const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
   if (routed.size === 0) return [];
   const table = routeTable(read);
-  const unmet = [...table.unmet, ...bypasses(read, table.routes)].filter(({ serviceId }) => routed.has(serviceId));
+  const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];
+  const unmet = found.filter(({ serviceId }) => routed.has(serviceId));
   const lines = unmet.map(({ serviceId, text }) => `service ${serviceName(read.get("service", serviceId)!)}: ${text}`);
   const more = lines.length > MAX_WARNINGS ? [`and ${lines.length - MAX_WARNINGS} more warnings about routes`] : [];
   return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...lines.slice(0, MAX_WARNINGS), ...more];
+}
+
+/** Finds the services that would lose a password, or another middleware, in a move from Traefik. */
+function lostMiddlewares(read: StoreReader, serviceIds: readonly string[]): readonly UnmetClaim[] {
+  const around = surroundingsOf(
+    () => read.all("service"),
+    (name) => POLICIES.get(read, name)?.settings,
+  );
+  return serviceIds.flatMap((serviceId) => {
+    const text = lackingMiddlewares(read.get("service", serviceId)?.spec, around);
+    return text ? { serviceId, text: `${text}: "tsctl ingress convert" prints the labels for that` } : [];
+  });
 }
 
 /** Finds the services that publish the port of a protected route too. */

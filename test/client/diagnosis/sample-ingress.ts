@@ -2,6 +2,7 @@
 import type { Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { CertificateStatus, IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import type { RouteRules } from "../../../src/api/generated/tswarm/v1/route_rules.js";
 import type { ClusterObjects } from "../../../src/client/cluster-snapshot.js";
 import { serviceRouting } from "../../../src/model/http-routes.js";
 import { ago, node, service, task } from "./sample-cluster.js";
@@ -39,6 +40,8 @@ export interface IngressFacts extends StatusFields {
   readonly tasks?: readonly Task[];
   /** The requests and server errors of each service in the last minute. */
   readonly lastMinute?: readonly [requests: number, serverErrors: number];
+  /** By the name of a route, or by the id of the service for its main route. */
+  readonly rules?: Readonly<Record<string, Parameters<typeof RouteRules.fromPartial>[0]>>;
 }
 
 /** Returns a cluster of one node whose ingress is on, and serves all routes of the services. */
@@ -47,9 +50,13 @@ export function serving(
   facts: IngressFacts = {},
 ): ClusterObjects & { readonly ingress: IngressStatus } {
   const hasReplicas = ({ spec }: Service) => spec?.mode?.$case === "replicated" && spec.mode.value.replicas > 0;
-  const { tasks = services.filter(hasReplicas).map((one) => task(one)), lastMinute = [0, 0], ...fields } = facts;
+  const {
+    tasks = services.filter(hasReplicas).map((one) => task(one)),
+    lastMinute = [0, 0],
+    rules = {},
+    ...fields
+  } = facts;
   const claims = services.flatMap((one) => {
-    const { hosts = [], paths = [], weight = 100 } = serviceRouting(one.spec)?.routes[0] ?? {};
     const activeTasks = tasks.filter(
       ({ serviceId, status }) => serviceId === one.id && status?.state === TaskState.RUNNING,
     ).length;
@@ -60,8 +67,12 @@ export function serving(
       activeTasks,
       lastMinute: { requests, serverErrors },
     };
-    return hosts.flatMap((host) =>
-      paths.map((path) => ({ host, path, share: { serviceId: one.id, weight }, backend })),
+    return (serviceRouting(one.spec)?.routes ?? []).flatMap(
+      ({ name, hosts, paths, weight = 100, redirect, upstream }) => {
+        const own = redirect || upstream ? { redirect, upstream } : rules[name || one.id];
+        const share = { serviceId: one.id, weight, route: name || undefined, rules: own };
+        return hosts.flatMap((host) => paths.map((path) => ({ host, path, share, backend })));
+      },
     );
   });
   const routes = [...new Set(claims.map(({ host, path }) => host + path))].map((name) => {

@@ -34,12 +34,12 @@ const failing = ({ requests, serverErrors }: Counts) =>
 const ROUTE_COLUMNS: readonly Column<RouteLine>[] = [
   {
     title: "Route",
-    cell: ({ route, isFirst }) =>
-      isFirst && (
-        <>
-          <RouteName {...route} /> {route.isPlain && <span class="tag">HTTP</span>}
-        </>
-      ),
+    cell: ({ route, share: { details }, isFirst }) => (
+      <>
+        {isFirst && <RouteName {...route} />} {isFirst && route.isPlain && <span class="tag">HTTP</span>}
+        {details && <div class="muted">{breakable(details.join(", "))}</div>}
+      </>
+    ),
   },
   {
     title: "Status",

@@ -1,0 +1,75 @@
+/** Finds what is wrong with the rules of a service's routes. This module is pure. */
+import { getOrAdd } from "../../async/get-or-add.js";
+import { lackingMiddlewares, type Surroundings, surroundingsOf } from "../../model/traefik/counterparts.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { serviceName } from "../objects.js";
+import type { ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { type HttpRoute, routesOf, type Share, siteName } from "./routes.js";
+import { readable, tsctl } from "./wording.js";
+
+export type Trouble = Pick<Problem, "severity" | "summary" | "cause" | "command">;
+
+export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): Trouble | undefined {
+  const closed = own.flatMap((route) => {
+    const cause = route.shares.find((share) => share.service === service)?.rules?.closedBecause;
+    return cause ? { name: siteName(route), cause } : [];
+  });
+  if (closed.length === 0) return undefined;
+  const { cause } = closed[0]!;
+  const [, missing = cause, command] = /^(.*): create it with "(.*)"$/.exec(cause) ?? [];
+  return {
+    severity: "error",
+    summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,
+    cause: readable(snapshot, missing),
+    command: command ?? tsctl("service inspect --pretty", serviceName(service)),
+  };
+}
+
+/** Returns the login service that a share asks, if that has no task to answer. */
+export function deadLogin(snapshot: ClusterSnapshot, { rules }: Share): Share["service"] | undefined {
+  const id = rules?.forwardAuth?.serviceId ?? "";
+  const login = routesOf(snapshot)
+    .byService.get(id)?.[0]
+    ?.shares.find(({ service }) => service.id === id);
+  return login?.backend?.activeTasks === 0 ? login.service : undefined;
+}
+
+export function withoutLogin({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): Trouble | undefined {
+  const refused = own.flatMap((route) => {
+    const share = route.shares.find((one) => one.service === service);
+    const login = share && deadLogin(snapshot, share);
+    return login && login !== service ? { name: siteName(route), login: serviceName(login) } : [];
+  });
+  if (refused.length === 0) return undefined;
+  const { login } = refused[0]!;
+  return {
+    severity: "error",
+    summary: `nobody is let in to ${nameList(refused.map(({ name }) => name))}`,
+    cause: `its login service ${login} has no active task`,
+    command: tsctl("why", login),
+  };
+}
+
+const SURROUNDINGS = new WeakMap<ClusterSnapshot, Surroundings>();
+
+export function lostMiddlewares({ snapshot, service }: ServiceCase): Trouble | undefined {
+  // Without the leader's answer the policies are not known.
+  const policies = snapshot.ingress?.policies;
+  if (!policies) return undefined;
+  const around = getOrAdd(SURROUNDINGS, snapshot, () =>
+    surroundingsOf(
+      () => [...snapshot.services.values()],
+      (name) => policies.find(({ policy }) => policy?.name === name)?.policy?.settings,
+    ),
+  );
+  const text = lackingMiddlewares(service.spec, around);
+  if (text === undefined) return undefined;
+  return {
+    severity: "warning",
+    summary: "the HTTPS proxy does not apply its Traefik middlewares",
+    cause: `${readable(snapshot, text)}; add the labels for that, or remove Traefik's if you do not need it`,
+    command: tsctl("ingress convert", serviceName(service)),
+  };
+}
