@@ -32,9 +32,9 @@ export interface TraefikConfig {
   readonly entryPoints: ReadonlyMap<string, Options>;
 }
 
-type Kind = "http.routers" | "http.middlewares" | "http.services" | "http.serverstransports" | "tls.options";
+type Kind = "http.routers" | "http.middlewares" | "http.services" | "tls.options";
 
-const PART = /^(http\.(?:routers|middlewares|services|serverstransports)|tls\.options)\.([^.]+)(?:\.(.*))?$/is;
+const PART = /^(http\.(?:routers|middlewares|services)|tls\.options)\.([^.]+)(?:\.(.*))?$/is;
 
 /** @param words the command and its arguments @param env as NAME=VALUE */
 export function serviceSource(
