@@ -34,7 +34,7 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
     ...shortcut(paths, scheme),
     // Without a route, it goes to the default backend.
     "http-request allow if { stopping }",
-    ...(scheme === "http" ? challenges(paths) : []),
+    ...challenges(paths),
     ...routing(paths),
     ...forwarding(scheme),
     ...(scheme === "http" ? [REDIRECT] : []),
@@ -63,6 +63,7 @@ function shortcut(paths: Paths, scheme: Scheme): string[] {
   ];
 }
 
+/** A CDN may redirect the CA to HTTPS. The answer comes before any route, so no access rule holds it up. */
 function challenges(paths: Paths): string[] {
   return [
     `http-request set-var(txn.answer) path,map_str(${paths.maps.challenges})`,

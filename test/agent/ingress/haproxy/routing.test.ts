@@ -94,6 +94,7 @@ test("HTTP is redirected, but for known challenges and what a trusted proxy has 
   for (const host of ["tls.test", "shop.test", "unrouted.test"]) {
     t.like(await send(proxy, `http://${host}${challenge}/known`), { status: 200, body: "known.print" }, host);
   }
+  t.like(await send(proxy, `https://tls.test${challenge}/known`), { status: 200, body: "known.print" });
   t.is(await answerer(proxy, `http://tls.test${challenge}/other`), 308);
   t.is(await answerer(proxy, `http://shop.test${challenge}/other`), "web");
   const headers = { "x-forwarded-proto": "https" };
