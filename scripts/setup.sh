@@ -81,6 +81,7 @@ man man-db
 chromium chromium
 haproxy haproxy
 pebble pebble
+nsd nsd
 restic restic
 certutil libnss3-tools
 h2load nghttp2-client

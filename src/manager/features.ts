@@ -3,6 +3,7 @@ import { BACKUPS } from "./backups/feature.js";
 import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { IMAGES } from "./images/feature.js";
+import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
 import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
@@ -21,6 +22,7 @@ export const FEATURES: Features = combineFeatures([
   HOST_DIRECTORIES,
   VOLUMES,
   BACKUPS,
+  DNS_CHALLENGES,
   PRE_START,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,

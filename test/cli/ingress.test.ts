@@ -4,6 +4,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../scripts/fabric/poll.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
+import { SecretSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   NodeRole,
   PortConfig_PublishMode as PublishMode,
@@ -179,6 +180,50 @@ host1   Serving   2.6.12
     ["enable", "update", "update", "disable"],
   );
   t.true(recorded.every(({ Actor }) => Actor.Attributes.author));
+});
+
+test("the DNS provider's secret is checked, stays on the managers, and is kept from clients of earlier releases", async (t) => {
+  const { tsctl, output, host } = await twoNodes(t);
+  const secret = async (name: string, text: string) => {
+    const spec = SecretSpec.fromPartial({ annotations: { name }, data: Buffer.from(text) });
+    return { secretId: (await host.call(ControlService.createSecret, { spec })).secret!.id, secretName: name };
+  };
+  const mount = (name: string, reference: object) => {
+    const secrets = [{ ...reference, target: { $case: "file", value: { name: "token" } } } as const];
+    const task = { runtime: { $case: "container", value: { image: "traefik", secrets } } } as const;
+    return host.call(ControlService.createService, { spec: processService(name, 0, { task }) });
+  };
+  const token = await secret("token", `${"t".repeat(40)}\n`);
+  await mount("traefik", await secret("given", "t".repeat(40)));
+  await secret("key", "a".repeat(37));
+  await secret("env", `CF_DNS_API_TOKEN=${"t".repeat(40)}`);
+  const cloudflare = [...ENABLE, "--dns-provider", "cloudflare", "--dns-domain", "shop.test", "--dns-secret"];
+  const refusals = {
+    none: /names no secret/,
+    key: /not the Global API Key/,
+    env: /nothing else/,
+    given: /service traefik/,
+  };
+  for (const [name, text] of Object.entries(refusals)) t.regex((await tsctl(...cloudflare, name)).stderr, text);
+  await output(...cloudflare, "token");
+  t.regex(
+    await output("ingress", "inspect"),
+    /^DNS provider: +cloudflare\nDNS secret: +token\nDNS domains:\n +shop.test$/m,
+  );
+  t.regex((await tsctl("secret", "rm", "token")).stderr, /in use by the DNS provider/);
+  await t.throwsAsync(mount("web", token), { message: /only managers may have it/ });
+
+  const stored = async () => (await host.call(IngressService.getIngress, {})).settings!;
+  const previous = { ...(await stored()), dns: undefined };
+  await host.call(IngressService.configure, { settings: { ...previous, skipsUrlTest: true }, previous });
+  t.like(await stored(), { skipsUrlTest: true, dns: { secret: "token" } });
+
+  await output("ingress", "enable", "--dns-provider", "httpreq", "--dns-endpoint", "http://127.0.0.1:1");
+  t.like((await stored()).dns, { provider: "httpreq", secret: "", domains: ["shop.test"] });
+  t.regex((await tsctl("ingress", "enable", "--dns-provider", "")).stderr, /replace shop.test/);
+  t.is((await stored()).dns, undefined);
+  const wildcard = routed("any", 0, { "tswarm.http.host": "*.shop.test", "tswarm.http.certificate": "acme" });
+  await t.throwsAsync(host.call(ControlService.createService, wildcard), { message: /needs DNS-01/ });
 });
 
 test("enable fails when no node matches, or with the problem of a node that does not serve", async (t) => {

@@ -6,11 +6,11 @@ import { execFile } from "node:child_process";
 import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { type IncomingMessage, request } from "node:http";
+import { createServer, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
-import { connectTcp, openNamespace } from "../../netns/index.js";
+import { connectTcp, listenTcp, openNamespace } from "../../netns/index.js";
 import { Cluster, type ClusterOptions } from "../../scripts/fabric/cluster.js";
 import { NAME_SERVER } from "../../scripts/fabric/engine-host.js";
 import type { Outcome } from "../../scripts/fabric/tsctl.js";
@@ -18,6 +18,7 @@ import { IngressService, type IngressStatus } from "../../src/api/generated/tswa
 import { BUILD } from "../../src/host/installation.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
+import { httpreqListener } from "./httpreq-server.js";
 import { type Pebble, startPebble } from "./pebble.js";
 import type { Echo } from "./programs/backend.js";
 
@@ -57,6 +58,9 @@ export interface Answer {
 export class HttpsBed {
   /** The root of pebble's certificates, as a file for clients. */
   readonly rootFile: string;
+  /** The TXT records that the leader has asked for, and not removed again. */
+  texts: readonly { readonly name: string; readonly value: string }[] = [];
+  #closeHttpreq: (() => unknown) | undefined;
 
   private constructor(
     readonly cluster: Cluster,
@@ -108,6 +112,24 @@ export class HttpsBed {
 
   async enable(...flags: readonly string[]): Promise<void> {
     await this.tsctl(...this.enableArguments(), ...flags);
+  }
+
+  /** Starts a httpreq server for pebble's name server. @returns the flags of `ingress enable` that give the hosts below a domain a wildcard certificate */
+  async dnsFlags(domain: string): Promise<readonly string[]> {
+    let written = Promise.resolve();
+    const server = createServer(
+      httpreqListener((name, value, isPresent) => {
+        this.texts = [...this.texts.filter((one) => one.value !== value), ...(isPresent ? [{ name, value }] : [])];
+        const values = this.texts.filter((one) => one.name === name).map((one) => one.value);
+        written = written.then(() => this.pebble.setTexts(name, values));
+        return written;
+      }),
+    );
+    const { namespace: name, address } = this.cluster.host(CA);
+    using namespace = openNamespace(name);
+    const listener = await listenTcp(namespace, { address, port: 8080 }, (socket) => server.emit("connection", socket));
+    this.#closeHttpreq = () => listener.close();
+    return ["--dns-provider", "httpreq", "--dns-endpoint", `http://${address}:8080`, "--dns-domain", domain];
   }
 
   /** Makes a name resolve to hosts, by default to all nodes. */
@@ -220,6 +242,7 @@ export class HttpsBed {
   }
 
   async remove(): Promise<void> {
+    void this.#closeHttpreq?.();
     await this.pebble.stop();
     await this.cluster.remove();
   }

@@ -7,10 +7,8 @@ import { timestampMs } from "../../src/api/time.js";
 import { lookUpIn } from "../../src/manager/ingress/acme/look-up.js";
 import { MINUTE_MS } from "../../src/manager/ingress/certificates/limits.js";
 import { ACCOUNTS, CERTIFICATES } from "../../src/manager/ingress/certificates/records.js";
-import { RaftError } from "../../src/raft/node/raft.js";
-import type { Store } from "../../src/store/store.js";
 import { ownLoopbackAddress } from "../loopback-address.js";
-import { Bed, ChallengeServer, serve } from "../manager/ingress/certificates/bed.js";
+import { Bed, ChallengeServer, deposing, serve } from "../manager/ingress/certificates/bed.js";
 import { type Pebble, type PebbleOptions, startPebble } from "./pebble.js";
 
 const LIFETIME_MS = 600 * MINUTE_MS;
@@ -62,19 +60,6 @@ test.serial("each of many hosts gets one certificate, for its name and its own k
   t.is(bed.store.view((read) => ACCOUNTS.all(read))[0]!.orderedMs.length, hosts.length);
   await until("no challenge is left", () => bed.leader.challenges().length === 0);
 });
-
-/** Returns the store of a leader that is deposed at a write, which is committed or not. The leader is not told, and keeps running. */
-function deposing(store: Store, write: number, isCommitted: boolean, onDeposed: () => void): Store {
-  let count = 0;
-  const update: Store["update"] = async (body, cause) => {
-    const own = ++count;
-    if (own < write) return store.update(body, cause);
-    if (own === write && isCommitted) await store.update(body, cause);
-    if (own === write) onDeposed();
-    throw new RaftError("not-leader", "deposed");
-  };
-  return { view: store.view.bind(store), watch: store.watch.bind(store), update } as Store;
-}
 
 const WRITES = ["account's key", "account", "order", "challenge", "finalization", "certificate"];
 
@@ -169,6 +154,22 @@ test.serial("a failed renewal keeps the certificate, and shows its problem", asy
   const status = await bed.untilProblem("kept.test", Cause.CERTIFICATE_PORT_CLOSED);
   t.regex(status.issuer, /^Pebble Intermediate CA/);
   t.is(bed.pem("kept.test"), before);
+});
+
+test.serial("behind a router without hairpin NAT, the CA is asked before the certificate expires", async (t) => {
+  let address = proxy.address;
+  const settings = { acmeDirectory: pebble.directory, acmeRoots: pebble.rootsPem };
+  const bed = await Bed.create(t, { proxy, settings, lookUp: async () => [address] });
+  bed.lead();
+  await bed.route("hairpin.test");
+  await bed.untilServed("hairpin.test");
+  const before = bed.pem("hairpin.test");
+  address = ownLoopbackAddress();
+  bed.clock.skip(LIFETIME_MS * 0.7);
+  await bed.untilProblem("hairpin.test", Cause.CERTIFICATE_PORT_CLOSED);
+  bed.clock.skip(LIFETIME_MS * 0.1);
+  await bed.untilServed("hairpin.test", before);
+  t.deepEqual(bed.actions("hairpin.test").slice(0, 2), ["issued", "renewed"]);
 });
 
 test.serial(

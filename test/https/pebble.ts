@@ -25,6 +25,8 @@ export interface PebbleOptions {
   readonly httpPort?: number;
   /** By default 53, so that a resolv.conf can name the server. */
   readonly dnsPort?: number;
+  /** The name server that the CA asks instead of its own, as ADDRESS:PORT. */
+  readonly resolver?: string;
   /** More of pebble's variables, such as PEBBLE_AUTHZREUSE. */
   readonly env?: Readonly<Record<string, string>>;
   /** More keys of pebble's configuration, such as domainBlocklist. */
@@ -78,7 +80,15 @@ export class Pebble {
   }
 
   async start(): Promise<void> {
-    const { address, defaultAddress = "", validitySeconds, httpPort = 80, env, config } = this.#options;
+    const {
+      address,
+      defaultAddress = "",
+      validitySeconds,
+      httpPort = 80,
+      resolver = this.nameServer,
+      env,
+      config,
+    } = this.#options;
     const pebble = {
       listenAddress: `${address}:${ACME_PORT}`,
       managementListenAddress: `${address}:${MANAGEMENT_PORT}`,
@@ -96,7 +106,7 @@ export class Pebble {
       ...["pebble-challtestsrv", "-dns01", this.nameServer, "-management", `${address}:${NAMES_PORT}`],
       ...["-defaultIPv4", defaultAddress, "-defaultIPv6", "", "-http01", "", "-https01", "", "-tlsalpn01", ""],
     ]);
-    const command = [process.env.TEST_PEBBLE ?? "pebble", "-config", file, "-dnsserver", this.nameServer];
+    const command = [process.env.TEST_PEBBLE ?? "pebble", "-config", file, "-dnsserver", resolver];
     this.#spawn("pebble.log", command, { PEBBLE_VA_NOSLEEP: "1", ...env });
     const answers = (call: Promise<unknown>) => call.then(Boolean, () => false);
     await until("pebble answers", async () => {
@@ -127,6 +137,13 @@ export class Pebble {
       await this.#curl(`${url}/clear-${type}`, { host });
       if (own.length > 0) await this.#curl(`${url}/add-${type}`, { host, addresses: own });
     }
+  }
+
+  /** Replaces the TXT records of a name. */
+  async setTexts(name: string, values: readonly string[]): Promise<void> {
+    const [url, host] = [`http://${this.#options.address}:${NAMES_PORT}`, `${name}.`];
+    await this.#curl(`${url}/clear-txt`, { host });
+    for (const value of values) await this.#curl(`${url}/set-txt`, { host, value });
   }
 
   /** Returns how many certificates it has issued. */

@@ -119,6 +119,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   "--load-balancer-algorithm": ALGORITHMS,
   "--endpoint-mode": ["vip", "dnsrr"],
   "--http-protocol": ["http", "h2c"],
+  "--dns-provider": ["cloudflare", "httpreq"],
   "--http-certificate": ["acme", "private", "none"],
   "--restart-condition": ["none", "on-failure", "any"],
   "--update-order": ["start-first", "stop-first"],

@@ -1,4 +1,4 @@
-import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { DnsSettings, type IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { changeIngress, type SettingsChange } from "../../client/ingress/configure.js";
 import { requireIngress } from "../../client/ingress/status.js";
 import { nameList } from "../../client/name-list.js";
@@ -20,12 +20,18 @@ const enableIngress: Action = async (invocation) => {
   const { terminal } = invocation;
   const flags = new FlagReader(invocation.flags);
   const named = readNamedSettings(flags);
+  const namedDns = readNamedDns(flags);
   const connection = await invocation.connect();
   const change = await changeIngress(connection, (stored) => {
-    const settings = { ...stored, ...named, isEnabled: true };
+    const settings = { ...stored, ...named, dns: changedDns(stored.dns, namedDns), isEnabled: true };
     if (settings.email !== "") return settings;
     throw new UsageError("--email is required the first time: it is the contact of the cluster's ACME account");
   });
+  if (change.after.dns?.provider && !change.before.dns && !(await requireIngress(connection)).settings?.dns) {
+    throw new CommandError(
+      "a manager runs an earlier release of tswarm, and has dropped the --dns flags: upgrade all managers first",
+    );
+  }
   printWarnings(terminal, warningsOf(change, named));
   if (!flags.isSet("--quiet") && isNewAuthority(change)) {
     const authority = change.after.acmeDirectory ? new URL(change.after.acmeDirectory).host : "Let's Encrypt";
@@ -56,16 +62,41 @@ const enableIngress: Action = async (invocation) => {
 
 /** Reads the settings that the command line names. The manager validates them. @throws UsageError */
 function readNamedSettings(flags: FlagReader): Partial<IngressSettings> {
-  const list = (flag: string, parse: (text: string, flag: string) => readonly string[]) =>
-    flags.valuesIfGiven(flag, (text) => (text === "" ? [] : parse(text, flag)))?.flat();
   return withoutUndefined({
     email: flags.value("--email", nonEmpty),
-    constraints: list("--constraint", (text, flag) => [parseConstraint(text, flag)]),
+    constraints: listOf(flags, "--constraint", (text, flag) => [parseConstraint(text, flag)]),
     acmeDirectory: flags.value("--acme-directory", (text) => text),
     acmeRoots: flags.value("--acme-roots", (path, flag) => path && readCertificates(path, flag)),
     skipsUrlTest: flags.switched("--skip-url-test"),
-    trustedProxies: list("--trusted-proxy", (text) => text.trim().split(/[\s,]+/)),
+    trustedProxies: listOf(flags, "--trusted-proxy"),
   });
+}
+
+function readNamedDns(flags: FlagReader): Partial<DnsSettings> {
+  return withoutUndefined({
+    provider: flags.value("--dns-provider", (text) => text),
+    secret: flags.value("--dns-secret", (text) => text),
+    endpoint: flags.value("--dns-endpoint", (text) => text),
+    domains: listOf(flags, "--dns-domain"),
+    resolvers: listOf(flags, "--dns-resolver"),
+  });
+}
+
+/** Another provider does not inherit the secret and the endpoint, so that a token never goes to the wrong one. Without a provider nothing stays. */
+function changedDns(stored: DnsSettings | undefined, named: Partial<DnsSettings>): DnsSettings | undefined {
+  if (Object.keys(named).length === 0) return stored;
+  const isSame = (named.provider ?? stored?.provider) === stored?.provider;
+  const kept = named.provider === "" ? {} : isSame ? stored : { ...stored, secret: "", endpoint: "" };
+  return DnsSettings.create({ ...kept, ...named });
+}
+
+/** @param parse by default it splits at commas and spaces */
+function listOf(
+  flags: FlagReader,
+  flag: string,
+  parse: (text: string, flag: string) => readonly string[] = (text) => text.trim().split(/[\s,]+/),
+): readonly string[] | undefined {
+  return flags.valuesIfGiven(flag, (text) => (text === "" ? [] : parse(text, flag)))?.flat();
 }
 
 /** Reads the certificates of a PEM file, so that a key beside them stays on this host. @throws UsageError */
@@ -87,6 +118,9 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
   const dropped = [
     ...before.constraints.filter((one) => !after.constraints.includes(one)),
     ...before.trustedProxies.filter((one) => !after.trustedProxies.includes(one)),
+    ...(before.dns?.domains ?? []).filter(
+      (one) => !after.dns?.domains.some((kept) => kept.toLowerCase().replace(/^\*\.|\.$/g, "") === one),
+    ),
   ];
   if (dropped.length > 0) warnings.push(`the new settings replace ${nameList(dropped)}`);
   if (named.constraints?.every((one) => SELF_REPORTED.test(one)) && named.constraints.length > 0) {
@@ -96,6 +130,11 @@ function warningsOf({ before, after }: SettingsChange, named: Partial<IngressSet
   }
   if (named.trustedProxies?.some((one) => one.endsWith("/0"))) {
     warnings.push("--trusted-proxy: with a prefix of length 0, every client can forge its address");
+  }
+  const { secret, endpoint = "" } = after.dns ?? {};
+  const isNewPair = secret !== before.dns?.secret || endpoint !== before.dns?.endpoint;
+  if (secret && isNewPair && /^http:(?!\/\/(127\.[\d.]+|localhost|\[::1\])([:/]|$))/i.test(endpoint)) {
+    warnings.push(`--dns-endpoint: secret ${secret} crosses the network unencrypted: use https`);
   }
   return warnings;
 }
@@ -120,6 +159,15 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
       "Ask the CA without testing the URL, for routers without hairpin NAT",
     );
     command
+      .option("--dns-provider <name>", 'Use DNS-01 with "cloudflare", or with "httpreq" for any other provider')
+      .option(
+        "--dns-domain <domain>",
+        "Use DNS-01 and wildcard certificates at and below this domain (repeatable)",
+        repeated,
+      )
+      .option("--dns-secret <name>", "Secret with Cloudflare's API token, or with USER:PASSWORD for httpreq")
+      .option("--dns-endpoint <url>", "URL of the httpreq server")
+      .option("--dns-resolver <address>", "Resolver that sees the domains as the CA does (repeatable)", repeated)
       .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
       .option("-q, --quiet", "Suppress progress output");
   },
@@ -127,6 +175,8 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
 Examples:
   tsctl ingress enable --email admin@example.com
   tsctl ingress enable --constraint node.labels.edge==true
-  tsctl ingress enable --constraint "" --trusted-proxy 10.1.0.0/16`,
+  tsctl ingress enable --constraint "" --trusted-proxy 10.1.0.0/16
+  tsctl ingress enable --dns-provider cloudflare --dns-secret cf-token \\
+    --dns-domain example.com`,
   run: enableIngress,
 };

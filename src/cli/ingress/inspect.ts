@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import type { IngressStatus, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { DnsSettings, type IngressStatus, type ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { requireIngress } from "../../client/ingress/status.js";
 import type { Struct } from "../../model/template/values.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -40,8 +40,11 @@ export function printOutcome(invocation: Invocation, status: IngressStatus, line
 
 function ingressJson(status: IngressStatus) {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
+  const dns = DnsSettings.create(status.settings!.dns);
   return {
     ...{ enabled: isEnabled, email, constraints, acmeDirectory, acmeRoots, skipUrlTest: skipsUrlTest, trustedProxies },
+    ...{ dnsProvider: dns.provider, dnsDomains: dns.domains, dnsSecret: dns.secret },
+    ...{ dnsEndpoint: dns.endpoint, dnsResolvers: dns.resolvers },
     proxies: proxiesOf(status),
   };
 }
@@ -65,12 +68,18 @@ function proxiesOf({ proxies, stopping }: IngressStatus): readonly Proxy[] {
 function describe(status: IngressStatus, columns: number | undefined): string {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
   if (!isEnabled && email === "") return renderSections([["Ingress", "disabled"]]);
+  const dns = DnsSettings.create(status.settings!.dns);
   const settings = renderSections([
     ["Ingress", isEnabled ? "enabled" : "disabled"],
     ["Email", email],
     ["ACME directory", acmeDirectory || "Let's Encrypt"],
     ["URL test", skipsUrlTest ? "skipped" : "on"],
     ["ACME roots", subjectsOf(acmeRoots)],
+    ["DNS provider", dns.provider],
+    ["DNS endpoint", dns.endpoint],
+    ["DNS secret", dns.secret],
+    ["DNS domains", dns.domains],
+    ["DNS resolvers", dns.resolvers],
     ["Constraints", constraints],
     ["Trusted proxies", trustedProxies],
   ]);

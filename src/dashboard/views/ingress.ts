@@ -94,6 +94,7 @@ const CAUSES: Readonly<Partial<Record<CertificateCause, string>>> = {
   [CertificateCause.CERTIFICATE_REFUSED]: "Refused by the CA",
   [CertificateCause.CERTIFICATE_NO_PROXY]: "No proxy",
   [CertificateCause.CERTIFICATE_BAD_SECRET]: "Bad secret",
+  [CertificateCause.CERTIFICATE_DNS_CHALLENGE]: "DNS challenge",
 };
 
 export function ingressData({ snapshot, problems }: Assessment, nowMs: number): IngressData {

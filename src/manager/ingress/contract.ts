@@ -2,7 +2,7 @@
 import type { CertificateStatus, ProxyCertificate, ProxyChallenge } from "../../api/generated/tswarm/v1/ingress.js";
 
 export interface Certificates {
-  /** Returns the certificate of each routed host that has one. */
+  /** Returns the certificate of each routed host that has one, and a self-signed one for those that wait for an HTTP-01 challenge. */
   served(): ReadonlyMap<string, ProxyCertificate>;
   /** Returns the challenges that the proxies have to answer now. */
   challenges(): readonly ProxyChallenge[];

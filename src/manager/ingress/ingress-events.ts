@@ -45,5 +45,10 @@ function fieldsOf(settings: IngressSettings): Fields {
   if (settings.acmeRoots) fields.hide("acme-roots", settings.acmeRoots);
   fields.set("skip-url-test", settings.skipsUrlTest);
   fields.setList("trusted-proxy", settings.trustedProxies);
+  fields.set("dns-provider", settings.dns?.provider);
+  fields.set("dns-secret", settings.dns?.secret);
+  fields.set("dns-endpoint", settings.dns?.endpoint);
+  fields.setList("dns-domain", settings.dns?.domains ?? []);
+  fields.setList("dns-resolver", settings.dns?.resolvers ?? []);
   return fields;
 }

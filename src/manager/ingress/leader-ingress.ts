@@ -17,7 +17,7 @@ import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
 import { ProxyFeed } from "./proxy-feed.js";
 import { nameOf, routeStatuses } from "./route-status.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
-import { checkAgainstCluster, checkedSettings } from "./settings-checks.js";
+import { checkAgainstCluster, checkedSettings, unnamedSettings } from "./settings-checks.js";
 
 export interface LeaderIngressOptions extends Dependencies<"store" | "nodeId" | "causeOf" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
@@ -59,9 +59,11 @@ export class LeaderIngress {
   async #configure({ settings: asked, previous }: ConfigureIngressRequest, cause: Cause | undefined): Promise<void> {
     const { store, nodeId } = this.#options;
     if (!asked) throw invalidArgument("invalid argument: the ingress settings are missing");
-    const settings = checkedSettings(asked);
+    const checked = checkedSettings(asked);
     await store.update((tx) => {
-      if (previous && !isSame(previous, ingressSettings(tx)))
+      const kept = unnamedSettings(asked, ingressSettings(tx));
+      const settings = { ...checked, ...kept };
+      if (previous && !isSame({ ...previous, ...kept }, ingressSettings(tx)))
         throw new StoreError("out-of-sequence", "resource", SETTINGS.kind);
       checkAgainstCluster(tx, settings, nodeId);
       storeSettings(tx, settings);

@@ -31,6 +31,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { DryRun, ServiceWrite } from "../control/hooks.js";
 import { serviceName } from "../names.js";
 import { orInvalid } from "../refusals.js";
+import { checkWildcards } from "./certificates/dns-domains.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
 import { POLICIES } from "./policy-records.js";
@@ -59,6 +60,11 @@ export function checkRoutes(write: ServiceWrite, read: StoreReader): void {
   for (const route of routing.routes) {
     const isKnown = (host: string) => isDeepStrictEqual(sourceOfHost(before, host), route.certificate);
     if (!route.hosts.every(isKnown)) checkCertificate(read, spec, route, context.store.clock.now());
+    if (route.certificate.kind === "acme")
+      checkWildcards(
+        route.hosts.filter((host) => !isKnown(host)),
+        ingressSettings(read),
+      );
   }
   checkRules(read, spec, stored?.spec);
 }

@@ -7,6 +7,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
 import { hostnameOf } from "../names.js";
+import { checkDnsSecret, checkedDns } from "./certificates/dns-settings.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { clashText, portClashes } from "./proxy-ports.js";
 import { ingressSettings } from "./settings.js";
@@ -35,7 +36,15 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
     acmeDirectory: acmeDirectory && checkedDirectory(acmeDirectory),
     acmeRoots: acmeRoots && checkedRoots(acmeRoots),
     trustedProxies: listOf("trusted proxies", trustedProxies, MAX_TRUSTED_PROXIES, checkedPrefix),
+    dns: checkedDns(settings.dns),
   };
+}
+
+/** Returns the stored settings that a request lacks altogether, as that of a client of an earlier release does. They stay as they are. */
+export function unnamedSettings(asked: IngressSettings, stored: IngressSettings): Partial<IngressSettings> {
+  return Object.fromEntries(
+    Object.entries(stored).filter(([key]) => asked[key as keyof IngressSettings] === undefined),
+  );
 }
 
 /**
@@ -44,8 +53,12 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
  * @throws StatusError (FAILED_PRECONDITION)
  */
 export function checkAgainstCluster(read: StoreReader, settings: IngressSettings, selfId: string): void {
-  if (!settings.isEnabled) return;
   const before = ingressSettings(read);
+  if (settings.dns) {
+    if (!before.dns) checkManagers(read, selfId, "route-rules", "DNS-01");
+    checkDnsSecret(read, settings.dns);
+  }
+  if (!settings.isEnabled) return;
   if (!before.isEnabled) {
     checkManagers(read, selfId, "http-routes", "the ingress");
     if (!read.all("network").some(({ spec }) => spec?.ingress)) {

@@ -8,12 +8,13 @@ import {
   PortConfig_PublishMode as PublishMode,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import type { IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { DnsSettings, type IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { checkProxyPorts } from "../../../src/manager/ingress/proxy-ports.js";
 import { proxyStatuses } from "../../../src/manager/ingress/proxy-status.js";
 import { checkAgainstCluster, checkedSettings } from "../../../src/manager/ingress/settings-checks.js";
+import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import type { Store } from "../../../src/store/store.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -22,6 +23,10 @@ import { serviceWrite } from "../service-write.js";
 import { EDGE, enabled, proxyWorld, putSettings } from "./proxy-world.js";
 
 const many = (count: number, text: string) => Array.from({ length: count }, () => text);
+
+const dns = (more: Partial<DnsSettings> = {}) => ({
+  dns: DnsSettings.create({ provider: "httpreq", endpoint: "https://dns.test", domains: ["shop.test"], ...more }),
+});
 
 const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ email: "" }, /needs an email address/],
@@ -45,6 +50,20 @@ const INVALID: readonly (readonly [Partial<IngressSettings>, RegExp])[] = [
   [{ trustedProxies: ["10.0.0.1\nacl x"] }, /is not an address/],
   [{ trustedProxies: ["10.0.0.1/8"] }, /has host bits: write the address alone, or 10.0.0.0\/8$/],
   [{ trustedProxies: many(1001, "10.0.0.1") }, /the limit is 1000/],
+  [dns({ provider: "" }), /^DNS-01 needs a provider/],
+  [dns({ provider: "route53" }), /^DNS provider "route53" is not built in: .* httpreq for any other$/],
+  [dns({ provider: "cloudflare", domains: [] }), /cloudflare needs --dns-domain and --dns-secret$/],
+  [dns({ endpoint: "" }), /httpreq needs --dns-endpoint$/],
+  ...["dns.test", "ftp://dns.test", "https://me:pw@dns.test", "https://dns.test/?key=1"].map(
+    (endpoint) => [dns({ endpoint }), /^the DNS endpoint must be a URL/] as const,
+  ),
+  ...["com", "*.com", "a..com", "a.*.com", "https://a.com", "10.0.0.1", "bücher.de", "a.com\n"].map(
+    (domain) => [dns({ domains: [domain] }), /^DNS domain ".*" is not a name/] as const,
+  ),
+  [dns({ domains: many(101, "a.test") }), /at most 100 domains/],
+  ...["dns.test", "1.1.1", "1.1.1.1:0", "1.1.1.1:65536", "[1.1.1.1]:53", "[::1]", "fe80::1%eth0"].map(
+    (resolver) => [dns({ resolvers: [resolver] }), /^DNS resolver ".*" is not an address/] as const,
+  ),
 ];
 
 test("invalid settings are refused by name", (t) => {
@@ -60,10 +79,12 @@ test("settings are stored in one form, and without a key that came with the root
       acmeRoots: keyPem + certificatePem,
     },
     trustedProxies: ["10.0.0.1/32", "10.0.0.1", "FD00:0::/64"],
+    ...dns({ endpoint: "https://DNS.test/", domains: ["*.Shop.test", "shop.test."], resolvers: ["::1", "[::1]:54"] }),
   });
   const stored = enabled({
     ...{ constraints: [EDGE], acmeDirectory: "https://ca.test/dir", acmeRoots: certificatePem },
     trustedProxies: ["10.0.0.1", "fd00::/64"],
+    ...dns({ resolvers: ["::1", "[::1]:54"] }),
   });
   t.deepEqual(checkedSettings(asked), stored);
   t.deepEqual(checkedSettings(stored), stored);
@@ -92,6 +113,15 @@ function withEngine(engineVersion: string, role: NodeRole): Setup {
     }));
 }
 
+const withoutRouteRules: Setup = (tx) =>
+  change(tx, "node", "n3", (node) => ({
+    ...{ ...node, role: NodeRole.MANAGER },
+    description: {
+      ...node.description!,
+      engine: { engineVersion: "", labels: { [FEATURES_LABEL]: "http-routes" }, plugins: [] },
+    },
+  }));
+
 const MESH = publishing(443, PublishMode.INGRESS);
 const HOST = publishing(80, PublishMode.HOST);
 const ON_EDGE = enabled({ constraints: [EDGE] });
@@ -108,6 +138,12 @@ const CHANGES: readonly (readonly [string, readonly Setup[], IngressSettings, Re
   ["an older manager", [withEngine("0.1.0", NodeRole.MANAGER)], ON_EDGE, /all managers: upgrade h3 first/],
   ["a manager of Docker", [withEngine("28.5.2", NodeRole.MANAGER)], ON_EDGE, /"tsctl migrate host" on h3/],
   ["an older worker", [withEngine("0.1.0", NodeRole.WORKER)], enabled()],
+  [
+    "DNS-01 and a manager that would drop it",
+    [on, withoutRouteRules],
+    enabled(dns()),
+    /^DNS-01 needs .* upgrade h3 first/,
+  ],
   ["no ingress network", [(tx) => tx.remove("network", "in")], ON_EDGE, /needs the ingress network/],
   ["constraints that would stop all proxies", [on], enabled({ constraints: ["node.id==x"] }), /every proxy would stop/],
   ["constraints for nodes that are labeled later", [], enabled({ constraints: ["node.id==x"] })],
@@ -164,4 +200,11 @@ test("neither an older node nor one of Docker's is promoted while the ingress is
     await t.notThrowsAsync(promote());
     await t.throwsAsync(promote(on), { message: /^node h3 runs .*the ingress/ });
   }
+});
+
+test("a node that lacks DNS-01 is not promoted while there is a DNS provider", async (t) => {
+  const store = await storeWith(withoutRouteRules, (tx) => putSettings(tx, enabled(dns())));
+  t.throws(() => store.view((read) => checkPromotion(read, read.get("node", "n3")!, FEATURES)), {
+    message: /would ignore the DNS provider/,
+  });
 });

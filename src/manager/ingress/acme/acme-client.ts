@@ -3,9 +3,7 @@
  * the next request. Every method throws AcmeError, NoAnswerError, or the signal's reason.
  */
 import type { KeyObject } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
-import { Agent } from "node:https";
-import { createSecureContext } from "node:tls";
+import type { Agent } from "node:https";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
 import { requestForHost } from "../../../security/pki/csr.js";
 import { parseCertificatePem } from "../../../security/pki/parse-certificate.js";
@@ -14,11 +12,12 @@ import {
   AcmeAnswer,
   AcmeError,
   type Authorization,
+  type ChallengeType,
   type Directory,
   type Order,
   type RenewalWindow,
 } from "./answers.js";
-import { type HttpRequest, httpRequest } from "./http-request.js";
+import { agentFor, type HttpRequest, httpRequest } from "./http-request.js";
 import type { LookUp } from "./look-up.js";
 import { type Signer, signedRequest } from "./signing.js";
 
@@ -36,13 +35,11 @@ export type Account = Required<Signer>;
 
 const TIMEOUT_MS = 30_000;
 const MAX_ANSWER_BYTES = 128 * 1024;
-const IDLE_CONNECTION_MS = 10_000;
 const DIRECTORY_KEPT_MS = 3_600_000;
 const MAX_NONCES = 16;
 /** A CA may refuse any nonce, and sends another with its refusal. */
 const MAX_NONCE_ATTEMPTS = 20;
 const NONCE = /^[\w-]{1,500}$/;
-const SYSTEM_ROOTS = "/etc/ssl/certs/ca-certificates.crt";
 
 export class AcmeClient {
   readonly options: AcmeClientOptions;
@@ -96,8 +93,8 @@ export class AcmeClient {
     return (await this.#post(account, url, undefined, signal)).order();
   }
 
-  async authorization(account: Account, url: string, signal: AbortSignal): Promise<Authorization> {
-    return (await this.#post(account, url, undefined, signal)).authorization();
+  async authorization(account: Account, url: string, type: ChallengeType, signal: AbortSignal): Promise<Authorization> {
+    return (await this.#post(account, url, undefined, signal)).authorization(type);
   }
 
   /** Tells the CA that a challenge can be fetched. @returns how long the CA wants to be left alone */
@@ -195,13 +192,6 @@ export function certificateId(chain: string): string | undefined {
     if (error instanceof CertificateError) return undefined;
     throw error;
   }
-}
-
-/** Without a bundle of the system, the roots are those of Node.js. */
-function agentFor(rootsPem: string): Agent {
-  const ca = rootsPem || (existsSync(SYSTEM_ROOTS) ? readFileSync(SYSTEM_ROOTS, "utf8") : undefined);
-  const secureContext = createSecureContext({ ca, minVersion: "TLSv1.2" });
-  return new Agent({ secureContext, keepAlive: true, timeout: IDLE_CONNECTION_MS });
 }
 
 function nonceOf({ http }: AcmeAnswer): string | undefined {

@@ -49,9 +49,11 @@ export interface Order {
   readonly retryAfterMs: number | undefined;
 }
 
+export type ChallengeType = "http-01" | "dns-01";
+
 export interface Authorization {
   readonly status: string;
-  /** The challenge of the type http-01. */
+  /** The challenge of the type that was asked for. */
   readonly challenge: { readonly url: string; readonly token: string; readonly status: string } | undefined;
   readonly error: AcmeError | undefined;
   readonly retryAfterMs: number | undefined;
@@ -63,7 +65,7 @@ export interface RenewalWindow {
   readonly retryAfterMs: number | undefined;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+export type Fields = Readonly<Record<string, unknown>>;
 
 const ERROR_PREFIX = "urn:ietf:params:acme:error:";
 const MAX_URL_LENGTH = 1000;
@@ -126,11 +128,11 @@ export class AcmeAnswer {
     };
   }
 
-  authorization(): Authorization {
+  authorization(challengeType: ChallengeType): Authorization {
     const status = textOf(this.#fields.status);
     const found = listOf(this.#fields.challenges)
       .map(fieldsOf)
-      .find(({ type }) => type === "http-01");
+      .find(({ type }) => type === challengeType);
     const token = textOf(found?.token);
     if (found && status === "pending" && !TOKEN.test(token)) throw new AcmeError("its challenge has no valid token");
     return {
@@ -175,7 +177,7 @@ function errorOf({ type, detail, subproblems }: Fields, facts: AcmeErrorFacts): 
   return new AcmeError(details.filter(Boolean).join(": "), { ...facts, type: name });
 }
 
-function parsed(body: string): unknown {
+export function parsed(body: string): unknown {
   try {
     return JSON.parse(body);
   } catch {
@@ -183,14 +185,14 @@ function parsed(body: string): unknown {
   }
 }
 
-function fieldsOf(value: unknown): Fields {
+export function fieldsOf(value: unknown): Fields {
   return typeof value === "object" && value !== null ? (value as Fields) : {};
 }
 
-function listOf(value: unknown): readonly unknown[] {
+export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-function textOf(value: unknown): string {
+export function textOf(value: unknown): string {
   return typeof value === "string" ? value : "";
 }

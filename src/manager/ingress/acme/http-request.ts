@@ -1,12 +1,14 @@
 /** Makes one HTTP request to a server outside of the cluster, with limits on its time and on the size of the answer. It follows no redirect. */
-import { type Agent, request as http, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
-import { request as https } from "node:https";
+import { existsSync, readFileSync } from "node:fs";
+import { request as http, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import { Agent, request as https } from "node:https";
 import { isIP, type LookupFunction } from "node:net";
+import { createSecureContext } from "node:tls";
 import type { LookUp } from "./look-up.js";
 
 export interface HttpRequest {
   readonly url: URL;
-  readonly method?: "GET" | "HEAD" | "POST";
+  readonly method?: "GET" | "HEAD" | "POST" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   readonly lookUp: LookUp;
@@ -41,6 +43,8 @@ export class NoAnswerError extends Error {
 
 /** Node.js goes on to the next address after 250 ms, in which a distant server cannot answer. */
 const CONNECTING = { autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 2500 };
+const IDLE_CONNECTION_MS = 10_000;
+const SYSTEM_ROOTS = "/etc/ssl/certs/ca-certificates.crt";
 const WORDS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ECONNRESET: "connection reset",
@@ -80,6 +84,13 @@ export async function httpRequest(request: HttpRequest): Promise<HttpAnswer> {
     clearTimeout(timer);
     signal.removeEventListener("abort", end);
   }
+}
+
+/** @param rootsPem empty for the system's. Without a bundle of the system, those are the roots of Node.js. */
+export function agentFor(rootsPem: string): Agent {
+  const ca = rootsPem || (existsSync(SYSTEM_ROOTS) ? readFileSync(SYSTEM_ROOTS, "utf8") : undefined);
+  const secureContext = createSecureContext({ ca, minVersion: "TLSv1.2" });
+  return new Agent({ secureContext, keepAlive: true, timeout: IDLE_CONNECTION_MS });
 }
 
 async function read(answer: IncomingMessage, maxBytes: number): Promise<HttpAnswer> {

@@ -23,13 +23,13 @@ export class LookUpError extends Error {
 export interface NameSources {
   readonly hostsFile?: string;
   /** By default those of /etc/resolv.conf. */
-  readonly nameServers?: readonly string[];
+  readonly nameServers?: readonly string[] | undefined;
   /** How long a server has for its first answer. */
   readonly timeoutMs?: number;
 }
 
 const QUERY_TIMEOUT_MS = 2000;
-const ABSENT: readonly string[] = ["ENOTFOUND", "ENODATA"];
+export const ABSENT: readonly string[] = ["ENOTFOUND", "ENODATA"];
 /** Debian gives a host's own name this address in /etc/hosts. It says nothing about where others find the name. */
 const OWN_NAME_ADDRESS = "127.0.1.1";
 
@@ -56,16 +56,27 @@ export function addressesInHosts(text: string, host: string): readonly string[] 
   return [...new Set(addresses)].sort((a, b) => isIP(a) - isIP(b));
 }
 
-async function query(host: string, sources: NameSources, signal: AbortSignal): Promise<string[]> {
-  const { nameServers, timeoutMs = QUERY_TIMEOUT_MS } = sources;
+/** Makes queries that end with the signal. @param ask must not reject @throws the signal's reason */
+export async function withResolver<T>(
+  { nameServers, timeoutMs = QUERY_TIMEOUT_MS }: NameSources,
+  signal: AbortSignal,
+  ask: (resolver: Resolver) => Promise<T>,
+): Promise<T> {
   signal.throwIfAborted();
   const resolver = new Resolver({ timeout: timeoutMs, tries: 2 });
   if (nameServers) resolver.setServers(nameServers);
   const cancel = () => resolver.cancel();
   signal.addEventListener("abort", cancel);
-  const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
+  const answer = await ask(resolver);
   signal.removeEventListener("abort", cancel);
   signal.throwIfAborted();
+  return answer;
+}
+
+async function query(host: string, sources: NameSources, signal: AbortSignal): Promise<string[]> {
+  const answers = await withResolver(sources, signal, (resolver) =>
+    Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]),
+  );
   const addresses = answers.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   if (addresses.length > 0) return addresses;
   const codes = answers.flatMap((answer) => (answer.status === "rejected" ? [String(answer.reason.code)] : []));

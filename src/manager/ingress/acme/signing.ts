@@ -21,6 +21,11 @@ export function keyAuthorization(token: string, key: KeyObject): string {
   return `${token}.${thumbprint.digest("base64url")}`;
 }
 
+/** Returns the value of the TXT record for the answer to a challenge (RFC 8555 section 8.4). */
+export function txtValue(answer: string): string {
+  return createHash("sha256").update(answer).digest("base64url");
+}
+
 /** The members are in the order that a thumbprint needs (RFC 7638 section 3.2). */
 function publicJwk(key: KeyObject): object {
   const { crv, kty, x, y } = createPublicKey(key).export({ format: "jwk" });

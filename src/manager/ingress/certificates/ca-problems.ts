@@ -1,7 +1,7 @@
 /** Explains the errors of a CA. The module is pure. */
 import { CertificateCause as Cause, type CertificateProblem } from "../../../api/generated/tswarm/v1/ingress.js";
 import { HTTP_CERTIFICATE_LABEL } from "../../../model/http-routes.js";
-import type { AcmeError } from "../acme/answers.js";
+import type { AcmeError, ChallengeType } from "../acme/answers.js";
 import type { NoAnswerError } from "../acme/http-request.js";
 import { problemOf } from "./problems.js";
 
@@ -13,7 +13,11 @@ export const EARLY = "early";
 const OTHER_SOURCE = `set the label ${HTTP_CERTIFICATE_LABEL} to private or secret:NAME`;
 const ELSEWHERE: Explanation = [
   Cause.CERTIFICATE_POINTS_ELSEWHERE,
-  "point the name's public A and AAAA records at proxy nodes",
+  "point the name's public A and AAAA records at proxy nodes, or let the CDN in front of them pass /.well-known/acme-challenge/ on",
+];
+const NO_TXT: Explanation = [
+  Cause.CERTIFICATE_DNS_CHALLENGE,
+  "check that the domain's name servers are the DNS provider's; the next attempt gives the record more time",
 ];
 const BAD_CONTACT: Explanation = [Cause.CERTIFICATE_REFUSED, "give another address: 'tsctl ingress enable --email'"];
 
@@ -24,6 +28,8 @@ const VALIDATIONS: ReadonlyMap<string, Explanation> = new Map([
   ["unauthorized", ELSEWHERE],
   ["incorrectResponse", ELSEWHERE],
   ["tls", ELSEWHERE],
+  // step-ca says so of a wrong answer.
+  ["rejectedIdentifier", ELSEWHERE],
 ]);
 const REFUSALS: ReadonlyMap<string, Explanation> = new Map([
   ["caa", [Cause.CERTIFICATE_REFUSED, "allow this CA in the domain's CAA record"]],
@@ -32,7 +38,7 @@ const REFUSALS: ReadonlyMap<string, Explanation> = new Map([
   ["unsupportedContact", BAD_CONTACT],
 ]);
 
-export function refusalProblem(error: AcmeError): CertificateProblem {
+export function refusalProblem(error: AcmeError, challengeType?: ChallengeType): CertificateProblem {
   const { message, facts, isTemporary } = error;
   const { type = "", status, isValidation } = facts;
   // Let's Encrypt sheds load with the status 503 and the type of a rate limit.
@@ -49,7 +55,8 @@ export function refusalProblem(error: AcmeError): CertificateProblem {
     const remedy = "check the URL that 'tsctl ingress enable --acme-directory' was given";
     return problemOf(Cause.CERTIFICATE_OTHER, `the CA cannot be used: ${message}`, remedy);
   }
-  const known = (isValidation ? VALIDATIONS.get(type) : undefined) ?? REFUSALS.get(type);
+  const ofValidation = isValidation ? VALIDATIONS.get(type) : undefined;
+  const known = ofValidation && challengeType === "dns-01" ? NO_TXT : (ofValidation ?? REFUSALS.get(type));
   const [cause, remedy] = known ?? [Cause.CERTIFICATE_REFUSED, `correct that, or ${OTHER_SOURCE}`];
   return problemOf(cause, `the CA ${isValidation ? "cannot validate the name" : "refuses"}: ${message}`, remedy);
 }

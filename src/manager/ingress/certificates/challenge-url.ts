@@ -30,7 +30,8 @@ export type Finding =
   | { readonly kind: "answered" }
   /** This manager has no IPv6. */
   | { readonly kind: "untested" }
-  | { readonly kind: "closed" | "other"; readonly address: string; readonly detail: string };
+  /** "redirected" is a failure after a redirect to HTTPS, as a CDN makes. */
+  | { readonly kind: "closed" | "other" | "redirected"; readonly address: string; readonly detail: string };
 
 const TIMEOUT_MS = 5000;
 const MAX_ANSWER_BYTES = 1024;
@@ -39,6 +40,9 @@ const MAX_REDIRECTS = 5;
 const MAX_NAMED_PROXIES = 3;
 const MAX_DETAIL_LENGTH = 150;
 const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
+const CHALLENGES = "/.well-known/acme-challenge/";
+const BY_DNS = "'tsctl ingress enable --dns-provider'";
+const OTHER_PROGRAM = "stop the other program on port 80 of that node";
 const NO_IPV6: readonly string[] = ["ENETUNREACH", "EADDRNOTAVAIL", "EAFNOSUPPORT"];
 
 /** @returns undefined when the CA can be asked @throws the signal's reason */
@@ -62,21 +66,29 @@ export function judge(
   findings: readonly Finding[],
 ): CertificateProblem | undefined {
   const failures = findings.filter((finding) => "address" in finding);
-  const failure = failures.find(({ kind }) => kind === "other") ?? failures[0];
+  const failure = failures.find(({ kind }) => kind !== "closed") ?? failures[0];
   if (!failure) return undefined;
   const { kind, address, detail } = failure;
   const isProxy = proxyAddresses.includes(address);
   const isPartial = findings.some((finding) => finding.kind === "answered");
   const record = `the ${isIPv6(address) ? "AAAA" : "A"} record`;
   const correct = isPartial ? `correct or remove ${record}` : `point ${record} at ${proxiesText(proxyAddresses)}`;
-  if (kind === "other") {
+  const passOn = `let it pass ${CHALLENGES} on to the proxy nodes`;
+  if (kind === "redirected" && !isPartial) {
+    const text = `${host} points to ${address}, which redirects the CA's challenge to HTTPS, where it fails (${detail})`;
+    const remedy = `if that is a CDN, ${passOn}, without a redirect or without checking their certificate, or use ${BY_DNS}; otherwise ${correct}`;
+    return problemOf(Cause.CERTIFICATE_POINTS_ELSEWHERE, text, isProxy ? OTHER_PROGRAM : remedy);
+  }
+  if (kind !== "closed") {
     const text = `${host} points to ${address}, where something other than this cluster answers (${detail})`;
-    const remedy = isProxy ? "stop the other program on port 80 of that node" : correct;
+    const remedy = isProxy ? OTHER_PROGRAM : isPartial ? correct : `${correct}; if that is a CDN, ${passOn}`;
     return problemOf(Cause.CERTIFICATE_POINTS_ELSEWHERE, text, remedy);
   }
   if (isLenient && isPartial) return undefined;
   const text = `port 80 of ${host} is closed at ${address} (${detail})`;
-  const hairpin = isPartial ? "" : "; behind a router without hairpin NAT, use 'tsctl ingress enable --skip-url-test'";
+  const hairpin = isPartial
+    ? ""
+    : "; behind a router without hairpin NAT, use 'tsctl ingress enable --skip-url-test'; for a private host, use --dns-provider";
   const remedy = isProxy
     ? "open port 80 in that node's firewall, and check that its proxy runs"
     : `open or forward port 80 there, or ${correct}${hairpin}`;
@@ -86,9 +98,12 @@ export function judge(
 async function fetchAt(address: string, test: UrlTest): Promise<Finding> {
   const { host, probe, lookUp, httpPort, timeoutMs = TIMEOUT_MS, signal } = test;
   const limits = { timeoutMs, maxBytes: MAX_ANSWER_BYTES };
-  const other = (detail: string): Finding => ({ kind: "other", address, detail: oneLine(detail, MAX_DETAIL_LENGTH) });
   const pinned: LookUp = async (name, ended) => (name === host ? [address] : lookUp(name, ended));
-  let url = new URL(`http://${host}:${httpPort}/.well-known/acme-challenge/${probe.token}`);
+  let url = new URL(`http://${host}:${httpPort}${CHALLENGES}${probe.token}`);
+  const other = (detail: string): Finding => {
+    const kind = url.protocol === "https:" ? "redirected" : "other";
+    return { kind, address, detail: oneLine(detail, MAX_DETAIL_LENGTH) };
+  };
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     let answer: HttpAnswer;
     try {

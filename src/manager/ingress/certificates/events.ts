@@ -1,5 +1,9 @@
 /** The events of certificates in the cluster's history. The module is pure. */
-import type { CertificateRecord, ObtainedCertificate } from "../../../api/generated/tswarm/v1/certificates.js";
+import type {
+  CertificateRecord,
+  ObtainedCertificate,
+  TxtRecord,
+} from "../../../api/generated/tswarm/v1/certificates.js";
 import { utcText } from "../../../api/time.js";
 import type { NewEvent } from "../../../store/cause.js";
 
@@ -19,8 +23,16 @@ export function failedEvent(host: string, error: string): NewEvent {
   return { type: "certificate", id: host, action: "failed", attributes: { name: host, error }, message, warning: true };
 }
 
+export function txtLeftEvent({ name, value }: TxtRecord, error: string): NewEvent {
+  return ingressFailedEvent(`remove the TXT record ${name} with the value ${value} yourself`, error);
+}
+
 export function contactFailedEvent(email: string, error: string): NewEvent {
-  const message = `the CA has not taken the email address ${email}: ${error}`;
+  return ingressFailedEvent(`the CA has not taken the email address ${email}`, error);
+}
+
+function ingressFailedEvent(what: string, error: string): NewEvent {
+  const message = `${what}: ${error}`;
   const attributes = { name: "ingress", error };
   return { type: "ingress", id: "ingress", action: "failed", attributes, message, warning: true };
 }

@@ -4,14 +4,17 @@ import { CertificateCause as Cause, type ProxyChallenge } from "../../../api/gen
 import { AcmeClient } from "../acme/acme-client.js";
 import { NoAnswerError } from "../acme/http-request.js";
 import type { LookUp } from "../acme/look-up.js";
+import { txtValue } from "../acme/signing.js";
 import type { Proxies } from "../contract.js";
 import { ingressSettings } from "../settings.js";
 import { AccountKeeper } from "./account.js";
 import { unreachableProblem } from "./ca-problems.js";
 import { testUrl } from "./challenge-url.js";
+import { publishTxt } from "./dns-challenge.js";
+import { isByDns } from "./dns-domains.js";
 import { type Job, Setback } from "./job.js";
 import { OrderRun } from "./order-run.js";
-import { type Action, type HostFacts, type Memory, needsTest } from "./plan.js";
+import { type Action, type HostFacts, type Memory, needsTest, ordersUntested, STRICT_TESTS } from "./plan.js";
 import { signPrivately } from "./private-ca.js";
 import { problemOf } from "./problems.js";
 import { askAdvice } from "./renewal-advice.js";
@@ -23,12 +26,11 @@ export interface HostJobsOptions extends Omit<Job, "signal"> {
   readonly proxies: Proxies;
   readonly lookUp: LookUp;
   readonly httpPort: number;
+  readonly dnsPort: number;
   /** Tells the proxies that {@link HostJobs.probe} has changed. */
   readonly onProbe: () => void;
 }
 
-/** After this many tests, which take five minutes, an address that takes no connection no longer holds up the order. */
-const STRICT_TESTS = 11;
 const NO_PROXY = problemOf(
   Cause.CERTIFICATE_NO_PROXY,
   "no proxy runs that could answer the CA's challenge",
@@ -89,16 +91,21 @@ export class HostJobs {
   }
 
   async #order(job: Job, facts: HostFacts): Promise<void> {
-    const { host, authority, memory } = facts;
+    const { host, authority } = facts;
     const account = await this.#accounts.account(host);
     if (!account) return;
-    const untilReachable = async (token: string) => {
+    const [subject, settings] = [{ host, authority }, job.store.view(ingressSettings)];
+    const challengeType = isByDns(host, settings) ? "dns-01" : "http-01";
+    const { lookUp, dnsPort } = this.options;
+    const untilReachable = async ({ token, answer }: ProxyChallenge) => {
+      if (challengeType === "dns-01") return publishTxt({ ...job, lookUp, dnsPort }, subject, txtValue(answer));
       await this.#untilAnswered(token, job.signal);
       // An order of an earlier leader is continued without a test, in case it needs no challenge any more.
-      if (needsTest(memory, job.store.view(ingressSettings), job.clock.now())) await this.#test(job, facts);
+      if (needsTest(facts, settings, job.clock.now())) await this.#test(job, facts);
     };
+    const isUntested = ordersUntested(facts, job.clock.now());
     const { client } = this.#accounts;
-    await new OrderRun({ job, subject: { host, authority }, client, account, untilReachable }).run();
+    await new OrderRun({ job, subject, client, account, challengeType, isUntested, untilReachable }).run();
   }
 
   async #test({ signal }: Job, { host, memory }: HostFacts): Promise<void> {

@@ -23,8 +23,9 @@ import { type LookUp, lookUpIn } from "../acme/look-up.js";
 import type { Certificates, Proxies } from "../contract.js";
 import { changesRoutes, routeTable } from "../route-table.js";
 import { ingressSettings, SETTINGS } from "../settings.js";
+import { removeTxt } from "./dns-challenge.js";
 import { failedEvent } from "./events.js";
-import { HostJobs } from "./host-jobs.js";
+import { HostJobs, type HostJobsOptions } from "./host-jobs.js";
 import { Setback } from "./job.js";
 import { nextSetback } from "./limits.js";
 import { ownCertificate } from "./own-certificate.js";
@@ -39,10 +40,19 @@ import {
   planRemovals,
 } from "./plan.js";
 import { problemOf } from "./problems.js";
-import { ACCOUNTS, authorityKey, CERTIFICATES, keyOf, lostRecords, PRIVATE, PRIVATE_CA } from "./records.js";
-import { RunningJobs } from "./running-jobs.js";
-import type { ServedCertificate } from "./served-certificate.js";
-import { authorityOf, servedHosts } from "./served-hosts.js";
+import {
+  ACCOUNTS,
+  authorityKey,
+  CERTIFICATES,
+  keyOf,
+  lostRecords,
+  PRIVATE,
+  PRIVATE_CA,
+  TXT_RECORDS,
+} from "./records.js";
+import { type JobKind, RunningJobs } from "./running-jobs.js";
+import { interimCertificate, type ServedCertificate } from "./served-certificate.js";
+import { hostsWithoutHandshake, servedHosts, subjectOf } from "./served-hosts.js";
 
 export interface LeaderCertificatesOptions extends Dependencies<"store" | "nodeId" | "log"> {
   /** The clock of this host, which decides the validity of certificates. */
@@ -52,6 +62,8 @@ export interface LeaderCertificatesOptions extends Dependencies<"store" | "nodeI
   readonly lookUp?: LookUp | undefined;
   /** The port at which the CA fetches challenges; by default 80. */
   readonly httpPort?: number | undefined;
+  /** The port of authoritative name servers; by default 53. */
+  readonly dnsPort?: number | undefined;
 }
 
 /** The keys of the jobs that belong to no host. */
@@ -73,6 +85,7 @@ export class LeaderCertificates implements Certificates {
   /** Undefined while they must be read again. */
   #sources: ReadonlyMap<string, CertificateSource> | undefined;
   #served: ReadonlyMap<string, ServedCertificate> = new Map();
+  #interim: ProxyCertificate | undefined;
   #planning: NodeJS.Timeout | undefined;
   /** Undefined unless it runs. */
   #endWatch: (() => void) | undefined;
@@ -106,8 +119,14 @@ export class LeaderCertificates implements Certificates {
   }
 
   served(): ReadonlyMap<string, ProxyCertificate> {
-    const served = this.#options.store.view((read) => this.#chooseServed(read));
-    return new Map([...served].map(([host, { forProxy }]) => [host, forProxy]));
+    return this.#options.store.view((read) => {
+      const served = new Map([...this.#chooseServed(read)].map(([host, { forProxy }]) => [host, forProxy]));
+      for (const host of hostsWithoutHandshake(this.#sourcesOf(read), served, ingressSettings(read))) {
+        this.#interim ??= interimCertificate(this.#options.clock.now());
+        served.set(host, this.#interim);
+      }
+      return served;
+    });
   }
 
   challenges(): readonly ProxyChallenge[] {
@@ -120,11 +139,13 @@ export class LeaderCertificates implements Certificates {
     return this.#options.store.view((read) => {
       const cluster = this.#cluster(read);
       const served = this.#chooseServed(read);
-      const plans = new Map([...this.#hosts(read).values()].map((facts) => [facts.host, planHost(facts, cluster)]));
+      const plans = new Map([...this.#hosts(read)].map(([key, facts]) => [key, planHost(facts, cluster)]));
       return [...this.#sourcesOf(read)].flatMap(([host, source]) => {
         if (source.kind === "none") return [];
         const { problem, attemptMs }: HostPlan =
-          source.kind === "secret" ? ownCertificate(read, source.name, host, cluster.nowMs) : plans.get(host)!;
+          source.kind === "secret"
+            ? ownCertificate(read, source.name, host, cluster.nowMs)
+            : plans.get(keyOf(subjectOf(host, source, cluster.settings)!))!;
         const certificate = served.get(host);
         return {
           ...{ host, source: formatCertificateSource(source), issuer: certificate?.issuer ?? "", problem },
@@ -187,7 +208,12 @@ export class LeaderCertificates implements Certificates {
   #startDue(): readonly (number | undefined)[] {
     const { store } = this.#options;
     const [cluster, hosts] = store.view((read) => [this.#cluster(read), this.#hosts(read)] as const);
-    const isUnwanted = (key: string) => !hosts.has(key) && key !== CONTACT && key !== REMOVAL;
+    const needed = new Set(
+      cluster.settings.isEnabled ? [...hosts.values()].map(({ record }) => record?.order?.txtId) : [],
+    );
+    const stale = store.view((read) => TXT_RECORDS.all(read)).filter(({ id }) => !needed.has(id));
+    const others = new Set([CONTACT, REMOVAL, ...stale.map(({ id }) => id)]);
+    const isUnwanted = (key: string) => !hosts.has(key) && !others.has(key);
     this.#running.abort(isUnwanted);
     for (const key of this.#memories.keys()) if (isUnwanted(key)) this.#memories.delete(key);
     const jobs = this.#jobsFor(cluster.settings);
@@ -200,7 +226,20 @@ export class LeaderCertificates implements Certificates {
     );
     if (!mayTest) jobs?.dropProbe();
     const unused = store.view((read) => CERTIFICATES.all(read)).filter((record) => !hosts.has(keyOf(record)));
-    return [...planned.map(({ wakeMs }) => wakeMs), this.#keepContact(cluster, jobs), this.#remove(unused, cluster)];
+    return [
+      ...planned.map(({ wakeMs }) => wakeMs),
+      ...stale.map((txt) =>
+        this.#startAt(0, txt.id, "clean", (signal) => removeTxt({ ...this.#outside(), signal }, txt)),
+      ),
+      this.#keepContact(cluster, jobs),
+      this.#remove(unused, cluster),
+    ];
+  }
+
+  /** Returns the options with the defaults for reaching other hosts. */
+  #outside(): LeaderCertificatesOptions & Pick<HostJobsOptions, "lookUp" | "httpPort" | "dnsPort"> {
+    const { lookUp = lookUpIn(), httpPort = 80, dnsPort = 53 } = this.#options;
+    return { ...this.#options, lookUp, httpPort, dnsPort };
   }
 
   #startHost(key: string, action: Action, facts: HostFacts, jobs: HostJobs): void {
@@ -241,12 +280,7 @@ export class LeaderCertificates implements Certificates {
   }
 
   /** Starts a job that belongs to no host. @returns the time, if it has not come yet */
-  #startAt(
-    dueMs: number,
-    key: string,
-    kind: "contact" | "remove",
-    run: (signal: AbortSignal) => Promise<void>,
-  ): number | undefined {
+  #startAt(dueMs: number, key: string, kind: JobKind, run: (signal: AbortSignal) => Promise<void>): number | undefined {
     const startMs = Math.max(dueMs, this.#memories.get(key)?.setback?.retryMs ?? 0);
     if (startMs > this.#options.clock.now()) return startMs;
     this.#running.start(key, kind, async (signal) => {
@@ -281,10 +315,10 @@ export class LeaderCertificates implements Certificates {
     const present = this.#jobs?.options;
     if (!settings.isEnabled || present?.directory !== directory || present.rootsPem !== rootsPem) this.#closeJobs();
     if (!settings.isEnabled) return undefined;
-    const { store, nodeId, lookUp = lookUpIn(), httpPort = 80 } = this.#options;
+    const { store, nodeId } = this.#options;
     const version = store.view((read) => read.get("node", nodeId))?.description?.engine?.engineVersion ?? "";
     const onProbe = () => this.#notify();
-    this.#jobs ??= new HostJobs({ ...this.#options, directory, rootsPem, version, lookUp, httpPort, onProbe });
+    this.#jobs ??= new HostJobs({ ...this.#outside(), directory, rootsPem, version, onProbe });
     return this.#jobs;
   }
 
@@ -300,15 +334,16 @@ export class LeaderCertificates implements Certificates {
     return { settings, account, nowMs: this.#options.clock.now() };
   }
 
-  /** Returns the hosts for which the cluster obtains certificates, by the keys of their records. */
+  /** Returns the names for which the cluster obtains certificates, by the keys of their records. */
   #hosts(read: StoreReader): ReadonlyMap<string, HostFacts> {
-    const directory = directoryOf(ingressSettings(read));
+    const settings = ingressSettings(read);
     const hosts = new Map<string, HostFacts>();
     for (const [host, source] of this.#sourcesOf(read)) {
-      const authority = authorityOf(source, directory);
-      if (authority === undefined) continue;
-      const key = keyOf({ host, authority });
-      hosts.set(key, { host, authority, record: CERTIFICATES.get(read, key), memory: this.#memories.get(key) ?? {} });
+      const subject = subjectOf(host, source, settings);
+      if (!subject) continue;
+      const key = keyOf(subject);
+      const [record, memory] = [CERTIFICATES.get(read, key), this.#memories.get(key) ?? {}];
+      hosts.set(key, { ...subject, record, memory, served: this.#served.get(host) });
     }
     return hosts;
   }

@@ -24,6 +24,20 @@ const LAST_WAIT_MS = 6 * HOUR_MS;
 const ORDERS = { most: 280, withinMs: 3 * HOUR_MS };
 const DUPLICATES = { most: 5, withinMs: 7 * DAY_MS };
 
+const DNS_WAITS = [
+  { patienceMs: 2 * MINUTE_MS, settleMs: 15_000 },
+  { patienceMs: 10 * MINUTE_MS, settleMs: MINUTE_MS },
+  { patienceMs: 30 * MINUTE_MS, settleMs: 2 * MINUTE_MS },
+] as const;
+
+/**
+ * Returns how long to wait for a TXT record to appear, and how long after that, since an anycast address has servers that the leader cannot ask.
+ * Both grow with the failures of the name, so slow providers need no setting.
+ */
+export function dnsWaits(failures: number): { readonly patienceMs: number; readonly settleMs: number } {
+  return DNS_WAITS[Math.min(failures, DNS_WAITS.length - 1)]!;
+}
+
 /** Returns what is stored after the CA has refused something. */
 export function nextFailure(
   before: AuthorityFailure | undefined,

@@ -3,6 +3,7 @@
  * is committed before the CA hears of it. So a leader that was deposed, and can commit nothing, starts no step that its successor does not know.
  */
 import type { CertificateOrder, CertificateRecord } from "../../../api/generated/tswarm/v1/certificates.js";
+import type { ProxyChallenge } from "../../../api/generated/tswarm/v1/ingress.js";
 import { utcText } from "../../../api/time.js";
 import { exponentialBackoffMs } from "../../../async/exponential-backoff.js";
 import { CertificateError } from "../../../security/pki/certificate-error.js";
@@ -11,7 +12,7 @@ import { readServerBundle, type ServerBundle } from "../../../security/pki/serve
 import { BACKDATE_MS } from "../../../security/pki/sign-certificate.js";
 import type { Transaction } from "../../../store/transaction.js";
 import type { Account, AcmeClient } from "../acme/acme-client.js";
-import { AcmeError, type Authorization, type Order } from "../acme/answers.js";
+import { AcmeError, type Authorization, type ChallengeType, type Order } from "../acme/answers.js";
 import { keyAuthorization } from "../acme/signing.js";
 import { EARLY, refusalProblem } from "./ca-problems.js";
 import { failedEvent, obtainedEvent } from "./events.js";
@@ -26,8 +27,11 @@ export interface OrderOptions {
   readonly subject: Subject;
   readonly client: AcmeClient;
   readonly account: Account;
-  /** Resolves when the CA would find the answer to a stored challenge. @throws Setback */
-  readonly untilReachable: (token: string) => Promise<void>;
+  readonly challengeType: ChallengeType;
+  /** Whether the URL test has failed. A failure is then expected, and must not lengthen the wait of an order whose test passes. */
+  readonly isUntested: boolean;
+  /** Resolves when the CA would find the answer. One for HTTP-01 is stored by then. @throws Setback */
+  readonly untilReachable: (challenge: ProxyChallenge) => Promise<void>;
 }
 
 /** The type of the error for an order that has ended without one. */
@@ -41,10 +45,12 @@ const NOT_FOUND_WAITS_MS: readonly number[] = [100, 1000, 3000];
 export class OrderRun {
   readonly #options: OrderOptions;
   readonly #job: Job;
-  readonly #endMs: number;
+  #endMs: number;
   #polls = 0;
   /** Whether the order is known to give no certificate. */
   #isVoid = false;
+  /** Why a validation has failed that the CA says it will repeat. */
+  #validationError: AcmeError | undefined;
   /** The requests that this run has made, and does not repeat while the CA is slow to show their effect. */
   readonly #done = new Set<"order" | "validate" | "finalize">();
 
@@ -83,6 +89,7 @@ export class OrderRun {
   /** @returns how long the CA wants to be left alone before the next step; undefined at the end */
   async #step(): Promise<number | undefined> {
     const order = await this.#readOrder();
+    this.#validationError = undefined;
     if (order.certificate !== undefined) {
       await this.#collect(order.certificate);
       return undefined;
@@ -96,19 +103,24 @@ export class OrderRun {
   }
 
   async #authorize(order: Order): Promise<number | undefined> {
-    const { client, account, untilReachable } = this.#options;
+    const { client, account, challengeType, untilReachable } = this.#options;
     const { status, challenge, error, retryAfterMs } = await this.#readAuthorization(order);
     if (status === "valid") return undefined;
-    if (status !== "pending" && status !== "processing") {
+    // step-ca leaves a challenge pending after a failure, and does not try it again by itself.
+    const hasFailed = error && challenge?.status === "pending" && this.#done.has("validate");
+    if (hasFailed || (status !== "pending" && status !== "processing")) {
       this.#isVoid = true;
       throw error ?? new AcmeError(`the authorization is ${status}`, { type: LAPSED });
     }
-    if (!challenge) throw new AcmeError("it offers no http-01 challenge", { type: "rejectedIdentifier" });
+    if (!challenge) throw new AcmeError(`it offers no ${challengeType} challenge`, { type: "rejectedIdentifier" });
+    this.#validationError = challenge.status === "processing" ? error : undefined;
     if (status !== "pending" || challenge.status !== "pending" || this.#done.has("validate")) return retryAfterMs;
     const { token } = challenge;
     const answer = keyAuthorization(token, account.key);
-    await commit(this.#job, (tx) => this.#changeOrder(tx, { challenge: { token, answer } }));
-    await untilReachable(token);
+    if (challengeType === "http-01")
+      await commit(this.#job, (tx) => this.#changeOrder(tx, { challenge: { token, answer } }));
+    await untilReachable({ token, answer });
+    this.#endMs = this.#job.clock.now() + RUN_MS;
     return this.#once("validate", () => client.validate(account, challenge.url, this.#job.signal));
   }
 
@@ -117,7 +129,7 @@ export class OrderRun {
     const { client, account, subject } = this.#options;
     const { sealedKey, isFinalized } = this.#order();
     await commit(this.#job, (tx) => {
-      this.#changeOrder(tx, { challenge: undefined, isFinalized: true });
+      this.#changeOrder(tx, { challenge: undefined, txtId: undefined, isFinalized: true });
       if (isFinalized) return;
       const nowMs = this.#job.clock.now();
       changeRecord(tx, subject, ({ finalizedMs }) => ({ finalizedMs: withFinalization(finalizedMs, nowMs) }));
@@ -153,8 +165,8 @@ export class OrderRun {
   }
 
   #readAuthorization({ authorization: url }: Order): Promise<Authorization> {
-    const { client, account } = this.#options;
-    return this.#read(() => client.authorization(account, url, this.#job.signal));
+    const { client, account, challengeType } = this.#options;
+    return this.#read(() => client.authorization(account, url, challengeType, this.#job.signal));
   }
 
   async #read<T>(request: () => Promise<T>): Promise<T> {
@@ -188,13 +200,16 @@ export class OrderRun {
   async #wait(askedMs: number): Promise<void> {
     const waitMs = Math.max(askedMs, exponentialBackoffMs(POLLS, this.#polls++));
     if (this.#job.clock.now() + waitMs > this.#endMs) {
-      throw new AcmeError("it has not completed the order yet", { status: 503, retryAfterMs: askedMs });
+      throw (
+        this.#validationError ??
+        new AcmeError("it has not completed the order yet", { status: 503, retryAfterMs: askedMs })
+      );
     }
     await pause(this.#job, waitMs);
   }
 
   async #fail(error: AcmeError): Promise<void> {
-    const { subject } = this.#options;
+    const { subject, challengeType, isUntested } = this.#options;
     const { type, status, retryAfterMs } = error.facts;
     const nowMs = this.#job.clock.now();
     const record = this.#record();
@@ -202,7 +217,7 @@ export class OrderRun {
     // A CA that has lost its data, or an order that has expired, says nothing about the name. This is excused once, so that it cannot go round.
     const hasLapsed = isForgotten || (!this.#done.has("order") && record?.order && (type === LAPSED || status === 404));
     const isExcused = hasLapsed && !record?.failure;
-    const problem = refusalProblem(error);
+    const problem = refusalProblem(error, challengeType);
     // Another order would give another certificate that the leader's clock refuses, and use up the week's.
     const canGoOn = !this.#isVoid && (error.isTemporary || type === EARLY);
     const change = ({ order, failure, finalizedMs }: CertificateRecord) => ({
@@ -211,7 +226,7 @@ export class OrderRun {
       finalizedMs: this.#isVoid && order?.isFinalized ? finalizedMs.slice(0, -1) : finalizedMs,
       failure: isExcused
         ? { problem: undefined, count: 0, retryMs: nowMs }
-        : nextFailure(failure, problem, nowMs, retryAfterMs),
+        : nextFailure(isUntested ? undefined : failure, problem, nowMs, retryAfterMs),
     });
     const write = (tx: Transaction) => {
       changeRecord(tx, subject, change);

@@ -12,6 +12,7 @@ import {
 } from "../../../api/generated/tswarm/v1/ingress.js";
 import { HTTP_CERTIFICATE_LABEL } from "../../../model/http-routes.js";
 import { isLetsEncrypt, isPublicName } from "../acme/directory-url.js";
+import { isByDns, wildcardProblem } from "./dns-domains.js";
 import { countedUntilMs, DAY_MS, HOUR_MS, type Hold, MINUTE_MS, rateHolds } from "./limits.js";
 import { problemOf } from "./problems.js";
 import { PRIVATE, type Subject } from "./records.js";
@@ -37,6 +38,8 @@ export interface Memory {
 export interface HostFacts extends Subject {
   readonly record: CertificateRecord | undefined;
   readonly memory: Memory;
+  /** The certificate that is served meanwhile, which may be from another source. */
+  readonly served?: Pick<ObtainedCertificate, "notBeforeMs" | "notAfterMs"> | undefined;
 }
 
 export interface ClusterFacts {
@@ -58,6 +61,13 @@ export interface HostPlan {
   readonly problem?: CertificateProblem | undefined;
 }
 
+/** After this many tests, which take five minutes, their failure is not a passing one. */
+export const STRICT_TESTS = 11;
+const TEST_CAUSES: readonly (Cause | undefined)[] = [
+  Cause.CERTIFICATE_NO_ADDRESS,
+  Cause.CERTIFICATE_POINTS_ELSEWHERE,
+  Cause.CERTIFICATE_PORT_CLOSED,
+];
 const TEST_VALID_MS = 5 * MINUTE_MS;
 const MAX_UNUSED_RECORDS = 2000;
 const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the ingress is off", "run 'tsctl ingress enable'");
@@ -70,18 +80,36 @@ export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
   const renewMs = obtained && !record.order ? renewalMs(obtained, advice?.suggestedMs) : 0;
   if (!settings.isEnabled) return renewMs > nowMs ? {} : { problem: OFF };
   if (isLetsEncrypt(authority) && !isPublicName(host)) return { problem: notPublic(host) };
+  const needsDns = authority !== PRIVATE && wildcardProblem(host, settings);
+  if (needsDns) return { problem: needsDns };
   if (renewMs > nowMs) {
     const askMs = authority === PRIVATE ? renewMs : Math.max(advice?.askMs ?? 0, memory.setback?.retryMs ?? 0);
     return { attemptMs: renewMs, ...(askMs <= nowMs ? { action: "ask" } : { wakeMs: Math.min(askMs, renewMs) }) };
   }
   const { problem, retryMs = 0 } = lastHold(facts, cluster) ?? {};
   if (retryMs > nowMs) return { wakeMs: retryMs, attemptMs: retryMs, problem };
-  const canOrder = record?.order !== undefined || !needsTest(memory, settings, nowMs);
+  const canOrder = record?.order !== undefined || !needsTest(facts, settings, nowMs);
   return { action: authority === PRIVATE ? "sign" : canOrder ? "order" : "test", attemptMs: nowMs, problem };
 }
 
-export function needsTest({ testedMs }: Memory, settings: IngressSettings, nowMs: number): boolean {
-  return !settings.skipsUrlTest && (testedMs === undefined || nowMs - testedMs > TEST_VALID_MS);
+export function needsTest(facts: HostFacts, settings: IngressSettings, nowMs: number): boolean {
+  if (settings.skipsUrlTest || isByDns(facts.host, settings) || ordersUntested(facts, nowMs)) return false;
+  const { testedMs } = facts.memory;
+  return testedMs === undefined || nowMs - testedMs > TEST_VALID_MS;
+}
+
+/**
+ * Whether the CA is asked although the test fails: it may reach what the leader cannot, and a certificate is about to be lost. That is tried
+ * daily, and more often around the expiry, up to once an hour.
+ */
+export function ordersUntested({ record, memory: { setback }, served }: HostFacts, nowMs: number): boolean {
+  const certificate = record?.obtained ?? served;
+  if (!certificate || !setback || !TEST_CAUSES.includes(setback.problem?.cause)) return false;
+  const leftMs = certificate.notAfterMs - nowMs;
+  const isLate = leftMs < (certificate.notAfterMs - certificate.notBeforeMs) / 4;
+  if (!isLate && !(record?.obtained && setback.count > STRICT_TESTS)) return false;
+  const restMs = Math.min(DAY_MS, Math.max(HOUR_MS, Math.abs(leftMs) / 8));
+  return !record?.failure || nowMs >= record.failure.retryMs + restMs;
 }
 
 /** Returns when a certificate is renewed: at two thirds of its lifetime, or earlier when the CA suggests it. */

@@ -1,6 +1,11 @@
 /** The records of certificates, ACME accounts and the private CA in the store. */
 import { createHash } from "node:crypto";
-import { AcmeAccount, CertificateRecord, PrivateAuthority } from "../../../api/generated/tswarm/v1/certificates.js";
+import {
+  AcmeAccount,
+  CertificateRecord,
+  PrivateAuthority,
+  TxtRecord,
+} from "../../../api/generated/tswarm/v1/certificates.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../../resource-records.js";
 import { hasSealingKey } from "./sealed-keys.js";
@@ -30,6 +35,12 @@ export const PRIVATE_CA = new Records(
   "tswarm.v1.PrivateAuthority",
   PrivateAuthority,
   () => PRIVATE,
+);
+export const TXT_RECORDS = new Records(
+  `${CERTIFICATE_KINDS}txt`,
+  "tswarm.v1.TxtRecord",
+  TxtRecord,
+  ({ id }: TxtRecord) => id,
 );
 
 export function keyOf({ host, authority }: Subject): string {

@@ -1,9 +1,17 @@
 /** Runs at most one job for each host, and a limited number of each kind, so that names that cannot be reached do not hold up orders. */
 import type { Action } from "./plan.js";
 
-export type JobKind = Action | "contact" | "remove";
+export type JobKind = Action | "contact" | "remove" | "clean";
 
-const LIMITS: Readonly<Record<JobKind, number>> = { sign: 16, test: 16, order: 8, ask: 2, contact: 1, remove: 1 };
+const LIMITS: Readonly<Record<JobKind, number>> = {
+  sign: 16,
+  test: 16,
+  order: 8,
+  ask: 2,
+  contact: 1,
+  remove: 1,
+  clean: 2,
+};
 
 interface Running {
   readonly kind: JobKind;

@@ -19,6 +19,7 @@ import { historyRecorder } from "../../../../src/manager/history/recorder.js";
 import { type LookUp, LookUpError } from "../../../../src/manager/ingress/acme/look-up.js";
 import { LeaderCertificates } from "../../../../src/manager/ingress/certificates/leader-certificates.js";
 import { ingressSettings, SETTINGS } from "../../../../src/manager/ingress/settings.js";
+import { RaftError } from "../../../../src/raft/node/raft.js";
 import type { Clock } from "../../../../src/store/clock.js";
 import { MemoryProposer } from "../../../../src/store/proposer.js";
 import { Store } from "../../../../src/store/store.js";
@@ -28,6 +29,8 @@ import { ownLoopbackAddress } from "../../../loopback-address.js";
 export class SkippingClock implements Clock {
   readonly #timers = new Set<() => void>();
   #skippedMs = 0;
+  /** Timers end this many times earlier than they are asked to. */
+  haste = 1;
 
   now(): number {
     return Date.now() + this.#skippedMs;
@@ -42,7 +45,7 @@ export class SkippingClock implements Clock {
       cancel();
       action();
     };
-    const timer = setTimeout(fire, delayMs);
+    const timer = setTimeout(fire, delayMs / this.haste);
     this.#timers.add(fire);
     return cancel;
   }
@@ -93,11 +96,27 @@ export class ChallengeServer {
   }
 }
 
+/** Returns the store of a leader that is deposed at a write, which is committed or not. The leader is not told, and keeps running. */
+export function deposing(store: Store, write: number, isCommitted: boolean, onDeposed: () => void): Store {
+  let count = 0;
+  const update: Store["update"] = async (body, cause) => {
+    const own = ++count;
+    if (own < write) return store.update(body, cause);
+    if (own === write && isCommitted) await store.update(body, cause);
+    if (own === write) onDeposed();
+    throw new RaftError("not-leader", "deposed");
+  };
+  return { view: store.view.bind(store), watch: store.watch.bind(store), update } as Store;
+}
+
 export interface BedOptions {
   readonly settings?: Partial<IngressSettings>;
   readonly proxy?: ChallengeServer;
   readonly lookUp?: LookUp;
+  readonly dnsPort?: number;
 }
+
+export const INTERIM = "CN=tswarm: no certificate yet";
 
 const NO_NAMES: LookUp = (host) => Promise.reject(new LookUpError(`${host} has no address in DNS`, true));
 
@@ -132,7 +151,7 @@ export class Bed {
 
   /** Starts another leader, without stopping the last. @param store the store as that leader can use it */
   lead(store = this.store): LeaderCertificates {
-    const { proxy, lookUp = NO_NAMES } = this.#options;
+    const { proxy, lookUp = NO_NAMES, dnsPort } = this.#options;
     const untilAnswered = async () => {
       if (proxy && this.#leader === leader) proxy.challenges = leader.challenges();
       return proxy ? 1 : 0;
@@ -140,7 +159,7 @@ export class Bed {
     const proxies = { untilAnswered, addresses: () => (proxy ? [proxy.address] : []) };
     const log = (line: string) => void this.lines.push(line);
     const options = { store, clock: this.clock, nodeId: "leader", proxies, log, lookUp, httpPort: proxy?.port };
-    const leader = new LeaderCertificates(options);
+    const leader = new LeaderCertificates({ ...options, dnsPort });
     this.#leader = leader;
     this.#t.teardown(() => leader.stop());
     leader.start();
@@ -184,9 +203,10 @@ export class Bed {
     return this.leader.statuses().find((one) => one.host === host);
   }
 
-  /** Returns the chain and the key that the proxies get for a host; empty without them. */
+  /** Returns the chain and the key that the proxies get for a host; empty without them, and while the self-signed ones stand in. */
   pem(host: string): string {
-    return this.leader.served().get(host)?.pem.toString() ?? "";
+    const pem = this.leader.served().get(host)?.pem.toString();
+    return !pem || new X509Certificate(pem).subject === INTERIM ? "" : pem;
   }
 
   /** Waits for a certificate, or for another one than `before`. */

@@ -101,6 +101,17 @@ const offering = (ca: Ca, type: string, token: string) => ({
   body: { status: "pending", challenges: [{ type, token, status: "pending", url: `${ca.origin}/challenge` }] },
 });
 
+/** Lets the validation fail, and the authorization stay pending. */
+const failing = (status: string): Script => ({
+  order: pending,
+  authorization(ca) {
+    const { body } = offering(ca, "http-01", "a".repeat(30));
+    if (!ca.paths.includes("challenge")) return { body };
+    const challenges = [{ ...body.challenges[0], status, error: refusal(400, "connection", "no connection").body }];
+    return { body: { ...body, challenges }, headers: { "retry-after": status === "pending" ? "1" : "600" } };
+  },
+});
+
 const recordOf = (bed: Bed) => bed.store.view((read) => CERTIFICATES.all(read))[0]!;
 const failedOrder = (type: string): Script => ({
   order: (ca) => ca.key && { body: { ...ca.order("invalid"), error: refusal(500, type, "not signed").body } },
@@ -163,6 +174,18 @@ const FAULTS: readonly (readonly [string, Script, Cause, RegExp])[] = [
     { order: pending, authorization: (ca) => offering(ca, "dns-01", "a".repeat(30)) },
     Cause.CERTIFICATE_REFUSED,
     /no http-01 challenge$/,
+  ],
+  [
+    "step-ca's pending challenge with an error",
+    failing("pending"),
+    Cause.CERTIFICATE_PORT_CLOSED,
+    /the name: no connection$/,
+  ],
+  [
+    "a validation that is repeated too late",
+    failing("processing"),
+    Cause.CERTIFICATE_PORT_CLOSED,
+    /the name: no connection$/,
   ],
   ["a refused request", { finalize: () => refusal(400, "badCSR", "bad key") }, Cause.CERTIFICATE_REFUSED, /bad key$/],
   [

@@ -7,7 +7,11 @@ import {
   CertificateRecord,
   ObtainedCertificate,
 } from "../../../../src/api/generated/tswarm/v1/certificates.js";
-import { CertificateCause as Cause, IngressSettings } from "../../../../src/api/generated/tswarm/v1/ingress.js";
+import {
+  CertificateCause as Cause,
+  DnsSettings,
+  IngressSettings,
+} from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import { LETS_ENCRYPT } from "../../../../src/manager/ingress/acme/directory-url.js";
 import {
   DAY_MS,
@@ -50,6 +54,7 @@ interface Facts {
   readonly authority?: string;
   readonly record?: Partial<CertificateRecord>;
   readonly memory?: Memory;
+  readonly served?: ObtainedCertificate;
   readonly settings?: Partial<IngressSettings>;
   readonly account?: Partial<AcmeAccount>;
 }
@@ -70,6 +75,8 @@ const now = (action: HostPlan["action"], cause?: Cause): Expected => ({
   ...(cause && { cause }),
 });
 const waits = (ms: number, cause: Cause): Expected => ({ wakeMs: NOW + ms, attemptMs: NOW + ms, cause });
+const failing = (count: number, problem = CLOSED): Memory => ({ setback: { ...failure(-1, problem), count } });
+const BY_DNS = { dns: DnsSettings.create({ domains: ["shop.org"] }) };
 const FIVE = [6, 5, 4, 3, 2].map((days) => NOW - days * DAY_MS);
 const MANY = Array<number>(280).fill(NOW - HOUR_MS);
 
@@ -123,6 +130,49 @@ const PLANS: readonly (readonly [string, Facts, Expected])[] = [
   ],
   ["a failed test waits", { memory: { setback: failure(500, CLOSED) } }, waits(500, CLOSED.cause)],
   ["its problem stays during the next", { memory: { setback: failure(-1, CLOSED) } }, now("test", CLOSED.cause)],
+  ["a host without a certificate keeps testing", { memory: failing(99) }, now("test", CLOSED.cause)],
+  [
+    "a renewal tests for five minutes",
+    { record: { obtained: aged(60) }, memory: failing(11) },
+    now("test", CLOSED.cause),
+  ],
+  ["and then asks the CA anyway", { record: { obtained: aged(60) }, memory: failing(12) }, now("order", CLOSED.cause)],
+  ["at once in the last quarter", { record: { obtained: aged(70) }, memory: failing(1) }, now("order", CLOSED.cause)],
+  [
+    "another source's certificate counts only then",
+    { served: aged(60), memory: failing(99) },
+    now("test", CLOSED.cause),
+  ],
+  ["since it would expire too", { served: aged(70), memory: failing(1) }, now("order", CLOSED.cause)],
+  [
+    "another setback is no failed test",
+    { record: { obtained: aged(70) }, memory: failing(99, REFUSED) },
+    now("test", REFUSED.cause),
+  ],
+  ...(
+    [
+      [70, 23, "test"],
+      [70, 24, "order"],
+      [89.9, 0.9, "test"],
+      [89.9, 1, "order"],
+      [200, 23, "test"],
+    ] as const
+  ).map(
+    ([days, hours, action]) =>
+      [
+        `${hours} hours after the CA has failed too, a certificate of ${days} days gets another ${action}`,
+        { record: { obtained: aged(days), failure: failure(-hours * HOUR_MS) }, memory: failing(99) },
+        now(action, CLOSED.cause),
+      ] as const,
+  ),
+  ["a DNS domain is not tested", { settings: BY_DNS }, now("order")],
+  ["nor is its wildcard", { host: "*.shop.org", settings: BY_DNS }, now("order")],
+  ["a name that only ends like it is", { host: "myshop.org", settings: BY_DNS }, now("test")],
+  [
+    "another wildcard needs DNS-01",
+    { host: "*.other.org", settings: BY_DNS },
+    { cause: Cause.CERTIFICATE_DNS_CHALLENGE },
+  ],
   ["a stored failure waits", { record: { failure: failure(HOUR_MS), order: ORDER } }, waits(HOUR_MS, REFUSED.cause)],
   [
     "the newer problem is shown",
@@ -157,9 +207,9 @@ const PLANS: readonly (readonly [string, Facts, Expected])[] = [
 
 for (const [title, facts, expected] of PLANS) {
   test(title, (t) => {
-    const { host = "shop.org", authority = LETS_ENCRYPT, memory = {} } = facts;
+    const { host = "shop.org", authority = LETS_ENCRYPT, memory = {}, served } = facts;
     const record = facts.record && CertificateRecord.create(facts.record);
-    const { problem, ...plan } = planHost({ host, authority, record, memory }, clusterOf(facts));
+    const { problem, ...plan } = planHost({ host, authority, record, memory, served }, clusterOf(facts));
     t.deepEqual({ ...plan, ...(problem && { cause: problem.cause }) }, expected);
   });
 }

@@ -6,11 +6,11 @@ import { createServer } from "node:https";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
-import { CertificateCause as Cause } from "../../../../src/api/generated/tswarm/v1/ingress.js";
+import { CertificateCause as Cause, DnsSettings } from "../../../../src/api/generated/tswarm/v1/ingress.js";
 import { DAY_MS } from "../../../../src/manager/ingress/certificates/limits.js";
 import { ROOT_VALIDITY_MS } from "../../../../src/security/pki/root-ca.js";
 import { temporaryDirectory } from "../../../temporary-directory.js";
-import { Bed, close, listen } from "./bed.js";
+import { Bed, close, INTERIM, listen } from "./bed.js";
 import { bundleFor } from "./made-certificates.js";
 
 test("curl accepts the private CA's certificates for names, wildcards and long names, under one root", async (t) => {
@@ -108,4 +108,16 @@ test("without a proxy, no name is looked up and no CA is asked", async (t) => {
   bed.lead();
   await bed.route("shop.test");
   t.truthy(await bed.untilProblem("shop.test", Cause.CERTIFICATE_NO_PROXY, /^no proxy runs/));
+});
+
+test("a host that waits for an HTTP-01 challenge is served a self-signed certificate, unless a wildcard covers it", async (t) => {
+  const bed = await Bed.create(t, { settings: { dns: DnsSettings.create({ domains: ["dns.test"] }) } });
+  bed.lead();
+  await bed.addSecret("tls", bundleFor(["*.shop.test"]));
+  const wildcard = { "tswarm.http.routes.any.host": "*.shop.test", "tswarm.http.routes.any.certificate": "secret:tls" };
+  await bed.route("new.test,a.shop.test,a.dns.test", "acme", wildcard);
+  const served = bed.leader.served();
+  t.deepEqual([...served.keys()], ["*.shop.test", "new.test"]);
+  t.is(new X509Certificate(served.get("new.test")!.pem).subject, INTERIM);
+  t.like(bed.status("new.test"), { issuer: "", notAfter: undefined });
 });
