@@ -105,14 +105,16 @@ test.serial("every view fits a phone, keeps markup as text, and causes no error"
 test.serial("the ingress shows its routes, certificates and proxies, and a host name finds its service", async (t) => {
   const { page, complaints, defects, cluster, web } = await open(t, "viewer");
   const host = `${LONG_WORD}.example.test`;
+  const old = { "routes.old.host": "*.old.test", "routes.old.redirect": `https://${LONG_WORD}.test` };
   // No CA is asked for a private certificate.
-  const route = { host: `${host},*.shop.example.test`, port: "8000", certificate: "private" };
+  const route = { host: `${host},*.shop.example.test`, port: "8000", certificate: "private", ...old };
   const labels = Object.fromEntries(Object.entries(route).map(([key, value]) => [`tswarm.http.${key}`, value]));
   const routed = await cluster.createService(processService("site", 0, { annotations: { name: "site", labels } }));
   await page.setViewportSize({ width: 360, height: 740 });
   await page.getByText("The ingress is not enabled").waitFor();
   await page.getByRole("main").getByRole("link", { name: "ingress", exact: true }).click();
   await page.getByRole("row", { name: `${host} Not served site` }).waitFor();
+  await page.getByText(`route old, redirect to https://${LONG_WORD}.test`).waitFor();
 
   const settings = IngressSettings.fromPartial({ isEnabled: true, email: "admin@example.test" });
   await cluster.call(IngressService.configure, { settings });
