@@ -47,12 +47,13 @@ export function serviceSource(
     /^traefik\./i.test(key) ? [[key.slice("traefik.".length), value]] : [],
   );
   const flags = words.flatMap((word, at): Pair[] => {
-    const [, key, value] = /^--((?:entrypoints|providers)\.[^=]+)(?:=(.*))?$/is.exec(word) ?? [];
+    const [, key, value] = /^--((?:entrypoints|providers|certificatesresolvers)\.[^=]+)(?:=(.*))?$/is.exec(word) ?? [];
     const next = words[at + 1] ?? "-";
     return key === undefined ? [] : [[key, value ?? (next.startsWith("-") ? "true" : next)]];
   });
   const variables = env.flatMap((text): Pair[] => {
-    const [, key, value = ""] = /^TRAEFIK_((?:ENTRYPOINTS|PROVIDERS)_[^=]+)=(.*)$/s.exec(text) ?? [];
+    const [, key, value = ""] =
+      /^TRAEFIK_((?:ENTRYPOINTS|PROVIDERS|CERTIFICATESRESOLVERS)_[^=]+)=(.*)$/s.exec(text) ?? [];
     return key === undefined ? [] : [[key.replaceAll("_", "."), value]];
   });
   return { name, isFile: false, pairs, startup: [...flags, ...variables] };

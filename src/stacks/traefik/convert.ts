@@ -86,7 +86,13 @@ export function convert(input: Input): Conversion {
     printed.push(...own);
     return { subject, labels };
   });
+  const usesDns = [...startup, ...printed.flatMap(({ router }) => [...router.options])].some(
+    ([key, value]) => /\.dnschallenge/i.test(key) || (key.includes("tls.domains") && value.includes("*")),
+  );
   const remarks = [
+    ...(usesDns
+      ? ['Traefik gets certificates by DNS: for the same, see --dns-provider of "tsctl ingress enable"']
+      : []),
     ...leftOut.flatMap(([{ router, owner }, why]) =>
       owner ? [] : `${router.source.name}: router ${router.name} is left out: ${why}`,
     ),

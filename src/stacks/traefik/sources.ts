@@ -164,7 +164,7 @@ class FileReader {
 function fileSource(name: string, bytes: Uint8Array): Source | undefined {
   const root = parseYaml(bytes, { name, directory: "/", variables: new LiteralVariables() }, () => undefined);
   const pairs = root ? flattened(root, "") : [];
-  const startup = pairs.filter(([key]) => /^(?:entrypoints|providers)\./i.test(key));
+  const startup = pairs.filter(([key]) => /^(?:entrypoints|providers|certificatesresolvers)\./i.test(key));
   const dynamic = pairs.filter(([key]) => /^(?:http|tls|tcp|udp)\./.test(key));
   return startup.length + dynamic.length > 0 ? { name, isFile: true, pairs: dynamic, startup } : undefined;
 }

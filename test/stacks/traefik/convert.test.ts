@@ -288,3 +288,20 @@ for (const [title, { web, other = [], files = [], env = {}, gives, commands = []
     t.truthy(parseHttpRouting(services.find(({ name }) => name === "web")?.spec.annotations?.labels ?? {}));
   });
 }
+
+test("what differs without being lost is remarked", (t) => {
+  const labels = [
+    A,
+    "r.a.tls.domains[0].main=*.test",
+    "r.b.rule=Host(`a.test`) && PathPrefix(`/admin`)",
+    "r.b.middlewares=auth",
+    AUTH,
+  ];
+  const stack = { services: { web: serviceWith([...labels, "s.a.loadbalancer.server.port=80"]) } };
+  const readFile = (path: string) => Buffer.from(path === "/0.yml" ? JSON.stringify(stack) : "");
+  const { notes } = convert(readComposeInput({ files: ["/0.yml"], env: {}, directory: "/", readFile }, []));
+  t.regex(
+    notes.map(({ kind, text }) => `${kind} ${text}`).join("\n"),
+    /^remark .*admin\.php.*\nremark .*--dns-provider.*\nremark .*entry points.*$/,
+  );
+});
