@@ -51,7 +51,12 @@ test("an error names the flag", (t) => {
     ["create", { httpHost: ["a.test"] }, {}, /^--http-port is missing: /],
     ["create", { httpPort: "80" }, {}, /^--http-host is missing: /],
     ["create", { httpHost: ["https://a.test"] }, {}, /^--http-host: "https:\/\/a.test" is not a host name/],
-    ["create", { httpHost: ["*.a.test"], httpPort: "80" }, {}, /: set --http-certificate to secret:NAME or private$/],
+    [
+      "create",
+      { httpHost: ["a.test"], httpPort: "80", httpCertificate: "own" },
+      {},
+      /^--http-certificate: "own" is not/,
+    ],
     ["update", { httpWeight: "5" }, {}, /^--http-host-add is missing: /],
     ["update", { httpWeight: "500" }, SHOP, /^--http-weight: "500" is not a number from 0 to 100$/],
     ["update", { httpHostRm: ["c.test"] }, SHOP, /^--http-host-rm: the service has no host c.test$/],
