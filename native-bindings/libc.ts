@@ -134,15 +134,15 @@ export function setsockoptInt(fd: number, level: number, name: number, value: nu
 }
 
 /**
- * Calls getsockopt(2) for an `int` value.
+ * Calls getsockopt(2) for an `int` value, or for one in an array of them.
  * @throws SystemCallError
  */
-export function getsockoptInt(fd: number, level: number, name: number): number {
-  const encoded = Buffer.alloc(4);
+export function getsockoptInt(fd: number, level: number, name: number, index = 0): number {
+  const encoded = Buffer.alloc(4 * (index + 1));
   const length = Buffer.alloc(4);
   length.writeUInt32LE(encoded.length);
   if ((c.getsockopt(fd, level, name, encoded, length) as number) < 0) fail("getsockopt", fd, level, name);
-  return encoded.readInt32LE();
+  return encoded.readInt32LE(4 * index);
 }
 
 /**

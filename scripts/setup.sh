@@ -204,6 +204,8 @@ if [ "$mode" = soak ]; then
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
   bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd 9>&-
   bash scripts/setup/fetch-package.sh libwrap0 usr/lib 9>&-
+  # It reads the access log. An installed one would change this machine's packet filter.
+  bash scripts/setup/fetch-package.sh fail2ban usr/bin/fail2ban-regex 9>&-
 fi
 
 case $mode in migrate | test | promises | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac

@@ -77,7 +77,7 @@ const AGENT: readonly Folder[] = [
   },
   {
     folder: "ingress",
-    imports: "network runtime/process",
+    imports: "calls dns network runtime/process",
     reason: "HAProxy is started like a process, and no task depends on it",
   },
   {

@@ -65,6 +65,7 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
   copy(join(project, "packaging/debian/default.txt"), "etc/default/tswarmd");
   copy(join(project, "packaging/debian/lintian-overrides.txt"), "usr/share/lintian/overrides/tswarm");
   copy(join(project, "packaging/monitoring"), "usr/share/tswarm/monitoring");
+  copy(join(project, "packaging/fail2ban-filter.txt"), "usr/share/tswarm/monitoring/fail2ban.conf");
   layOutManual(manual, root, copy);
   layOutDocuments(project, modules, root, facts);
 }

@@ -130,6 +130,11 @@ export class NameServer {
     });
   }
 
+  /** The keeper may hold other sockets too. */
+  get keeper(): SocketKeeper | undefined {
+    return this.#keeper;
+  }
+
   /** Must be called once the sandboxes of an earlier run are added. It closes the sockets in those that no longer exist. */
   async releaseUntaken(): Promise<void> {
     await this.#keeper?.releaseUntaken();

@@ -272,9 +272,9 @@ export class NodeProxy {
 
   #report(): void {
     if (!this.#received) return;
-    const { version, counts } = this.#options.runner;
+    const { version, counts, records } = this.#options.runner;
     const services = [...counts].map(([serviceId, one]) => ({ serviceId, counts: one }));
-    const report = { revision: this.#served?.revision ?? 0, problem: this.#problem, version, services };
+    const report = { revision: this.#served?.revision ?? 0, problem: this.#problem, version, services, records };
     if (isDeepStrictEqual(report, this.#lastReport)) return;
     this.#lastReport = report;
     this.#options.report(report);

@@ -32,6 +32,7 @@ export class ProxyFeed {
     }
     this.#certificates = new Map(named);
     const settings = { trustedProxies, routes, challenges, passwordFiles, hosts, certificates: named };
-    return { revision, settings: isEnabled ? settings : undefined };
+    const { accessLog } = config;
+    return { revision, settings: isEnabled ? { ...settings, ...(accessLog && { accessLog }) } : undefined };
   }
 }

@@ -29,6 +29,8 @@ export class ProxyFolder {
   readonly script: string;
   /** The script writes its process id and start time there. */
   readonly pidFile: string;
+  /** What the agent has counted and is to log, for the next one. */
+  readonly records: string;
 
   constructor(readonly runDir: string) {
     this.path = join(runDir, "proxy");
@@ -36,6 +38,7 @@ export class ProxyFolder {
     this.root = join(this.path, "root");
     this.script = join(this.path, "setup");
     this.pidFile = join(this.path, "pid");
+    this.records = join(this.path, "records.json");
   }
 
   get exists(): boolean {

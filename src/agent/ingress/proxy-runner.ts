@@ -1,13 +1,17 @@
 /** Keeps one HAProxy running in the ingress sandbox: starts it, adopts it from an earlier agent, and replaces it. */
+
 import { rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { namespaceInode } from "../../../netns/namespace.js";
+import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
 import { pause } from "../../async/timeout.js";
 import { isInMemory } from "../../host/in-memory.js";
 import { readIfExists } from "../../host/missing-file.js";
 import type { Log } from "../../log/log.js";
 import { isAlive, type ProcessIdentity } from "../runtime/process/process-identity.js";
+import { LOG_PORT } from "./access-log/log-socket.js";
+import type { RequestRecorder } from "./access-log/request-recorder.js";
 import { alertOf, HAPROXY_OUTPUT, haproxyArguments } from "./haproxy/command-line.js";
 import { HaproxyControl } from "./haproxy/haproxy-control.js";
 import { ProxyFolder, type ProxyLaunch } from "./proxy-folder.js";
@@ -26,6 +30,8 @@ export interface ProxyRunnerOptions {
   readonly unit?: string | undefined;
   /** The folders in which HAProxy is looked for; by default the daemon's PATH and the system's folders. */
   readonly path?: string | undefined;
+  /** Without it no request is recorded. */
+  readonly recorder?: RequestRecorder | undefined;
   readonly log: Log;
 }
 
@@ -58,6 +64,8 @@ export class ProxyRunner {
   isAnswering = false;
   /** By service id, as of the last maintenance. */
   counts: ReadonlyMap<string, RequestCounts> = new Map();
+  /** As of the last maintenance. */
+  records: ProxyRecords | undefined;
   readonly #options: ProxyRunnerOptions;
   readonly #folder: ProxyFolder;
   readonly #closing = new AbortController();
@@ -93,13 +101,17 @@ export class ProxyRunner {
     const launch = this.#folder.launch();
     if (!launch) return undefined;
     const control = this.#controlOf(launch);
-    return control.adopted().finally(() => control.close());
+    const settings = await control.adopted().finally(() => control.close());
+    const accessLog = this.#options.recorder?.config;
+    return settings && accessLog ? { ...settings, accessLog } : settings;
   }
 
   /** Makes HAProxy serve this. It must be called often, since it also notices that HAProxy has ended. @throws Error of one line */
   async serve(wanted: ProxyWanted): Promise<void> {
     this.#closing.signal.throwIfAborted();
     if (this.isEnding) await this.remove();
+    await this.#options.recorder?.follow(wanted, this.#running !== undefined || this.isRunning);
+    this.#closing.signal.throwIfAborted();
     const running = (await this.#find()) ?? (await this.#start(wanted));
     // A reload would wait long for the new worker of a master that has ended.
     const watch = setInterval(() => isAlive(running.identity) || running.control.close(), END_POLL_MS);
@@ -126,6 +138,7 @@ export class ProxyRunner {
     if (!this.hasFiles) return;
     this.#forget();
     await removeProxy(this.#options.runDir, STOP_GRACE_MS, this.#closing.signal);
+    await this.#options.recorder?.end();
     this.version = "";
     this.#options.log("stopped the ingress proxy");
   }
@@ -220,6 +233,7 @@ export class ProxyRunner {
     await this.#followUpgrade(running);
     this.version = (await control.version()) ?? this.version;
     this.counts = await control.counts();
+    this.records = this.#options.recorder?.records();
     running.maintainedMs = performance.now();
     if ((statSync(launch.output, { throwIfNoEntry: false })?.size ?? 0) > MAX_OUTPUT_BYTES) truncateSync(launch.output);
   }
@@ -275,11 +289,13 @@ export class ProxyRunner {
     this.#running = undefined;
     this.isAnswering = false;
     this.counts = new Map();
+    this.records = undefined;
   }
 
   #controlOf({ owner, hasIpv6, maxDescriptors }: ProxyLaunch): HaproxyControl {
     const listeners = listenerNumbers(hasIpv6);
-    return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors });
+    const logPort = this.#options.recorder && LOG_PORT;
+    return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors, logPort });
   }
 }
 

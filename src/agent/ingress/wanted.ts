@@ -1,4 +1,5 @@
 /** What a node's HAProxy is to serve. */
+import type { AccessLogConfig } from "../../api/generated/tswarm/v1/access_log.js";
 import type { HttpTarget, ProxyChallenge, ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import type { PasswordFile } from "../../api/generated/tswarm/v1/route_rules.js";
 
@@ -19,6 +20,8 @@ export interface ProxyWanted {
   readonly certificates: ReadonlyMap<string, Uint8Array>;
   readonly challenges: readonly ProxyChallenge[];
   readonly passwordFiles: readonly PasswordFile[];
+  /** Absent while the access log is off. */
+  readonly accessLog?: AccessLogConfig | undefined;
 }
 
 /** What a proxy serves, but for its servers. */

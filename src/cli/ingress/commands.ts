@@ -30,6 +30,11 @@ export const INGRESS_GROUP: GroupEntry = {
       load: async () => (await import("./inspect.js")).INGRESS_INSPECT_COMMAND,
     },
     {
+      usage: "logs",
+      summary: "Show the access log of all proxies",
+      load: async () => (await import("./logs.js")).INGRESS_LOGS_COMMAND,
+    },
+    {
       usage: "policy",
       summary: "Manage settings that many routes share",
       details: "Without a subcommand, it lists the policies",

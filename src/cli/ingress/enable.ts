@@ -9,6 +9,7 @@ import type { Action } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
 import { readPem } from "../values/bounded-file.js";
 import { parseConstraint } from "../values/text.js";
+import { addAccessLogFlags, checkAccessLog, readAccessLogFlags } from "./access-log-flags.js";
 import { printOutcome } from "./inspect.js";
 import { laggards, printLaggards, waitForProxies } from "./wait.js";
 
@@ -33,6 +34,7 @@ const enableIngress: Action = async (invocation) => {
     );
   }
   printWarnings(terminal, warningsOf(change, named));
+  if (named.logsAccess) await checkAccessLog(invocation, connection);
   if (!flags.isSet("--quiet") && isNewAuthority(change)) {
     const authority = change.after.acmeDirectory ? new URL(change.after.acmeDirectory).host : "Let's Encrypt";
     terminal.writeError(`Enabling accepts the terms of service of ${authority}.\n`);
@@ -69,6 +71,7 @@ function readNamedSettings(flags: FlagReader): Partial<IngressSettings> {
     acmeRoots: flags.value("--acme-roots", (path, flag) => path && readCertificates(path, flag)),
     skipsUrlTest: flags.switched("--skip-url-test"),
     trustedProxies: listOf(flags, "--trusted-proxy"),
+    ...readAccessLogFlags(flags),
   });
 }
 
@@ -158,6 +161,7 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
       "skip-url-test",
       "Ask the CA without testing the URL, for routers without hairpin NAT",
     );
+    addAccessLogFlags(command);
     command
       .option("--dns-provider <name>", 'Use DNS-01 with "cloudflare", or with "httpreq" for any other provider')
       .option(

@@ -45,6 +45,7 @@ function ingressJson(status: IngressStatus) {
     ...{ enabled: isEnabled, email, constraints, acmeDirectory, acmeRoots, skipUrlTest: skipsUrlTest, trustedProxies },
     ...{ dnsProvider: dns.provider, dnsDomains: dns.domains, dnsSecret: dns.secret },
     ...{ dnsEndpoint: dns.endpoint, dnsResolvers: dns.resolvers },
+    ...{ accessLog: status.settings!.logsAccess ?? false, accessLogQueries: status.settings!.logsQueries ?? false },
     proxies: proxiesOf(status),
   };
 }
@@ -82,6 +83,10 @@ function describe(status: IngressStatus, columns: number | undefined): string {
     ["DNS resolvers", dns.resolvers],
     ["Constraints", constraints],
     ["Trusted proxies", trustedProxies],
+    [
+      "Access log",
+      status.settings!.logsAccess ? `on${status.settings!.logsQueries ? ", with query strings" : ""}` : "",
+    ],
   ]);
   const proxies = proxiesOf(status);
   if (proxies.length === 0) return isEnabled ? `${settings}\nNo node matches the constraints.\n` : settings;

@@ -1,4 +1,5 @@
 /** Lists what the ingress has recorded about routes and about a node's proxy. This module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { CertificateStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
@@ -10,6 +11,7 @@ import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import type { Finding } from "./explanation.js";
 import { isDown } from "./facts.js";
+import { nodeRefusals, routeRefusals } from "./refusal-findings.js";
 import { hasManyErrors } from "./route-problems.js";
 import {
   type HttpRoute,
@@ -50,6 +52,7 @@ export function routeFindings(
         };
       }),
     ...(routes.length > 0 ? proxyFindings(snapshot) : []),
+    ...routeRefusals(snapshot, hosts, only ? [only.id] : [...shares.keys()].map(({ id }) => id)),
     ...[...shares.values()].flatMap((share) => (only && share.service !== only ? [] : requestFindings(share))),
   ];
   // Only the first lines of a source are shown.
@@ -112,5 +115,8 @@ export function nodeProxyFindings(snapshot: ClusterSnapshot, nodeId: string): re
   const program = version ? `HAProxy ${version}` : "HAProxy";
   const text =
     problem || (isCurrent ? `${program} serves the current routes` : `${program} is getting the current routes`);
-  return [{ source: "proxy", isWrong: problem !== "", text: readable(snapshot, text) }];
+  return [
+    { source: "proxy", isWrong: problem !== "", text: readable(snapshot, text) },
+    ...nodeRefusals(snapshot, nodeId),
+  ];
 }

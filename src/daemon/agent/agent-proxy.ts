@@ -1,9 +1,16 @@
 /** Assembles a node's ingress proxy, and connects it to the agent's link. */
+
 import { namespacePath } from "../../../netns/index.js";
 import { sandboxNamespace } from "../../../overlay/names.js";
+import type { CallHandler } from "../../agent/calls/call-handler.js";
 import type { EndpointDirectory } from "../../agent/cluster-view.js";
 import { isUnitProcess } from "../../agent/daemon-unit.js";
-import { NodeProxy } from "../../agent/ingress/node-proxy.js";
+import type { SocketKeeper } from "../../agent/dns/keeper/socket-keeper.js";
+import { accessLogPath } from "../../agent/ingress/access-log/log-file.js";
+import { accessLogCalls } from "../../agent/ingress/access-log/log-reader.js";
+import { RequestRecorder } from "../../agent/ingress/access-log/request-recorder.js";
+import { NodeProxy, type NodeProxyOptions } from "../../agent/ingress/node-proxy.js";
+import { ProxyFolder } from "../../agent/ingress/proxy-folder.js";
 import { proxyUnitName } from "../../agent/ingress/proxy-process.js";
 import { ProxyRunner } from "../../agent/ingress/proxy-runner.js";
 import type { RelayDirectory } from "../../agent/link/relay-directory.js";
@@ -20,23 +27,52 @@ export interface ProxyNeighbours {
   readonly network: AgentNetwork;
   readonly dataPlane: DataPlaneClient;
   readonly ports: PortsInUse;
+  readonly keeper: SocketKeeper | undefined;
 }
 
-export function agentProxy({ nodeId, runDir, underlay, log }: AgentOptions, neighbours: ProxyNeighbours): NodeProxy {
-  const { relay, directory, network, dataPlane, ports } = neighbours;
+/** The proxy, and what records its requests. */
+export class AgentProxy extends NodeProxy {
+  readonly handlers: readonly CallHandler[];
+
+  constructor(
+    options: NodeProxyOptions,
+    readonly recorder: RequestRecorder,
+  ) {
+    super(options);
+    this.handlers = accessLogCalls(recorder);
+  }
+
+  override async stop(): Promise<void> {
+    await super.stop();
+    await this.recorder.close();
+  }
+}
+
+export function agentProxy(
+  { nodeId, runDir, settings, underlay, log }: AgentOptions,
+  neighbours: ProxyNeighbours,
+): AgentProxy {
+  const { relay, directory, network, dataPlane, ports, keeper } = neighbours;
+  const sandbox = namespacePath(sandboxNamespace(nodeId, INGRESS_SANDBOX));
+  const recorder = new RequestRecorder({
+    ...{ nodeName: settings.hostname, namespacePath: sandbox, keeper, log },
+    ...{ path: accessLogPath(settings.stateDir), notePath: new ProxyFolder(runDir).records },
+  });
   const runner = new ProxyRunner({
     runDir,
-    namespacePath: namespacePath(sandboxNamespace(nodeId, INGRESS_SANDBOX)),
+    namespacePath: sandbox,
     unit: isUnitProcess() ? proxyUnitName(nodeId) : undefined,
+    recorder,
     log,
   });
-  const proxy = new NodeProxy({
+  const options: NodeProxyOptions = {
     ...{ node: { nodeId, tunnelAddress: underlay.address }, runner, directory, log },
     ingress: () => network.ingress,
     flushed: () => dataPlane.flushed(),
     publishedPorts: () => ports.published.filter(({ protocol }) => protocol === "tcp").map((one) => one.publishedPort),
     report: (report) => relay.reportProxy(report),
-  });
+  };
+  const proxy = new AgentProxy(options, recorder);
   relay.followProxy(proxy);
   return proxy;
 }

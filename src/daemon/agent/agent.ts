@@ -22,7 +22,6 @@ import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js
 import { announceAgent, attachedFolder } from "../../agent/engine/oci-runtime.js";
 import { imageAccess, namedImagesCall } from "../../agent/images/image-calls.js";
 import { DEFAULT_IMAGE_THRESHOLDS } from "../../agent/images/thresholds.js";
-import type { NodeProxy } from "../../agent/ingress/node-proxy.js";
 import { Ipv6Clients } from "../../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../../agent/link/link-client.js";
 import { RelayDirectory } from "../../agent/link/relay-directory.js";
@@ -63,7 +62,7 @@ import { PortsInUse } from "../addresses/ports-in-use.js";
 import { describeAgent } from "./agent-description.js";
 import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
-import { agentProxy } from "./agent-proxy.js";
+import { type AgentProxy, agentProxy } from "./agent-proxy.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
 import { checkHostAccess } from "./host-access-check.js";
@@ -80,7 +79,7 @@ export class Agent {
   readonly attachments: ContainerAttachments | undefined;
   /** What the node's load balancers have counted, and what it has repaired. */
   readonly traffic: NodeTraffic;
-  readonly proxy: NodeProxy;
+  readonly proxy: AgentProxy;
   readonly #options: AgentOptions;
   readonly #dataPlane: DataPlaneClient;
   readonly #managers: Managers;
@@ -208,7 +207,7 @@ export class Agent {
       dataPathPort: settings.dataPathPort,
     });
     const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.#ports };
-    this.proxy = agentProxy(options, neighbours);
+    this.proxy = agentProxy(options, { ...neighbours, keeper: this.#names.keeper });
     this.#disk = new DiskPressure(stateDir);
     const { noHostAccess = false } = containers;
     this.#volumes = new NodeVolumes({
@@ -305,6 +304,7 @@ export class Agent {
         ...taskAccess(assigned.controller),
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
+        ...this.proxy.handlers,
         ...this.#transfers.handlers,
         ...this.#restores.handlers,
         ...this.#backups.handlers,

@@ -1,5 +1,7 @@
 /** The series of the node's agent: its name server, its data plane and its ingress proxy. */
+
 import type { NameServerStats } from "../../agent/dns/name-server.js";
+import type { RecorderTotals } from "../../agent/ingress/access-log/request-recorder.js";
 import type { ProxyMetrics } from "../../agent/ingress/node-proxy.js";
 import type { NodeCounters } from "../../agent/traffic/node-traffic.js";
 import type { Exposition } from "../../model/metrics/exposition.js";
@@ -31,4 +33,9 @@ export function addProxy(page: Exposition, { isUp, isCurrent, services }: ProxyM
     page.add("tswarm_ingress_errors_total", clientErrors, { service, class: "4xx" });
     page.add("tswarm_ingress_errors_total", serverErrors, { service, class: "5xx" });
   }
+}
+
+export function addRecords(page: Exposition, { refusals, lostLines }: RecorderTotals): void {
+  for (const [cause, count] of Object.entries(refusals)) page.add("tswarm_ingress_refusals_total", count, { cause });
+  page.add("tswarm_ingress_access_log_lost_lines_total", lostLines);
 }

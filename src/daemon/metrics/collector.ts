@@ -7,7 +7,7 @@ import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { Timeout } from "../../async/timeout.js";
 import { Exposition } from "../../model/metrics/exposition.js";
-import { addDataPlane, addDns, addProxy } from "./agent-series.js";
+import { addDataPlane, addDns, addProxy, addRecords } from "./agent-series.js";
 import { EngineProbe } from "./engine-probe.js";
 import { addCertificates, addDisk, addTrackedConnections } from "./host-series.js";
 import { addCounts, addStatus, askStore } from "./manager-series.js";
@@ -127,6 +127,7 @@ export class MetricsCollector {
     addDns(page, agent.dnsStats);
     const proxy = agent.proxy?.metrics;
     if (proxy) addProxy(page, proxy);
+    if (proxy && agent.proxy?.recorder) addRecords(page, agent.proxy.recorder.totals);
     // The agent limits its own wait for the data plane's thread, and then gives the last counts.
     const counters = await agent.traffic.counters();
     page.add("tswarm_scrape_source_up", counters.isCurrent, { source: "data_plane" });

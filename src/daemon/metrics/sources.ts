@@ -27,7 +27,7 @@ export interface MetricsSources {
 export interface MeasuredAgent {
   readonly dnsStats: Agent["dnsStats"];
   readonly traffic: Pick<Agent["traffic"], "counters">;
-  readonly proxy?: Pick<Agent["proxy"], "metrics">;
+  readonly proxy?: Pick<Agent["proxy"], "metrics"> & { readonly recorder?: Pick<Agent["proxy"]["recorder"], "totals"> };
 }
 
 /** The connection to the manager is kept from one scrape to the next, which saves both a TLS handshake. */

@@ -6,12 +6,13 @@ import { unlinkNode } from "../../agent/engine/oci-runtime.js";
 import { PINNED_IMAGES } from "../../agent/images/pinned-images.js";
 import { TASK_VOLUMES } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
+import { ACCESS_LOG_FOLDER } from "../../model/access-log.js";
 import { clearHost } from "../agent/clear-host.js";
 import { type Membership, otherManagers, removeMembership, unmarkJoining } from "../state/membership.js";
 import type { StateDirectory } from "../state/state-directory.js";
 
 /** The parts of the state folder that belong to the membership in a cluster. Volumes do not: they are the users' data. */
-const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates", PINNED_IMAGES];
+const PARTS = ["worker", "tasks", TASK_VOLUMES, "network", "manager", "certificates", PINNED_IMAGES, ACCESS_LOG_FOLDER];
 const REMOVAL_TRIES = 10;
 
 /**

@@ -7,6 +7,7 @@ import type { ServiceDefinition, UntypedHandleCall, UntypedServiceImplementation
 import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
+import { AccessLogService } from "../../api/generated/tswarm/v1/access_log.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
@@ -39,10 +40,11 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   ImageAccessService,
   NetworkProbeService,
   NodeMembersService,
+  AccessLogService,
 ];
 
-/** Their methods that change nothing: what tasks use, which processes they have, which volumes and images there are, and what a node knows of the others. */
-export const NODE_READS: readonly string[] = ["usage", "processes", "list", "view"];
+/** Their methods that change nothing: what tasks use, which processes they have, which volumes and images there are, what a node knows of the others, and its access log. */
+export const NODE_READS: readonly string[] = ["usage", "processes", "list", "view", "readLines"];
 
 export interface NodeCallsOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "log"> {
   readonly links: Pick<LinkService, "call">;

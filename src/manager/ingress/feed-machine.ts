@@ -1,6 +1,7 @@
 /** Decides what the link of each node carries next, and keeps what the nodes report. The module is pure. */
 
 import { isDeepStrictEqual } from "node:util";
+import type { AccessLogConfig, ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type {
   BackendStatus,
   ProxyCertificate,
@@ -12,12 +13,14 @@ import type {
 } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { oneLine } from "../../log/one-line.js";
+import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/access-log.js";
 import { RecentRequests } from "./recent-requests.js";
 
 /** The size of the certificates in one message, unless a single one is larger. Rows share the link, and must not wait long behind them. */
 export const CERTIFICATE_BYTES_PER_MESSAGE = 64 * 1024;
 export const MAX_PROBLEM_LENGTH = 400;
 const MAX_VERSION_LENGTH = 40;
+const MAX_HOST_LENGTH = 255;
 
 /** What every proxy is to serve. */
 export interface ProxyContent {
@@ -27,6 +30,7 @@ export interface ProxyContent {
   /** By host. */
   readonly certificates: ReadonlyMap<string, ProxyCertificate>;
   readonly challenges: readonly ProxyChallenge[];
+  readonly accessLog?: AccessLogConfig | undefined;
 }
 
 export type Requests = Pick<BackendStatus, "counts" | "lastMinute">;
@@ -65,6 +69,7 @@ interface Link {
   challenges: ReadonlyMap<string, number>;
   problem: string;
   version: string;
+  records?: ProxyRecords | undefined;
 }
 
 export class FeedMachine {
@@ -81,9 +86,12 @@ export class FeedMachine {
   #revision = 0;
 
   /** Sets what the chosen nodes serve. Until the first call they get nothing, and keep what they have. */
-  serve({ trustedProxies, routes, passwordFiles = [], certificates, challenges }: ProxyContent): void {
+  serve({ trustedProxies, routes, passwordFiles = [], certificates, challenges, accessLog }: ProxyContent): void {
     const hosts = [...certificates.keys()].sort().map((host) => ({ host, certificateId: certificates.get(host)!.id }));
-    const edition = { isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles };
+    const edition = {
+      ...{ isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles },
+      ...(accessLog && { accessLog }),
+    };
     if (isDeepStrictEqual(edition, this.#edition)) return;
     this.#edition = edition;
     this.#certificates = new Map([...certificates.values()].map((certificate) => [certificate.id, certificate]));
@@ -134,7 +142,7 @@ export class FeedMachine {
   }
 
   /** Takes a report, of which it keeps only what is plausible and of limited size. */
-  reported(nodeId: string, { revision, problem, version, services }: ProxyReport, nowMs: number): void {
+  reported(nodeId: string, { revision, problem, version, services, records }: ProxyReport, nowMs: number): void {
     const link = this.#links.get(nodeId);
     if (!link) return;
     if (revision > link.confirmed && revision <= link.revision) {
@@ -144,6 +152,7 @@ export class FeedMachine {
     link.problem = oneLine(problem, MAX_PROBLEM_LENGTH);
     link.version = oneLine(version, MAX_VERSION_LENGTH);
     if (!link.sent?.isEnabled) return;
+    link.records = records && this.#plausibleRecords(nodeId, records);
     const routed = services.filter(({ serviceId }) => this.#serviceIds.has(serviceId));
     const kept = routed.map(({ serviceId, counts }) => ({ serviceId, counts: plausible(counts) }));
     this.#counts.set(nodeId, new Map(kept.map(({ serviceId, counts }) => [serviceId, counts])));
@@ -176,6 +185,23 @@ export class FeedMachine {
       counts.serverErrors += own?.serverErrors ?? 0;
     }
     return { counts, lastMinute: this.#recent.lastMinute(serviceId, nowMs) };
+  }
+
+  /** Returns what the proxies have noted, for those that have. */
+  records(): readonly ProxyRecords[] {
+    const all = [...this.#links.values()].flatMap(({ sent, records }) => (sent?.isEnabled && records) || []);
+    return all.filter(({ refusals, logProblem }) => refusals.length > 0 || logProblem !== "");
+  }
+
+  #plausibleRecords(nodeId: string, { refusals, logProblem }: ProxyRecords): ProxyRecords {
+    const kept = refusals
+      .slice(0, MAX_REFUSAL_COUNTS)
+      .filter(({ cause, count }) => isRefusal(cause) && Number.isSafeInteger(count) && count > 0)
+      .map(({ cause, host, serviceId, count }) => ({
+        ...{ cause, host: oneLine(host, MAX_HOST_LENGTH), count },
+        serviceId: this.#serviceIds.has(serviceId) ? serviceId : "",
+      }));
+    return { nodeId, refusals: kept, logProblem: oneLine(logProblem, MAX_PROBLEM_LENGTH) };
   }
 
   #takeMissing({ certificateIds }: Link): readonly ProxyCertificate[] {

@@ -50,5 +50,7 @@ function fieldsOf(settings: IngressSettings): Fields {
   fields.set("dns-endpoint", settings.dns?.endpoint);
   fields.setList("dns-domain", settings.dns?.domains ?? []);
   fields.setList("dns-resolver", settings.dns?.resolvers ?? []);
+  fields.set("access-log", settings.logsAccess ?? false);
+  fields.set("access-log-queries", settings.logsQueries ?? false);
   return fields;
 }

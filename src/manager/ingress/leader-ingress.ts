@@ -81,6 +81,7 @@ export class LeaderIngress {
       policies: store.view(policyStatuses),
       certificates: this.#certificates.statuses(),
       privateRoot: this.#certificates.privateRoot(),
+      records: { nodes: [...this.proxies.records()] },
       ...this.proxies.statuses(),
     };
   }

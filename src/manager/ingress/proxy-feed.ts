@@ -1,5 +1,7 @@
 /** Feeds the proxies over the agents' links: it wraps the feed machine, and owns the watch on the store and the pace of sending. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ProxyRecords } from "../../api/generated/tswarm/v1/access_log.js";
 import type { ProxyReport, ProxyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
@@ -8,6 +10,7 @@ import type { ResponseStream } from "../../rpc/server-call.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
 import { Coalescer } from "../link/coalescer.js";
+import { accessLogConfig } from "./access-log.js";
 import type { Certificates, Proxies } from "./contract.js";
 import { FeedMachine, type Requests } from "./feed-machine.js";
 import { POLICIES } from "./policy-records.js";
@@ -129,6 +132,10 @@ export class ProxyFeed implements Proxies {
     return this.#machine.requests(serviceId, this.#store.clock.now());
   }
 
+  records(): readonly ProxyRecords[] {
+    return this.#machine.records();
+  }
+
   /** Returns the state of the chosen nodes, and of those that still have to stop their proxy. */
   statuses(): { readonly proxies: readonly ProxyStatus[]; readonly stopping: readonly ProxyStatus[] } {
     // A node is not current while a change is only waiting for the flush.
@@ -211,7 +218,15 @@ export class ProxyFeed implements Proxies {
     this.#isStale = false;
     const [certificates, challenges] = [this.#certificates.served(), this.#certificates.challenges()];
     const { routes, passwordFiles } = this.table();
-    this.#machine.serve({ trustedProxies, routes: forReleasedProxy(routes), passwordFiles, certificates, challenges });
+    const accessLog = this.#store.view((read) => accessLogConfig(read, routes));
+    this.#machine.serve({
+      trustedProxies,
+      routes: forReleasedProxy(routes),
+      passwordFiles,
+      certificates,
+      challenges,
+      accessLog,
+    });
   }
 
   #checkWaiters(): void {

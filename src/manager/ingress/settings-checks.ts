@@ -1,4 +1,5 @@
 /** Validates the settings of the ingress: by themselves, and against the cluster. The module is pure. */
+
 import { X509Certificate } from "node:crypto";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { formatIp, formatRange, parseAddress, rangeOf } from "../../model/address.js";
@@ -7,6 +8,7 @@ import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { checkManagers } from "../manager-support.js";
 import { hostnameOf } from "../names.js";
+import { checkedLogSettings } from "./access-log.js";
 import { checkDnsSecret, checkedDns } from "./certificates/dns-settings.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { clashText, portClashes } from "./proxy-ports.js";
@@ -32,6 +34,7 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
   }
   return {
     ...{ isEnabled, email, skipsUrlTest },
+    ...checkedLogSettings(settings),
     constraints: listOf("constraints", constraints, MAX_CONSTRAINTS, checkedConstraint),
     acmeDirectory: acmeDirectory && checkedDirectory(acmeDirectory),
     acmeRoots: acmeRoots && checkedRoots(acmeRoots),
@@ -65,6 +68,7 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
       throw failedPrecondition('the ingress needs the ingress network: run "tsctl network create --ingress ingress"');
     }
   }
+  if (settings.logsAccess && !before.logsAccess) checkManagers(read, selfId, "route-rules", "the access log");
   const hasProxies = (one: IngressSettings) => read.all("node").some((node) => isProxyNode(one, node));
   if (hasProxies(before) && !hasProxies(settings)) {
     throw failedPrecondition(

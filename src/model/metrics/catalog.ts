@@ -118,6 +118,8 @@ const PROXY = {
   tswarm_ingress_proxy_up: gauge("Whether this node's HAProxy runs and answers"),
   tswarm_ingress_proxy_current: gauge("Whether this node's HAProxy serves the newest routes that the node has"),
   tswarm_ingress_requests_total: counter("HTTP requests to a service that this node's proxy has received", "service"),
+  tswarm_ingress_refusals_total: counter("Requests that this node's proxy itself has refused or failed", "cause"),
+  tswarm_ingress_access_log_lost_lines_total: counter("Lines that this node could not write to its access log"),
   tswarm_ingress_errors_total: counter("Responses of this node's proxy with an error status", "service", "class"),
 };
 

@@ -60,7 +60,7 @@ export class SocketKeeper {
     return sockets;
   }
 
-  /** Gives the keeper copies of sockets. They must stay open until {@link release} or {@link stop} is called. */
+  /** Gives the keeper copies of sockets. They must stay open until {@link release}, {@link leave} or {@link stop} is called. */
   keep(inode: number, sockets: ResolverSockets): void {
     this.#inUse.set(inode, sockets);
     void this.#tell(inode);
@@ -71,6 +71,12 @@ export class SocketKeeper {
   release(inode: number): Promise<void> {
     this.#inUse.delete(inode);
     return this.#tell(inode);
+  }
+
+  /** Leaves some sockets to the keeper for the next agent. The caller may then close them. */
+  async leave(inode: number): Promise<void> {
+    await this.#told;
+    this.#inUse.delete(inode);
   }
 
   /** Closes the sockets of an earlier agent that nobody has taken, because their sandboxes are gone. */

@@ -1,6 +1,8 @@
 /** Writes HAProxy's configuration. It names no route, task or certificate: those are in maps and lists that change at run time. This module is pure. */
+
 import { createHash } from "node:crypto";
 import { HaproxyError } from "./haproxy-error.js";
+import { type LogSettings, logRules } from "./log-rules.js";
 import type { Paths } from "./paths.js";
 import { CLOSED, requestRules, type Scheme, UNAVAILABLE } from "./request-rules.js";
 import { accessSections } from "./rules/access-sections.js";
@@ -11,6 +13,8 @@ export interface StartSettings {
   readonly listeners: Readonly<Record<Scheme, readonly number[]>>;
   /** Its hard RLIMIT_NOFILE. */
   readonly maxDescriptors: number;
+  /** Without it HAProxy reports no request. */
+  readonly log?: LogSettings | undefined;
 }
 
 export interface Config {
@@ -42,11 +46,12 @@ const ERRORS: Readonly<Record<number, string>> = {
 export function configOf(paths: Paths, settings: StartSettings): Config {
   const sections = [
     defaults(),
-    frontend(paths, "http", descriptors(settings, "http")),
+    frontend(paths, "http", descriptors(settings, "http"), settings.log),
     frontend(
       paths,
       "https",
       `${descriptors(settings, "https")} ssl crt-list ${paths.certificateList} strict-sni alpn h2,http/1.1`,
+      settings.log,
     ),
     successor(paths, "http"),
     successor(paths, "https"),
@@ -128,11 +133,11 @@ function defaults(): string {
 ${errors.join("")}`;
 }
 
-function frontend(paths: Paths, scheme: Scheme, bind: string): string {
+function frontend(paths: Paths, scheme: Scheme, bind: string, log: LogSettings | undefined): string {
   return `frontend ${scheme}
   bind ${bind}
   bind unix@${paths.sockets}/${scheme} mode 600 accept-proxy
-${requestRules(paths, scheme)}
+${logRules(paths, log)}${requestRules(paths, scheme)}
   default_backend successor-${scheme}
 `;
 }

@@ -38,13 +38,18 @@ export class HaproxyFolder {
 
   constructor(
     private readonly paths: Paths,
-    private readonly config: Config,
+    private config: Config,
     private readonly owner: Owner | undefined,
   ) {}
 
   /** Makes the next write a whole one. */
   forget(): void {
     this.#written = undefined;
+  }
+
+  replaceConfig(config: Config): void {
+    this.config = config;
+    this.forget();
   }
 
   close(): void {

@@ -1,4 +1,5 @@
 /** Makes a running HAProxy serve what is wanted: observe, plan, apply. Another module starts and stops its process. */
+
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import type { RequestCounts } from "../../../api/generated/tswarm/v1/ingress.js";
 import { KeyedQueue } from "../../../async/keyed-queue.js";
@@ -12,6 +13,7 @@ import { type Config, configOf, type StartSettings } from "./config.js";
 import { HaproxyFolder, type Owner } from "./folder.js";
 import { HaproxyError } from "./haproxy-error.js";
 import { createLayOut, type Entries, FIRST_POOL, type LayOut, type Layout, type Pool } from "./layout.js";
+import { logSettings } from "./log-rules.js";
 import { observe, observeCounts, observeMap, observeRetired, observeWorker, type Worker } from "./observe.js";
 import { OutsideWatch, type Resolve } from "./outside.js";
 import { type Paths, pathsOf } from "./paths.js";
@@ -21,7 +23,9 @@ import { EMPTY_LEDGER, withReading } from "./request-ledger.js";
 
 export { HaproxyError } from "./haproxy-error.js";
 
-export interface HaproxyOptions extends StartSettings {
+export interface HaproxyOptions extends Omit<StartSettings, "log"> {
+  /** The UDP port on loopback to which HAProxy reports requests; without it, it reports none. */
+  readonly logPort?: number | undefined;
   /** A folder in memory, whose parents HAProxy's user can traverse. */
   readonly folder: string;
   /** HAProxy's user, unless it is the caller's. */
@@ -39,7 +43,8 @@ const RELOAD_PAUSE_MS = 10_000;
 /** Calls run one after the other. They throw HaproxyError, and can then be repeated. */
 export class HaproxyControl {
   readonly #paths: Paths;
-  readonly #config: Config;
+  readonly #configFor: (accessLog: ProxyWanted["accessLog"]) => Config;
+  #config: Config;
   readonly #folder: HaproxyFolder;
   readonly #sweepSeconds: number;
   readonly #queue = new KeyedQueue();
@@ -55,9 +60,19 @@ export class HaproxyControl {
   #sweptMs = performance.now();
   #failedReload: { readonly atMs: number; readonly error: unknown } | undefined;
 
-  constructor({ folder, owner, listeners, maxDescriptors, sweepSeconds = SWEEP_SECONDS, resolve }: HaproxyOptions) {
+  constructor({
+    folder,
+    owner,
+    listeners,
+    maxDescriptors,
+    logPort,
+    sweepSeconds = SWEEP_SECONDS,
+    resolve,
+  }: HaproxyOptions) {
     this.#paths = pathsOf(folder);
-    this.#config = configOf(this.#paths, { listeners, maxDescriptors });
+    this.#configFor = (accessLog) =>
+      configOf(this.#paths, { listeners, maxDescriptors, log: logSettings(logPort, accessLog) });
+    this.#config = this.#configFor(undefined);
     this.#folder = new HaproxyFolder(this.#paths, this.#config, owner);
     this.#sweepSeconds = sweepSeconds;
     this.#layOut = createLayOut(this.#paths);
@@ -138,6 +153,10 @@ export class HaproxyControl {
   }
 
   async #accept(wanted: ProxyWanted): Promise<void> {
+    if (wanted.accessLog?.hasQueries !== this.#wanted?.accessLog?.hasQueries) {
+      this.#config = this.#configFor(wanted.accessLog);
+      this.#folder.replaceConfig(this.#config);
+    }
     if (wanted.certificates !== this.#wanted?.certificates) {
       const checked = new Map<string, CheckedCertificate>();
       for (const [id, pem] of wanted.certificates) {

@@ -1,0 +1,101 @@
+/**
+ * Writes the rules by which HAProxy tells the agent of requests, and reads what it sends. This module is pure.
+ *
+ * A datagram has the time in milliseconds, an outcome that many requests share, and then members of a JSON object, which the agent copies unread:
+ * `1767225600000 200|--||SERVICE|SERVER|BACKEND "client":"…",…`. Without an access log only the proxy's own answers are sent, with only their host.
+ */
+import type { AccessLogConfig } from "../../../api/generated/tswarm/v1/access_log.js";
+import { type Cause, isRefusal } from "../../../model/access-log.js";
+import type { Paths } from "./paths.js";
+
+export interface LogSettings {
+  /** The agent's UDP port on loopback. */
+  readonly port: number;
+  readonly detail: "refusals" | "paths" | "queries";
+}
+
+export interface Outcome {
+  readonly cause: Cause | "";
+  readonly serviceId: string;
+  readonly taskId: string;
+}
+
+/** It holds all fields at their limits, even if JSON takes six bytes for each of theirs. */
+export const MAX_DATAGRAM_BYTES = 16_384;
+/** How the members of a datagram for the access log begin. */
+export const WHOLE_LINE = '"client"';
+
+export function logSettings(port: number | undefined, config: AccessLogConfig | undefined): LogSettings | undefined {
+  return port === undefined
+    ? undefined
+    : { port, detail: config ? (config.hasQueries ? "queries" : "paths") : "refusals" };
+}
+
+/** These must precede the rules that may end a request. */
+export function logRules(paths: Paths, log: LogSettings | undefined): string {
+  if (!log) return "";
+  const service = `%[be_name,map_str(${paths.maps.services})]`;
+  const head = `%[date(0,ms)] %ST|%ts|%[var(txn.refusal)]|${service}|%s|%[be_name]`;
+  const text = (name: string, sample: string) => `"${name}":%{+Q}[${sample},json]`;
+  const host = text("host", "capture.req.hdr(0)");
+  const hasQueries = log.detail === "queries";
+  const members = [
+    text("client", "var(sess.client),concat(|,txn.client),word(-1,|)"),
+    host,
+    text("method", "var(txn.log_method),bytes(0,32)"),
+    text("path", "var(txn.log_path)"),
+    '"status":%ST,"bytes":%B,"durationMs":%Ta',
+    text("userAgent", "capture.req.hdr(1)"),
+    text("referer", `capture.req.hdr(2)${hasQueries ? "" : ",field(1,?#)"}`),
+  ];
+  const rules = [
+    `log 127.0.0.1:${log.port} len ${MAX_DATAGRAM_BYTES} format raw local0`,
+    "capture request header host len 260",
+    ...(log.detail === "refusals"
+      ? [`log-format '${head} ${host}'`, "http-response set-log-level silent"]
+      : [
+          `log-format '${head} ${members.join(",")}'`,
+          "capture request header user-agent len 400",
+          "capture request header referer len 600",
+          "http-request set-var(txn.log_method) method,concat()",
+          `http-request set-var(txn.log_path) ${hasQueries ? "pathq" : "path"},bytes(0,1200)`,
+        ]),
+  ];
+  return rules.map((rule) => `  ${rule}\n`).join("");
+}
+
+const BY_STATUS: Readonly<Record<string, Cause>> = {
+  400: "ambiguous-path",
+  401: "unauthorized",
+  403: "forbidden",
+  404: "no-route",
+  408: "request-timeout",
+  429: "rate-limited",
+};
+
+/** @returns undefined for a health check, and for a request that an old worker has passed to the current one, which reports it too */
+export function parseOutcome(text: string): Outcome | undefined {
+  const [status = "", state = "", named = "", service = "", server = "", backend = ""] = text.split("|");
+  if (named === "health" || backend.startsWith("successor-")) return undefined;
+  const serviceId = /^\w+$/.test(service) ? service : "";
+  const taskId = /^(\w+):/.exec(server)?.[1] ?? "";
+  // A request that the parser refuses has not even the frontend for its backend.
+  const isUnread = backend === "-" && state === "PR";
+  const cause = isRefusal(named) ? named : isUnread ? "unreadable-request" : causeOf(Number(status), state, server);
+  return { cause, serviceId, taskId };
+}
+
+/** @param state who ended the request and in which phase: see "Session state at disconnection" in HAProxy's manual */
+function causeOf(status: number, [who, phase]: string, server: string): Cause | "" {
+  const hasResponse = phase === "-" || phase === "D" || phase === "L";
+  if (who === "c" && status === 408) return "request-timeout";
+  if (who === "C" || who === "c") return hasResponse && status > 0 ? "" : "client-left";
+  if (hasResponse && status > 0) return "";
+  if (who === "I" || who === "R") return "proxy-error";
+  if (phase === "C" || phase === "Q") return server.startsWith("<") ? "no-task" : "no-connection";
+  if (who === "P" && status === 502) return "invalid-response";
+  if (who === "s") return "response-timeout";
+  if (who !== "P" && who !== "L") return "no-response";
+  if (status < 400) return status < 300 ? "answered" : "redirect";
+  return BY_STATUS[status] ?? (status < 500 ? "unreadable-request" : "proxy-error");
+}

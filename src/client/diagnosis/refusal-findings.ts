@@ -1,0 +1,51 @@
+/** Says what the HTTPS proxies have refused in the last hour, and where their access logs lack lines. This module is pure. */
+import type { ProxyRecords, RefusalCount } from "../../api/generated/tswarm/v1/access_log.js";
+import { isRefusal, REFUSALS, type Refusal } from "../../model/access-log.js";
+import { counted } from "../../model/text/format.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import type { Finding } from "./explanation.js";
+
+/** Any client can provoke the other causes, and access rules are there to refuse. */
+const FAULTS: readonly Refusal[] = ["invalid-response", "login-unavailable", "route-closed", "proxy-error"];
+
+/** Returns the refusals on the way to some services. Those that came before the choice of a service are known only by their host. */
+export function routeRefusals(
+  snapshot: ClusterSnapshot,
+  hosts: readonly string[],
+  serviceIds: readonly string[],
+): readonly Finding[] {
+  const all = recordsOf(snapshot).flatMap(({ refusals }) => refusals);
+  const isOwn = ({ host, serviceId }: RefusalCount) =>
+    hosts.includes(host) && (serviceId === "" || serviceIds.includes(serviceId));
+  // Each of these may be the request that the user misses.
+  const unread = all.filter(({ cause, host }) => hosts.length > 0 && host === "" && cause === "unreadable-request");
+  return [...refusalFindings(all.filter(isOwn), ""), ...refusalFindings(unread, " for unknown hosts")];
+}
+
+export function nodeRefusals(snapshot: ClusterSnapshot, nodeId: string): readonly Finding[] {
+  const { refusals = [], logProblem = "" } = recordsOf(snapshot).find((one) => one.nodeId === nodeId) ?? {};
+  const ofLog: readonly Finding[] = logProblem
+    ? [{ source: "proxy", isWrong: true, text: `access log: ${logProblem}` }]
+    : [];
+  return [...ofLog, ...refusalFindings(refusals, "")];
+}
+
+/** Returns the line for the page of the whole cluster; undefined when nothing was refused. */
+export function clusterRefusals(snapshot: ClusterSnapshot): string | undefined {
+  const all = recordsOf(snapshot).flatMap(({ refusals }) => refusals);
+  return refusalFindings(all, "")[0]?.text;
+}
+
+function recordsOf(snapshot: ClusterSnapshot): readonly ProxyRecords[] {
+  return snapshot.ingress?.records?.nodes ?? [];
+}
+
+function refusalFindings(refusals: readonly RefusalCount[], which: string): readonly Finding[] {
+  const sums = new Map<Refusal, number>();
+  for (const { cause, count } of refusals) if (isRefusal(cause)) sums.set(cause, (sums.get(cause) ?? 0) + count);
+  if (sums.size === 0) return [];
+  const total = [...sums.values()].reduce((sum, count) => sum + count);
+  const causes = [...sums].sort(([, a], [, b]) => b - a).map(([cause, count]) => `${count} ${REFUSALS[cause]}`);
+  const text = `refused ${counted(total, "request")}${which} in the last hour: ${causes.join(", ")}`;
+  return [{ source: "proxy", isWrong: FAULTS.some((cause) => sums.has(cause)), text }];
+}
