@@ -27,9 +27,19 @@ export function unaskedOpening(before: PublishingSpec | undefined, after: Publis
   const named = namedPorts(after);
   const opened = new Map([...openedPorts(before, after)].filter(([key]) => !named.has(key)));
   if (opened.size === 0) return undefined;
-  const { addressesOf } = restrictionOf(after);
-  const label = writeLabel(after.endpoint?.ports ?? [], (port) => opened.get(portKey(port)) ?? addressesOf(port));
+  const label = closingLabel(after, opened);
   return `${subject(opened)} would open on all addresses: give the service the label ${PUBLISH_LABEL}=${label}, or with 0.0.0.0 as the address to open it`;
+}
+
+/** Returns the label with which a change would open no port; undefined if it opens none anyway. */
+export function labelAgainstOpening(before: PublishingSpec | undefined, after: PublishingSpec): string | undefined {
+  const opened = openedPorts(before, after);
+  return opened.size === 0 ? undefined : closingLabel(after, opened);
+}
+
+function closingLabel(spec: PublishingSpec, opened: Opened): string | undefined {
+  const { addressesOf } = restrictionOf(spec);
+  return writeLabel(spec.endpoint?.ports ?? [], (port) => opened.get(portKey(port)) ?? addressesOf(port));
 }
 
 /** A port continues the one with its number, or else one with its target that is gone. */

@@ -129,8 +129,8 @@ async function undo(
   if (display.changes.length === 0) return "nothing was changed";
   display.tell(`rolling back the stack ${plan.stack}`);
   try {
-    await rollBack(connection, plan.stack, live, display.changes, options);
-    return "the stack was rolled back";
+    const notes = await rollBack(connection, plan.stack, live, display.changes, options);
+    return ["the stack was rolled back", ...notes].join("; ");
   } catch (error) {
     if (options.signal.aborted) return "stopped waiting for the rollback";
     if (!(error instanceof ClientError)) throw error;

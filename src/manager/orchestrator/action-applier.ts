@@ -1,7 +1,14 @@
 /** Performs the orchestrators' actions on the store. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState, type UpdateStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+  type UpdateStatus,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { safeRollback } from "../../model/safe-rollback.js";
+import { serviceNetworks } from "../../model/service-spec.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -118,13 +125,26 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  features.beforeRollback(tx, service);
+  const isOnNodeNetwork = serviceNetworks(service.previousSpec).some(({ target }) =>
+    predefinedNetwork(tx.get("network", target)),
+  );
+  const { spec, note } = safeRollback(service.spec, service.previousSpec, isOnNodeNetwork);
+  if (!spec) {
+    const message = updateStatus.message.replace("rolled back", "paused") + note;
+    tx.update("service", {
+      ...service,
+      updateStatus: { ...service.updateStatus!, state: UpdateState.PAUSED, message },
+    });
+    return;
+  }
+  features.beforeRollback(tx, { ...service, previousSpec: spec });
   tx.update("service", {
     ...service,
-    spec: withCredentialsOf(service.previousSpec, service.spec),
+    spec: withCredentialsOf(spec, service.spec),
+    // Also with labels that are kept, since pre-start steps know by this number that they have passed.
     specVersion: service.previousSpecVersion,
     previousSpec: undefined,
     previousSpecVersion: undefined,
-    updateStatus,
+    updateStatus: { ...updateStatus, message: updateStatus.message + note },
   });
 }

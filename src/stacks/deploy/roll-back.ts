@@ -1,9 +1,14 @@
 /** Takes a stack back to what it was before a deployment that failed. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import { FailedAttempts } from "../../client/convergence/failed-attempts.js";
+import { ClientError } from "../../client/failure.js";
+import { serviceName } from "../../client/objects.js";
 import { pollOrFail } from "../../client/poll.js";
+import { safeRollback } from "../../model/safe-rollback.js";
 import { remove } from "./clean-up.js";
 import { type Change, untilRemovedTasksStop } from "./deploy.js";
 import type { LiveObjects } from "./live-stack.js";
@@ -15,7 +20,8 @@ import { readStackView } from "./stack-view.js";
  * Undoes the changes of a deployment, and waits until the services run as before.
  * @param live what was there before
  * @param changes what the deployment has done so far
- * @throws ClientError when a change is rejected, or when it takes too long
+ * @returns a line for each service that keeps restrictions of the deployment
+ * @throws ClientError when a change is rejected or would open a route, or when it takes too long
  */
 export async function rollBack(
   connection: Connection,
@@ -23,14 +29,26 @@ export async function rollBack(
   live: LiveObjects,
   changes: readonly Change[],
   options: Pick<RolloutOptions, "now" | "signal" | "waitTimeoutMs" | "tell">,
-): Promise<void> {
+): Promise<readonly string[]> {
   const created = changes.filter(({ action }) => action === "created");
   for (const change of created.filter(({ kind }) => kind === "service")) await remove(connection, change);
   const before = live.services.filter(({ id }) =>
     changes.some((change) => change.kind === "service" && change.action === "updated" && change.id === id),
   );
+  const notes = new Map<string, string>();
   for (const service of before) {
-    await changeService(connection, service, () => service.spec!, {
+    const restore = (failed: ServiceSpec): ServiceSpec => {
+      const { spec, note } = safeRollback(failed, service.spec!);
+      const text = `service ${serviceName(service)}${note.replace(/^;/, ":")}`;
+      if (!spec) throw new ClientError(text);
+      if (note !== "") notes.set(service.id, text);
+      return spec;
+    };
+    const { service: present = service } = await connection.call(ControlService.getService, {
+      serviceId: service.id,
+      insertDefaults: false,
+    });
+    await changeService(connection, present, restore, {
       restoredSpecVersion: service.specVersion,
       takesOverRoutes: true,
     });
@@ -38,6 +56,7 @@ export async function rollBack(
   if (created.length > 0) await untilRemovedTasksStop(connection, stack, options);
   await untilAsBefore(connection, stack, before, options);
   for (const change of created.filter(({ kind }) => kind !== "service")) await remove(connection, change);
+  return [...notes.values()];
 }
 
 async function untilAsBefore(
