@@ -16,7 +16,7 @@ type ServiceFacts = Pick<Service, "id" | "spec" | "endpoint">;
 export function serviceRow(service: ServiceFacts, networkId: string, isIngress: boolean): ServiceRow | undefined {
   const { four, six } = virtualAddresses(service);
   // The proxies connect to tasks, so routes need no virtual address.
-  const isForRoutes = isIngress && !four.has(networkId) && serviceRouting(service.spec) !== undefined;
+  const isForRoutes = isIngress && !four.has(networkId) && serviceRouting(service.spec)?.target !== undefined;
   const isVirtual = !isForRoutes && (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const timeoutMs = drainTimeoutMs(service.spec);
   const algorithm = algorithmOf(service.spec);

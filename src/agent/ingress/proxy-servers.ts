@@ -1,6 +1,7 @@
 /** Chooses the tasks to which a proxy sends new requests, as the load balancers choose theirs. This module is pure. */
 import { EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { withPorts } from "../../model/http-targets.js";
 import { type Endpoint, preferReachable } from "../cluster-view.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { type RowContext, usableRows } from "../network/wanted/usable-rows.js";
@@ -28,12 +29,16 @@ export function proxyServers(
   }
   const serversOf = (active: readonly Endpoint[]): readonly WantedServer[] =>
     preferReachable(active)
-      .map(({ taskId, address, http }) => ({ taskId, address, ...http! }))
+      .map(({ taskId, address, http }) => ({ taskId, address, ...withPorts(http!, isPort)! }))
       .sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return new Map([...byService].map(([serviceId, active]) => [serviceId, serversOf(active)]));
 }
 
 function takesRequests({ kind, state, http, taskId, serviceId }: Endpoint): boolean {
   if (kind !== EndpointKind.ENDPOINT_TASK || state !== EndpointState.ENDPOINT_ACTIVE || !http) return false;
-  return http.port >= 1 && http.port <= 65_535 && ID.test(taskId) && ID.test(serviceId);
+  return withPorts(http, isPort) !== undefined && ID.test(taskId) && ID.test(serviceId);
+}
+
+function isPort(port: number): boolean {
+  return port >= 1 && port <= 65_535;
 }

@@ -6,9 +6,10 @@
 import { macFromAddress } from "../../../overlay/mac-address.js";
 import type { NetworkAttachment, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
-import { isSameTarget, taskTarget } from "../../model/http-targets.js";
+import { isSamePort, taskTarget } from "../../model/http-targets.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
@@ -68,8 +69,17 @@ export function isOwnRow({ rows }: NodeScope, row: Endpoint): boolean {
     row.serviceId === own.serviceId &&
     row.address === own.address &&
     (row.address6 === "" || row.address6 === own.address6) &&
-    (row.http === undefined || isSameTarget(row.http, own.http)) &&
+    (row.http === undefined || isPartOf(row.http, own.http)) &&
     row.mac === macFromAddress(own.address)
+  );
+}
+
+/** A row leaves out the ports on which its task does not listen yet. */
+function isPartOf(said: HttpTarget, own: HttpTarget | undefined): boolean {
+  if (!own || (said.port !== 0 && !isSamePort(said, own))) return false;
+  const known = new Map(Object.entries(own.others?.routes ?? {}));
+  return Object.entries(said.others?.routes ?? {}).every(
+    ([name, other]) => known.has(name) && isSamePort(other, known.get(name)!) && !other.others,
   );
 }
 

@@ -8,7 +8,7 @@ import { taskNetworkIds } from "../allocator/wanted-endpoint.js";
 
 /** Returns rows of the networks on which the service has been allocated what it needs; more follow when the allocator is done. */
 export function serviceRows(service: Service, ingressId: string | undefined): readonly ServiceRow[] {
-  const ofRoutes = ingressId !== undefined && serviceRouting(service.spec) ? [ingressId] : [];
+  const ofRoutes = ingressId !== undefined && serviceRouting(service.spec)?.target ? [ingressId] : [];
   const networkIds = new Set([...ofRoutes, ...taskNetworkIds(service, ingressId)]);
   return [...networkIds].flatMap((id) => serviceRow(service, id, id === ingressId) ?? []);
 }

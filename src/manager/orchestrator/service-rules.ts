@@ -67,7 +67,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
       whyNotOnDocker(
         spec,
         spec.networks.map(({ target }) => this.#networkOf(target)),
-        serviceRouting(this.service.spec) !== undefined,
+        serviceRouting(this.service.spec)?.target !== undefined,
         restrictsPorts(this.service.spec),
       ) !== undefined;
     return !this.#avoidsDocker;

@@ -1,6 +1,7 @@
 /** Suggests what to do when no node of a cluster has what a task needs. */
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { getOrAdd } from "../../async/get-or-add.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import { ENGINE_LABEL, ENGINE_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
@@ -21,7 +22,7 @@ const cache = new WeakMap<ClusterState, CachedAdvice>();
 /**
  * Returns advice for a task that was refused because of its plugins or its access to the host, or because its networks are encrypted.
  * @param refusals how many nodes each filter refused
- * @returns undefined when some node has what is needed, as that node refuses the task for another reason
+ * @returns undefined when some node has what is needed, other than a newer version, as that node refuses the task for another reason
  */
 export function adviceFor(
   refusals: ArrayLike<number>,
@@ -52,7 +53,18 @@ export function adviceFor(
     const advice = known.get(key);
     if (advice !== undefined) return advice;
   }
-  return ofDocker;
+  return ofDocker ?? (refusals[PLUGINS] ? upgradeAdvice(plugins, state) : undefined);
+}
+
+/** In the middle of an upgrade the nodes that have a feature may be of no use, as for the task of a global service. */
+function upgradeAdvice(plugins: readonly NeededPlugin[], state: ClusterState): string | undefined {
+  const lacks = (plugin: NeededPlugin) =>
+    [...state.entries()].some(({ node }) => !hasPlugin(plugin, node?.description));
+  const features = plugins.filter(({ type }) => type === "Feature");
+  return getOrAdd(cachedAdvice(state), JSON.stringify(features), () => {
+    const name = features.find(lacks)?.name;
+    return name && `some nodes have no tswarm version that supports ${name}: upgrade them`;
+  });
 }
 
 function cachedAdvice(state: ClusterState): CachedAdvice["advice"] {

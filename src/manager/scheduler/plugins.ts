@@ -9,6 +9,7 @@ import {
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
+import { needsRouteRules } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
@@ -59,7 +60,10 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   // An agent of an earlier release would write the word itself into the hosts file.
   if (settings.hosts.some(namesGateway)) needed.push({ type: "Feature", name: "host-gateway" satisfies Feature });
   // It would neither open the port to the proxies, nor tell them of the task.
-  if (taskTarget(task)) needed.push({ type: "Feature", name: "http-routes" satisfies Feature });
+  if (taskTarget(task)) {
+    const name: Feature = needsRouteRules(task.serviceAnnotations?.labels) ? "route-rules" : "http-routes";
+    needed.push({ type: "Feature", name });
+  }
   // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.
   if (restrictsPorts(publishingOf(task))) needed.push({ type: "Feature", name: "publish-address" satisfies Feature });
   // It would start the task on a directory that has lost its data, and could not back it up.

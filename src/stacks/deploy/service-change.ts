@@ -2,7 +2,8 @@
 
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { keepsPause, withPause } from "../../client/jobs/pause-label.js";
-import { HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL } from "../../model/http-routes.js";
+import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/http-routes.js";
+import { hasPorts } from "../../model/http-targets.js";
 import { PUBLISH_LABEL } from "../../model/publish-label.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
@@ -14,15 +15,20 @@ export interface FieldChange {
   readonly field: string;
   readonly before: string | undefined;
   readonly after: string | undefined;
+  /** Set on the labels of HTTP routes when these need a port or a protocol that the tasks lack. */
+  readonly needsPort?: true;
 }
 
 /** Lists the fields in which two specifications differ. */
 export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: Naming): readonly FieldChange[] {
+  const lacksPort = !hasPorts(serviceRouting(before)?.target, serviceRouting(after)?.target);
+  const mark = (field: string) =>
+    lacksPort && field.startsWith(`label ${HTTP_LABEL_PREFIX}`) && { needsPort: lacksPort };
   return PARTS.flatMap((part) => {
     const [old, wanted] = [fieldsOf(part, before, naming), fieldsOf(part, after, naming)];
     return [...new Set([...old.keys(), ...wanted.keys()])]
       .filter((field) => old.get(field) !== wanted.get(field))
-      .map((field) => ({ part, field, before: old.get(field), after: wanted.get(field) }));
+      .map((field) => ({ part, field, before: old.get(field), after: wanted.get(field), ...mark(field) }));
   });
 }
 
@@ -31,19 +37,9 @@ const IN_PLACE_PARTS: ReadonlySet<Part> = new Set(["labels", "placement", "mode"
 
 /** Tells whether tasks have to be replaced for a change. */
 export function replacesTasks(changes: readonly FieldChange[]): boolean {
-  return (
-    changes.some(({ part, field }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}`) ||
-    changesHttpTarget(changes)
+  return changes.some(
+    ({ part, field, needsPort }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}` || needsPort,
   );
-}
-
-/** The port and protocol of HTTP routes belong to the tasks, which stay when the routes are removed. */
-function changesHttpTarget(changes: readonly FieldChange[]): boolean {
-  const [port, protocol] = [HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL].map((label) =>
-    changes.find(({ field }) => field === `label ${label}`),
-  );
-  if (port) return port.after !== undefined;
-  return protocol !== undefined && [protocol.before, protocol.after].includes("h2c");
 }
 
 /**

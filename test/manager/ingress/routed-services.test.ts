@@ -23,6 +23,7 @@ import { serviceRows } from "../../../src/manager/link/service-rows.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { stepJobSpec } from "../../../src/manager/pre-start/step-job.js";
 import { taskTarget } from "../../../src/model/http-targets.js";
+import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { OLDER_AGENT } from "../../load-balancer-labels.js";
 import { refusedAs } from "../control/refused-as.js";
 import { seededBytes } from "../manual-clock.js";
@@ -191,6 +192,52 @@ test("the first route and another port replace the tasks; hosts, weights and the
   }
   const job = cluster.manager.store.view((read) => stepJobSpec(read, cluster.service(id)!, { command: ["true"] }));
   t.notRegex(Object.keys(job.annotations!.labels).join(), /tswarm.http/, "a pre-start step is not routed");
+});
+
+test("tasks are replaced only for a port that they lack, and stay off the ingress network without one", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const labels = { "tswarm.http.host": "a.test", "tswarm.http.redirect": "https://b.test" };
+  const more = { annotations: { name: "web", labels }, update: { monitor: { seconds: 0 } } };
+  const { id } = await cluster.createService(processService("web", 1, more));
+  await cluster.untilRunning(id, 1);
+  t.deepEqual([cluster.running(id)[0]!.networks, serviceRows(cluster.service(id)!, ingressId(cluster))], [[], []]);
+  const route = (name: string, port: string) => ({ [`routes.${name}.path`]: "/x", [`routes.${name}.port`]: port });
+  await relabel(cluster, id, route("api", "81"));
+  await cluster.until("the task is replaced", () => cluster.running(id).some(taskTarget));
+  const task = cluster.running(id).find(taskTarget);
+  t.is(taskTarget(task!)?.others?.routes.api?.port, 81);
+  for (const values of [route("renamed", "81"), { port: "81", allow: "10.0.0.0/8", "header.X-A": "b" }, {}]) {
+    await relabel(cluster, id, values);
+    await cluster.manager.idle();
+    t.is(cluster.service(id)!.updateStatus, undefined);
+  }
+  await relabel(cluster, id, { protocol: "https" });
+  await cluster.until("a task speaks HTTPS", () => cluster.running(id).some((one) => taskTarget(one)?.isTls));
+});
+
+test("a task with rules waits for a node that knows them", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const description = {
+    hostname: "old",
+    engine: {
+      labels: { ...OLDER_AGENT, [FEATURES_LABEL]: "http-routes" },
+      plugins: [
+        { type: "Network", name: "overlay" },
+        { type: "Runtime", name: "process" },
+      ],
+    },
+  };
+  const node = Node.fromPartial({ id: "n1", description, spec: {}, status: { state: NodeState.READY } });
+  await cluster.manager.store.update((tx) => tx.create("node", node));
+  const { id } = await cluster.createService(routed("web", { allow: "10.0.0.0/8" }, {}, 1));
+  await cluster.until("the task says why it waits", () =>
+    /route-rules: upgrade/.test(cluster.tasks(id)[0]?.status?.err ?? ""),
+  );
+  await relabel(cluster, id, {});
+  await cluster.until("a task without rules gets the node", () =>
+    cluster.tasks(id).some(({ nodeId }) => nodeId === "n1"),
+  );
+  t.pass();
 });
 
 test("routes that an earlier release has stored replace no task, until they get another port", async (t) => {

@@ -35,6 +35,15 @@ test("a plan says which changes of routes replace tasks", (t) => {
     [{ ...A, protocol: "h2c" }, A, true],
     [A, { ...B, protocol: "http", path: "/x", weight: "1", certificate: "none" }, false],
     [{ ...A, protocol: "h2c" }, undefined, false],
+    [A, { ...A, protocol: "https" }, true],
+    [A, { ...A, "routes.api.path": "/api", "routes.api.port": "81" }, true],
+    [A, { ...A, "routes.api.path": "/api", "header.X-Frame-Options": "DENY", allow: "10.0.0.0/8" }, false],
+    [
+      { ...A, "routes.a.path": "/a", "routes.a.port": "81" },
+      { ...A, "routes.b.path": "/a", "routes.b.port": "81" },
+      false,
+    ],
+    [{ ...A, "routes.a.path": "/a", "routes.a.port": "81" }, { ...A, port: "81" }, false],
   ];
   for (const [before, after, isReplaced] of cases) {
     const [web] = plan(shop(compose({ web: after })), deployed(shop(compose({ web: before })))).services;

@@ -16,6 +16,8 @@ export interface SandboxRulesInput {
   readonly hostPorts: readonly PublishedPort[];
   /** The port of a routed task to which the proxies connect. */
   readonly httpPort?: number;
+  /** The ports of its further routes. */
+  readonly otherHttpPorts?: readonly number[];
   readonly gateways: readonly Endpoint[];
 }
 
@@ -82,9 +84,10 @@ function portTranslation(interfaceName: string, address: string, ports: readonly
 }
 
 /** Returns the ports that admit the nodes' ingress sandboxes, and no task on the ingress network. */
-function guardedPorts({ httpPort, ingressPorts }: SandboxRulesInput): readonly TargetPort[] {
+function guardedPorts({ httpPort, otherHttpPorts = [], ingressPorts }: SandboxRulesInput): readonly TargetPort[] {
   const restricted = ingressPorts.filter(({ addresses }) => addresses);
-  return httpPort === undefined ? restricted : [...restricted, { protocol: "tcp", targetPort: httpPort }];
+  const routed = httpPort === undefined ? [] : [httpPort, ...otherHttpPorts];
+  return [...restricted, ...routed.map((targetPort) => ({ protocol: "tcp" as const, targetPort }))];
 }
 
 /** Restricts access from the ingress network to the task's published and guarded ports. */

@@ -8,6 +8,7 @@ import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
+import { portNumbers } from "../../../model/http-targets.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";
@@ -202,7 +203,7 @@ export class WantedState {
           }),
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
-      ...(task.http && { httpPort: task.http.port }),
+      ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
   }
