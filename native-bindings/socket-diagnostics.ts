@@ -1,6 +1,7 @@
 /** Asks the kernel for the listening TCP sockets of a network namespace; see sock_diag(7). */
 import { AF_INET, AF_INET6 } from "./libc.js";
 import { NLM_F_DUMP } from "./netlink/constants.js";
+import { parseAttributes } from "./netlink/message-reader.js";
 import { NetlinkSocket } from "./netlink/socket.js";
 
 /** Numbers of include/uapi/linux/netlink.h, sock_diag.h and in.h, and of include/net/tcp_states.h. */
@@ -12,11 +13,16 @@ const TCP_LISTEN = 10;
 const SOCKET_ID_BYTES = 48;
 const PORT_AT = 4;
 const ADDRESS_AT = 8;
+/** The size of struct inet_diag_msg, and the number of an attribute that follows it, from include/uapi/linux/inet_diag.h. */
+const MESSAGE_BYTES = 72;
+const INET_DIAG_SKV6ONLY = 11;
 
 export interface TcpListener {
   /** 4 or 16 bytes. */
   readonly address: Buffer;
   readonly port: number;
+  /** Whether a socket of IPv6 refuses clients of IPv4. */
+  readonly isIpv6Only: boolean;
 }
 
 /**
@@ -38,6 +44,7 @@ export function tcpListeners(): readonly TcpListener[] {
       .map(({ payload }) => ({
         address: payload.subarray(ADDRESS_AT, ADDRESS_AT + (family === AF_INET ? 4 : 16)),
         port: payload.readUInt16BE(PORT_AT),
+        isIpv6Only: parseAttributes(payload, MESSAGE_BYTES).get(INET_DIAG_SKV6ONLY)?.[0] === 1,
       })),
   );
 }

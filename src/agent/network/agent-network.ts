@@ -30,6 +30,7 @@ import { NetworkCheckpoint } from "./network-checkpoint.js";
 import { encryptionBlocker, type NetworkFacts, readNetwork } from "./network-facts.js";
 import type { LocalNetworkState, StoredTask } from "./network-state-file.js";
 import { hostsFile, resolvConf } from "./resolver-files.js";
+import { RouteAdmission } from "./route-admission.js";
 import type { RowOwner } from "./rows/endpoint-rows.js";
 import { PortReports } from "./rows/port-reports.js";
 import { RowPublisher } from "./rows/row-publisher.js";
@@ -85,6 +86,7 @@ export class AgentNetwork implements TaskNetwork {
   readonly #networks: JoinedNetworks;
   readonly #checkpoint: NetworkCheckpoint;
   readonly #portReports: PortReports | undefined;
+  readonly #admission: RouteAdmission;
   readonly #tasks = new Map<string, StoredTask>();
   #unsubscribe: () => void = () => {};
 
@@ -95,6 +97,16 @@ export class AgentNetwork implements TaskNetwork {
     this.#networks = new JoinedNetworks({ directory, rows: this.#rows, change: (change) => this.#change(change) });
     this.#checkpoint = new NetworkCheckpoint(stateDir, () => this.#local, directory, log);
     this.#portReports = options.servedPorts && new PortReports(options.servedPorts);
+    this.#admission = new RouteAdmission({
+      sockets: options,
+      log,
+      find: (taskId) => this.#tasks.get(taskId),
+      peers: (task) => servicePeers(directory.view(), task),
+      publish: async (task, state) => {
+        this.#tasks.set(task.id, { task, state });
+        await this.#publish(task.id, state, ACTIVATE_DEADLINE_MS);
+      },
+    });
   }
 
   /** Restores what an earlier run left: sandboxes, rows, resolvers. */
@@ -129,6 +141,7 @@ export class AgentNetwork implements TaskNetwork {
 
   async stop(): Promise<void> {
     this.#unsubscribe();
+    for (const id of this.#tasks.keys()) this.#admission.forget(id);
     await this.#checkpoint.stop();
     await Promise.all([...this.#tasks.keys()].map((id) => this.#options.names.remove(id)));
   }
@@ -159,7 +172,8 @@ export class AgentNetwork implements TaskNetwork {
     const task = expand(assigned);
     const { task: local, networks } = this.readTask(task, hostname);
     const known = this.#tasks.get(local.id);
-    await this.#build(local, networks);
+    const silentRoutes = known?.task.silentRoutes;
+    await this.#build(silentRoutes ? { ...local, silentRoutes } : local, networks);
     if (known?.state !== EndpointState.ENDPOINT_ACTIVE) {
       await this.#publish(local.id, EndpointState.ENDPOINT_CONNECTED, CONNECT_DEADLINE_MS);
     } else if (known.task.hostname !== local.hostname || known.task.http?.port !== local.http?.port) {
@@ -234,15 +248,17 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async activate(task: Task, options: ActivateOptions = {}): Promise<void> {
-    if (this.#tasks.get(task.id)?.state === EndpointState.ENDPOINT_ACTIVE) return;
-    const starting = () => this.#taskIn(task.id, EndpointState.ENDPOINT_CONNECTED);
-    await untilListening(starting, this.#options, { ...this.#waitContext(task.id), ...options });
-    // If the task was withdrawn in the meantime, it stays withdrawn.
-    if (options.signal?.aborted || !starting()) return;
-    await this.#publish(task.id, EndpointState.ENDPOINT_ACTIVE, ACTIVATE_DEADLINE_MS);
+    if (!this.#taskIn(task.id, EndpointState.ENDPOINT_ACTIVE)) {
+      const starting = () => this.#taskIn(task.id, EndpointState.ENDPOINT_CONNECTED);
+      await untilListening(starting, this.#options, { ...this.#waitContext(task.id), ...options });
+      // If the task was withdrawn in the meantime, it stays withdrawn.
+      if (options.signal?.aborted || !starting()) return;
+    }
+    await this.#admission.admit(task.id, options);
   }
 
   async drain({ id }: Pick<Task, "id">, options: DrainOptions = {}): Promise<void> {
+    this.#admission.forget(id);
     const state = this.#tasks.get(id)?.state;
     // An earlier agent may have ended while it waited for the task's connections.
     if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
@@ -262,6 +278,7 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   withdraw(taskId: string): void {
+    this.#admission.forget(taskId);
     const attached = this.#tasks.get(taskId);
     if (!attached || attached.state === undefined) return;
     this.#tasks.set(taskId, { task: attached.task });
@@ -288,7 +305,8 @@ export class AgentNetwork implements TaskNetwork {
 
   portNote(task: Task): string {
     const local = this.#tasks.get(task.id)?.task;
-    return local && networkOfNode(task) !== "host" ? silentPortsNote(local, this.#options) : "";
+    if (!local || networkOfNode(task) === "host") return "";
+    return silentPortsNote(local, this.#options, this.#admission.awaitedPorts(task.id));
   }
 
   /** Releases the sandboxes of tasks that the worker does not know any more. */

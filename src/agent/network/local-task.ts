@@ -6,8 +6,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { PortConfig_Protocol, PortConfig_PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
-import { canonicalPrefix, withPrefixLength } from "../../model/address.js";
-import { askedTarget } from "../../model/http-targets.js";
+import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/address.js";
+import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
@@ -25,6 +25,8 @@ export interface PublishedPort {
   readonly hostAddress?: string;
   /** The only addresses, prefixes and interfaces on which a service publishes the port; all of them when absent. */
   readonly addresses?: readonly string[];
+  /** The task's IPv4 address at which a TCP port has to be reachable; any but the loopback's when absent. */
+  readonly taskAddress?: string;
 }
 
 export interface LocalAttachment {
@@ -77,6 +79,8 @@ export interface LocalTask {
   readonly hostPorts: readonly PublishedPort[];
   /** Where the proxies reach the task, with the id of the ingress network. */
   readonly http?: HttpTarget & { readonly networkId: string };
+  /** The routed ports that the task's row leaves out; see route-admission.ts. */
+  readonly silentRoutes?: readonly number[];
   /** The ports that the task's rows report; see port-reports.ts. */
   readonly listening?: ListeningPorts;
   /** Present for a standalone container, whose namespace the agent shares with the engine. */
@@ -148,10 +152,18 @@ export function readTask(
   };
 }
 
-/** Returns the ports of a task to which the cluster sends clients from outside. */
-export function servingPorts({ ingressPorts, hostPorts, http }: LocalTask): readonly PublishedPort[] {
-  const routed = http ? [{ protocol: "tcp", targetPort: http.port, publishedPort: 0 } as const] : [];
-  return [...ingressPorts, ...hostPorts, ...routed];
+/** Returns the ports of a task to which the cluster sends clients from outside. The routed ones come first, because a note names only a few. */
+export function servingPorts(task: LocalTask): readonly PublishedPort[] {
+  return [...routedPorts(task), ...task.ingressPorts, ...task.hostPorts];
+}
+
+export function routedPorts({ http, attachments }: LocalTask): readonly PublishedPort[] {
+  return portNumbers(http).map((targetPort) => ({
+    protocol: "tcp",
+    targetPort,
+    publishedPort: 0,
+    taskAddress: bareAddress(attachments[0]!.addressPrefix),
+  }));
 }
 
 export function protocolName(protocol: PortConfig_Protocol): TransportProtocol {

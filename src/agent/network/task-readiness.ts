@@ -6,7 +6,7 @@ import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { portNoteText } from "../../model/port-notes.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
-import { type LocalTask, type PublishedPort, servingPorts } from "./local-task.js";
+import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";
 import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";
 
 export interface SandboxSockets {
@@ -44,7 +44,7 @@ const MAX_LATE_POLL_MS = 500;
 /**
  * Waits until the task listens on its ports: those that are published or routed, and those that the other tasks of its service listen on. A process that has
  * started does not serve yet, and requests that are sent to it would be refused. A task that never listens is put into rotation all the same, as it
- * would be without this check.
+ * would be without this check, as far as route-admission.ts allows.
  * @param task returns the task, or undefined when it was removed
  */
 export async function untilListening(
@@ -56,7 +56,7 @@ export async function untilListening(
   const local = task();
   if (!local) return;
   const { listening } = peers(local);
-  const ports = [...servingPorts(local), ...(listening ? portList(listening) : [])];
+  const ports = expectedPorts(local, { listening });
   // Programs that never listen share their images with servers, so what the other tasks do counts for more.
   const needsAnyPort = exposesPorts && listening === undefined && local.attachments.length > 0;
   if (ports.length === 0 && !needsAnyPort) return;
@@ -69,15 +69,29 @@ export async function untilListening(
     if (waitedMs < SLOW_START_DEADLINE_MS && mayStartSlowly && peers(local).isAnotherServing && isSilent())
       return false;
     const names = portNames(missing).join(", ");
-    onLimit?.(`is not listening on ${names || "any port"} after ${seconds(waitedMs)}; sending it traffic anyway`);
+    const isRouted = missing.some(({ taskAddress }) => taskAddress !== undefined);
+    const result = isRouted ? "its routes wait for that" : "sending it traffic anyway";
+    onLimit?.(`is not listening on ${names || "any port"} after ${seconds(waitedMs)}; ${result}`);
     return true;
   });
 }
 
-/** Says on which of a task's published or routed ports nothing listens, and where its programs listen instead; empty when all are served. */
-export function silentPortsNote(task: LocalTask, sockets: SandboxSockets): string {
+/** Returns the ports that are published or routed, and those that the other tasks of the service listen on. */
+export function expectedPorts(
+  task: LocalTask,
+  { listening }: Pick<ServicePeers, "listening">,
+): readonly PublishedPort[] {
+  return [...servingPorts(task), ...(listening ? portList(listening) : [])];
+}
+
+/**
+ * Says on which of a task's published or routed ports nothing listens, and where its programs listen instead; empty when all are served.
+ * @param awaited the routed ports that count as silent, because the proxies do not use them yet
+ */
+export function silentPortsNote(task: LocalTask, sockets: SandboxSockets, awaited: readonly number[] = []): string {
   const { id } = task;
-  const silent = sockets.silentPorts(id, servingPorts(task));
+  const unused = routedPorts(task).filter(({ targetPort }) => awaited.includes(targetPort));
+  const silent = [...unused, ...sockets.silentPorts(id, servingPorts(task))];
   if (silent.length === 0) return "";
   return portNoteText({
     silent: portNames(silent),

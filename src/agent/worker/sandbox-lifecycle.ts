@@ -14,6 +14,8 @@ export interface ActivateOptions {
   readonly exposesPorts?: boolean | undefined;
   /** Ends the wait for the task's ports; the task then stays out of rotation. */
   readonly signal?: AbortSignal;
+  /** Called when the proxies get a routed port on which the task did not listen at first. */
+  readonly onAdmitted?: () => void;
 }
 
 export interface DrainOptions {
@@ -113,14 +115,14 @@ export class SandboxLifecycle {
   }
 
   async activate(task: Task, options?: ActivateOptions): Promise<void> {
-    await this.#network.activate(task, options);
+    await this.#network.activate(task, { ...options, onAdmitted: () => this.#watchPorts(task, "now") });
     if (!options?.signal?.aborted) this.#watchPorts(task, "now");
   }
 
   #watchPorts(task: Task, when: "now" | "soon"): void {
     const look = this.#network.portNote?.bind(this.#network, task);
     const hasPorts = assignedPorts(task).length > 0 || taskTarget(task) !== undefined;
-    if (look && !this.#hasEnded && hasPorts) this.#ports.start(look, when);
+    if (look && !this.#hasEnded && !this.#isDrained && hasPorts) this.#ports.start(look, when);
   }
 
   /** Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over. */
@@ -137,7 +139,8 @@ export class SandboxLifecycle {
     for (let failures = 0; !this.#hasEnded; failures++) {
       try {
         await this.#network.connect(task());
-        if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal });
+        const onAdmitted = () => this.#watchPorts(task(), "now");
+        if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal, onAdmitted });
         this.#connected = true;
         this.#watchPorts(task(), "soon");
         break;

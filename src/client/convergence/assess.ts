@@ -1,9 +1,11 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { groupBy } from "../../async/get-or-add.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { silentRouteText, waitsForRoute } from "../../model/silent-routes.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -36,7 +38,12 @@ export function assess(view: ServiceView): Progress {
   // A global service cannot have a task on a node that is down or was removed.
   const isPossible = ({ slot, nodeId }: Task) => slot > 0 || nodeId === "" || readyNodes.has(nodeId);
   const counted = tasks.filter((task) => isPossible(task) && !(serves(task) && downNodes?.has(task.nodeId)));
-  const slots = slotsOf(counted, upToDate);
+  const silenceOf = (task: Task) => silentRouteText(task, serviceRouting(service.spec)?.target);
+  const slots = slotsOf(counted, upToDate, (task) => (waitsForRoute(service) ? silenceOf(task) : undefined));
+  const silence = counted
+    .filter(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.RUNNING)
+    .map(silenceOf)
+    .find(Boolean);
   const running = slots.filter(({ state }) => state === TaskState.RUNNING).length;
   const mode = service.spec?.mode;
   const wanted = mode?.$case === "replicated" ? mode.value.replicas : slots.length > 0 ? slots.length : undefined;
@@ -49,6 +56,7 @@ export function assess(view: ServiceView): Progress {
     wanted,
     stopping,
     ...(awaitedStep(service) ? { step: awaitedStep(service) } : {}),
+    ...(silence && !busy && { warning: `service ${serviceName(service)} has a task that ${silence}` }),
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? updateFailure(view) : convergenceFailure(view)),
   };
@@ -91,7 +99,12 @@ function convergenceFailure(view: ServiceView): string | undefined {
   return reason && `service ${serviceName(view.service)} failed to start: ${reason}`;
 }
 
-function slotsOf(tasks: readonly Task[], upToDate: ReadonlySet<string>): SlotProgress[] {
+/** @param awaited says why the update waits for a running task, which then counts as starting */
+function slotsOf(
+  tasks: readonly Task[],
+  upToDate: ReadonlySet<string>,
+  awaited: (task: Task) => string | undefined,
+): SlotProgress[] {
   const slots: SlotProgress[] = [];
   for (const [key, inSlot] of groupBy(tasks, slotKey)) {
     const active = inSlot.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
@@ -99,12 +112,13 @@ function slotsOf(tasks: readonly Task[], upToDate: ReadonlySet<string>): SlotPro
     const current = active
       .filter(({ id }) => upToDate.has(id))
       .sort((a, b) => b.desiredState - a.desiredState || createdMs(b) - createdMs(a))[0];
+    const wait = current && awaited(current);
     slots.push({
       key,
       slot: active[0]!.slot,
       nodeId: (current ?? active[0]!).nodeId,
-      state: current?.status?.state ?? (current ? TaskState.NEW : undefined),
-      reason: current ? reasonOf(current, inSlot, upToDate) : "",
+      state: wait ? TaskState.STARTING : (current?.status?.state ?? (current ? TaskState.NEW : undefined)),
+      reason: wait ? `it ${wait}` : current ? reasonOf(current, inSlot, upToDate) : "",
     });
   }
   return slots.sort((a, b) => a.slot - b.slot || (a.key < b.key ? -1 : 1));

@@ -1,5 +1,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NO_CONNECTIONS } from "../../model/silent-routes.js";
+import { isHeldBackReason } from "../volumes/waiting-task.js";
 
 /** The progress of one slot: a replica of a service, or a node of a global service. */
 export interface SlotProgress {
@@ -17,6 +19,11 @@ export interface SlotProgress {
 /** The prefix of a reason that comes from the previous task of the slot, because the present one has none yet. */
 export const PREVIOUS_ATTEMPT_PREFIX = "attempt before: ";
 
+/** Whether a slot's reason says what the user has to change, so that it is shown in full. */
+export function isAdvice(reason: string): boolean {
+  return isHeldBackReason(reason) || reason.includes(NO_CONNECTIONS);
+}
+
 /** How far a service has converged to its specification. */
 export interface Progress {
   readonly slots: readonly SlotProgress[];
@@ -31,6 +38,8 @@ export interface Progress {
   readonly stopping: number;
   /** The pre-start step that the tasks wait for, in words. */
   readonly step?: string | undefined;
+  /** Names the running tasks whose routed ports accept no connections, where no update waits for them. */
+  readonly warning?: string;
   /** For a scheduled job, which has nothing to wait for: when it runs, in words. */
   readonly schedule?: string;
   /** Whether everything that was requested runs, and nothing else. */

@@ -8,7 +8,8 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, humanDuration, timestampMs } from "../../api/time.js";
-import { askedTarget } from "../../model/http-targets.js";
+import { httpRoutingOf, routeLabel } from "../../model/http-routes.js";
+import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
@@ -166,10 +167,10 @@ export function silentPortCause({ service }: ServiceCase, task: Task): Cause & {
     return { ...port, protocol, target: `${port.targetPort}/${protocol}` };
   });
   const dead = ports.filter(({ target }) => silent.includes(target));
-  const routed = `${askedTarget(task)?.port}/tcp`;
-  const isRouteDead = silent.includes(routed);
+  const routed = portNumbers(askedTarget(task)).map((port) => `${port}/tcp`);
+  const isRouteDead = routed.some((port) => silent.includes(port));
   const isTotal =
-    isRouteDead || !(listening.includes(routed) || ports.some(({ target }) => listening.includes(target)));
+    isRouteDead || ![...routed, ...ports.map(({ target }) => target)].some((port) => listening.includes(port));
   const published = dead.map(({ publishedPort }) => publishedPort).filter((port) => port > 0);
   const ways = [
     isRouteDead && "its HTTP routes",
@@ -183,13 +184,21 @@ export function silentPortCause({ service }: ServiceCase, task: Task): Cause & {
     return { text, command: tsctl("service inspect", name), isTotal };
   }
   if (listening.length === 0) return { text: `${start}: they listen on no port at all`, command: logs, isTotal };
+  if (silent.some((port) => listening.includes(port))) {
+    const text = `${start}: the program has bound only one address, such as that of its host name, or only IPv6, and has to listen on 0.0.0.0`;
+    return { text, command: tsctl("service inspect", name), isTotal };
+  }
   const text = `${start}: they listen on ${listening.join(", ")}`;
   const [port] = dead;
   const spare = listening.filter(
     (one) => one.endsWith(isRouteDead ? "/tcp" : `/${port?.protocol}`) && ports.every((p) => p.target !== one),
   );
-  if (isRouteDead && spare.length === 1) {
-    return { text, command: tsctl(`service update --http-port ${Number.parseInt(spare[0]!, 10)}`, name), isTotal };
+  const unrouted = spare.filter((one) => !routed.includes(one));
+  const routes = httpRoutingOf(task.serviceAnnotations?.labels)?.routes ?? [];
+  const route = routes.find(({ target }) => silent.includes(`${target?.port}/tcp`));
+  if (route && unrouted.length === 1) {
+    const flag = route.name === "" ? "--http-port " : `--label-add ${routeLabel(route.name, "port")}=`;
+    return { text, command: tsctl(`service update ${flag}${Number.parseInt(unrouted[0]!, 10)}`, name), isTotal };
   }
   // The command below names no addresses.
   if (restrictsPorts(service.spec)) return { text, command: logs, isTotal };

@@ -8,6 +8,7 @@ import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
+import { waitsForRoute } from "../../model/silent-routes.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -100,7 +101,7 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
     const { kind, task } = slot.symptom!;
     const { text, command, blames, isTotal = true } = causeOf(the, slot);
     const isCovered = group.every(hasOlderTaskServing);
-    const isOutage = kind === "silent" ? isTotal : !isCovered;
+    const isOutage = !isCovered && (kind !== "silent" || isTotal);
     const failing = isCovered
       ? ", but new tasks fail"
       : group.every(({ state }) => state === "running")
@@ -175,7 +176,7 @@ function emptyGlobalProblems(the: ServiceCase, summary: string): readonly Servic
   return [{ problem: { ...about, severity: "warning", summary, cause, command } }];
 }
 
-/** Joins an update that is paused, or that waits for a failing pre-start step, with its cause. */
+/** Joins an update that is paused, or that waits for a failing pre-start step or a routed port, with its cause. */
 function withUpdate(
   the: ServiceCase,
   ofSlots: readonly ServiceProblem[],
@@ -185,8 +186,9 @@ function withUpdate(
   const state = service.updateStatus?.state;
   const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
   const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(the) : undefined;
-  if (!isPaused && !step) return ofSlots;
-  const own = step ? undefined : ofSlots.find(({ blames }) => !blames);
+  const isAwaited = ({ problem }: ServiceProblem) => waitsForRoute(service) && problem.key.endsWith("/silent");
+  if (!isPaused && !step && !ofSlots.some(isAwaited)) return ofSlots;
+  const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(({ blames }) => !blames));
   const { cause, command, taskId } = step ?? own?.problem ?? pausedCause(the);
   const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
   const problem: Problem = {

@@ -13,7 +13,7 @@ import { checkNewSecret, routesUsing } from "./certificates/secret-use.js";
 import { ingressEvent } from "./ingress-events.js";
 import { addIngress } from "./ingress-series.js";
 import { LeaderIngress } from "./leader-ingress.js";
-import { PROXY_NODES } from "./proxy-nodes.js";
+import { isProxied, PROXY_NODES } from "./proxy-nodes.js";
 import { checkProxyPorts } from "./proxy-ports.js";
 import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from "./route-checks.js";
 import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
@@ -58,6 +58,7 @@ export const INGRESS: Feature<LeaderIngress> = {
   shownCluster: withoutSealingKey,
   tasks: {
     replacesForRoutes,
+    isProxied,
     beforeRollback: (tx, service) => queueClaims(tx, { id: service.id, spec: service.previousSpec }, service),
     proxies: PROXY_NODES,
   },

@@ -4,7 +4,9 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
+import { routeTable } from "./route-table.js";
 import { ingressSettings, SETTINGS } from "./settings.js";
 
 const PARSED = new WeakMap<IngressSettings, readonly Constraint[]>();
@@ -19,6 +21,13 @@ export function isProxyNode(settings: IngressSettings, node: Node | undefined): 
     getOrAdd(PARSED, settings, () => parseConstraints(settings.constraints)),
     node,
   );
+}
+
+/** Whether some node is chosen as a proxy, and the service holds one of the routes that it asks for. */
+export function isProxied(read: StoreReader, serviceId: string): boolean {
+  const settings = ingressSettings(read);
+  if (!read.all("node").some((node) => isProxyNode(settings, node))) return false;
+  return routeTable(read).routes.some(({ shares }) => shares.some((share) => share.serviceId === serviceId));
 }
 
 export const PROXY_NODES: TaskHooks["proxies"] = {

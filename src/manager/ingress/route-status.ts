@@ -3,7 +3,8 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { taskTarget } from "../../model/http-targets.js";
+import { portNumbers, taskTarget } from "../../model/http-targets.js";
+import { silentRoutedPorts } from "../../model/silent-routes.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isWanted, stateOf } from "../task-life.js";
 import type { Requests } from "./feed-machine.js";
@@ -31,8 +32,9 @@ export function nameOf(read: StoreReader, serviceId: string): string {
   return read.get("service", serviceId)?.spec?.annotations?.name ?? serviceId;
 }
 
-/** A task from before its service was routed takes none. */
+/** A task from before its service was routed takes none, nor does one that listens on no routed port. */
 function takesRequests(task: Task, read: StoreReader): boolean {
-  const isRouted = taskTarget(task) !== undefined;
+  const target = taskTarget(task);
+  const isRouted = portNumbers(target).length > silentRoutedPorts(task, target).length;
   return isRouted && stateOf(task) === TaskState.RUNNING && isWanted(task) && !isDown(read.get("node", task.nodeId));
 }

@@ -33,6 +33,15 @@ export function isUp(task: Task, context: ClusterContext): boolean {
   return stateOf(task) === TaskState.RUNNING && nodeCondition(task, context) === "suitable";
 }
 
+export function silentPortCount(task: Task, context: Pick<ClusterContext, "silentPorts">): number {
+  return context.silentPorts?.(task).length ?? 0;
+}
+
+/** Whether a task is up, and accepts connections on its routed ports. */
+export function isAvailable(task: Task, context: ClusterContext): boolean {
+  return isUp(task, context) && silentPortCount(task, context) === 0;
+}
+
 interface Binding {
   /** The service's constraints at the time when this was computed. */
   readonly present: readonly string[] | undefined;

@@ -16,7 +16,7 @@ import {
 } from "../task-succession.js";
 import { type Action, desire, type Labels, NOTHING, type Outcome } from "./action.js";
 import { isPrepared, isServing, isUnprepared, lostPredecessor, patienceEndsMs, stopsFirst } from "./handover.js";
-import { isUp, nodeCondition } from "./node-condition.js";
+import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
 import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
 import { type ClusterContext, createdMs, isExclusive, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
@@ -73,13 +73,15 @@ function reconcileSeveral(
   });
   const shutdowns = older.filter((task) => !alive.includes(task)).map(stop);
   const handOver = () => oneStep([...shutdowns, ...alive.map((task) => stopFor(task, current))]);
-  if (isUp(current, context)) return handOver();
+  const silentPorts = (task: Task) => silentPortCount(task, context);
+  const isBehind = alive.some((task) => serves(task) && silentPorts(task) < silentPorts(current));
+  if (isUp(current, context) && !isBehind) return handOver();
   // The old task is up, and its replacement is not needed or is out of date itself, as after a rollback or when a node has come back.
   const good = alive.findLast((task) => isUp(task, context) && (rules.isClean(task) || !rules.isClean(current)));
   if (good && !isMove(current)) {
     return oneStep([...shutdowns, ...alive.filter((task) => task !== good).map(stop), stop(current)]);
   }
-  if (serves(current)) return handOver();
+  if (serves(current) && !isBehind) return handOver();
   const old = alive.findLast(serves);
   if (old) return after(shutdowns, reconcileHandover(slot, old, current, rules, context));
   // The replacement waits for the old task to end, so one that is back but is not to stay has to stop.

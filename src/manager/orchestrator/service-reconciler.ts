@@ -6,7 +6,9 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { serviceRouting } from "../../model/http-routes.js";
 import { drainTimeoutMs } from "../../model/service-traffic.js";
+import { silentRoutedPorts } from "../../model/silent-routes.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { evictionReason } from "../eviction.js";
@@ -44,6 +46,8 @@ export interface Pass {
 const STRIDE = 50;
 /** The maximum number of steps, each of which is one transaction, in one pass, so that a large service does not starve the others. */
 const MAX_STEPS = 2000;
+/** How often an update that waits for a routed port asks whether a proxy still serves the route. No event reports that. */
+const PROXY_CHECK_MS = 5000;
 const NO_CONSTRAINTS: readonly string[] = [];
 
 export class ServiceReconciler {
@@ -54,6 +58,7 @@ export class ServiceReconciler {
   readonly #dirty = new Set<SlotKey>();
   #service: Service | undefined;
   #rules: ServiceRules | undefined;
+  #silentPorts: ServiceStoreView["silentPorts"];
   #isLoaded = false;
   #needsResync = true;
   /** Whether something that concerns the service as a whole is to be decided. */
@@ -109,7 +114,8 @@ export class ServiceReconciler {
    */
   handleTask(event: StoreEvent & { readonly kind: "task" }): boolean {
     const { action, object: task, previous } = event;
-    const key = action === "remove" ? this.#forget(task) : this.#table.put(task, previous);
+    const wasSilent = previous !== undefined && hasEnded(task) && Boolean(this.#silentPorts?.(previous).length);
+    const key = action === "remove" ? this.#forget(task) : this.#table.put(task, previous, wasSilent);
     if (action === "remove" || this.#matters(task, previous, key)) this.#dirty.add(key);
     return this.isDirty;
   }
@@ -155,8 +161,10 @@ export class ServiceReconciler {
     const isHeldBack = cluster.isHeldBack?.(service) ?? false;
     if (isHeldBack && this.#table.size === 0) return { steps: [], timers: [] };
     const constraints = service.spec?.task?.placement?.constraints ?? NO_CONSTRAINTS;
+    this.#silentPorts = silentPortsIn(service, cluster);
     const view = {
       ...cluster,
+      silentPorts: this.#silentPorts,
       constraints,
       drainTimeoutMs: drainTimeoutMs(service.spec),
       volumes: cluster.volumesOf?.(service),
@@ -225,7 +233,10 @@ export class ServiceReconciler {
     }
     const progress = progressOf(slot, rules, view);
     this.#update.see(slot, progress);
-    const { busyUntilMs } = progress;
+    const { busyUntilMs, awaited } = progress;
+    if (rules.update !== undefined && awaited && stateOf(awaited) === TaskState.RUNNING) {
+      timers.push({ key, atMs: view.nowMs + PROXY_CHECK_MS });
+    }
     if (busyUntilMs !== undefined && busyUntilMs > view.nowMs) timers.push({ key, atMs: busyUntilMs });
   }
 
@@ -313,7 +324,7 @@ export class ServiceReconciler {
 
   /**
    * Whether a change of a task matters to the service. Changes on the way to RUNNING do not; a new desired state, the end of the task, and its
-   * start during an update do.
+   * start and the note on its ports during an update do.
    */
   #matters(task: Task, previous: Task | undefined, key: SlotKey): boolean {
     if (!this.#isLoaded) return false;
@@ -328,11 +339,24 @@ export class ServiceReconciler {
     const state = stateOf(task);
     // A task that is to leave its node waits less long for a successor that has no node.
     if (hasOthers && state <= TaskState.ASSIGNED && predecessorId(task) !== undefined) return true;
-    if (state === stateOf(previous)) return false;
+    const isNewNote = state === TaskState.RUNNING && task.status?.message !== previous.status?.message;
+    if (state === stateOf(previous) && !isNewNote) return false;
     if (hasEnded(task)) return true;
     if (state === TaskState.RUNNING) return isCounted || hasOthers;
     return state === TaskState.READY && task.desiredState === TaskState.READY;
   }
+}
+
+/** Returns {@link ServiceStoreView.silentPorts} for one pass, which asks about the proxies at most once. */
+function silentPortsIn(service: Service, cluster: ServiceStoreView): (task: Task) => readonly number[] {
+  const wanted = serviceRouting(service.spec)?.target;
+  let isProxied: boolean | undefined;
+  return (task) => {
+    const ports = silentRoutedPorts(task, wanted);
+    if (ports.length === 0) return ports;
+    isProxied ??= cluster.isProxied?.(service.id) ?? false;
+    return isProxied ? ports : [];
+  };
 }
 
 function completionsOf({ spec }: Service): number | undefined {

@@ -19,6 +19,7 @@ export interface ServiceStoreView extends ClusterContext {
   /** Whether the service's specification waits for its pre-start steps. */
   isHeldBack?(service: Service): boolean;
   replacesForRoutes?(service: Service): boolean;
+  isProxied?(serviceId: string): boolean;
 }
 
 /** SwarmKit's default for the number of tasks that a slot keeps. */
@@ -40,6 +41,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
     volumesOf: (service) => features.slotVolumes(service, view),
     isHeldBack: (service) => view((read) => features.isHeldBack(read, service)),
     replacesForRoutes: (service) => view((read) => features.replacesForRoutes(read, service)),
+    isProxied: (serviceId) => view((read) => features.isProxied(read, serviceId)),
   };
 }
 

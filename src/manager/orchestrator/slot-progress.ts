@@ -2,7 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
-import { isUp } from "./node-condition.js";
+import { isAvailable, isUp, silentPortCount } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";
 import { type ClusterContext, changedMs, createdMs, currentTask, newestTask, type Slot, upSinceMs } from "./slot.js";
 import { hasFailedIn, isMadeBy, isMadeByUpdate } from "./task-marks.js";
@@ -61,9 +61,14 @@ export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterCon
 function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const task = currentTask(slot) ?? newestTask(slot);
   if (!task) return CURRENT;
-  if (rules.isClean(task)) return isRetriedBesideOld(slot, task, rules, context) ? OLD_RUNNING : CURRENT;
-  if (slot.tasks.length === 1) return isWanted(task) && isUp(task, context) ? OLD_RUNNING : OLD_IDLE;
-  const up = slot.tasks.filter((one) => isWanted(one) && isUp(one, context));
+  if (rules.isClean(task)) {
+    // An earlier attempt has left the task. If it did not hold this update up, each attempt would cost another slot.
+    const isAwaited = rules.update !== undefined && isWanted(task) && isSilent(task, context);
+    if (isAwaited && isMadeByUpdate(task)) return { ...CURRENT, phase: "under way", awaited: task };
+    return isRetriedBesideOld(slot, task, rules, context) ? OLD_RUNNING : CURRENT;
+  }
+  if (slot.tasks.length === 1) return isWanted(task) && isAvailable(task, context) ? OLD_RUNNING : OLD_IDLE;
+  const up = slot.tasks.filter((one) => isWanted(one) && isAvailable(one, context));
   // The old task still runs and matches the specification, as it does after a rollback.
   if (up.some((one) => rules.isClean(one))) return CURRENT;
   return up.length > 0 ? OLD_RUNNING : OLD_IDLE;
@@ -74,10 +79,15 @@ function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterConte
  * failure counts in its update; an update that has gone on despite the failure is not begun again.
  */
 function isRetriedBesideOld(slot: Slot, task: Task, rules: ProgressRules, context: ClusterContext): boolean {
-  if (slot.tasks.length === 1 || isMadeByUpdate(task) || isUp(task, context)) return false;
+  if (slot.tasks.length === 1) return false;
+  if (!isSilent(task, context) && (isMadeByUpdate(task) || isUp(task, context))) return false;
   if (rules.update === undefined && rules.lastUpdate !== undefined) return false;
-  const up = slot.tasks.filter((one) => isWanted(one) && isUp(one, context));
+  const up = slot.tasks.filter((one) => isWanted(one) && isAvailable(one, context));
   return up.length > 0 && !up.some((one) => rules.isClean(one));
+}
+
+function isSilent(task: Task, context: ClusterContext): boolean {
+  return silentPortCount(task, context) > 0 && isUp(task, context);
 }
 
 function progressOfUpdated(
@@ -98,7 +108,7 @@ function progressOfUpdated(
     );
   }
   const changed = changedMs(made);
-  if (stateOf(made) === TaskState.RUNNING && isWanted(made)) {
+  if (stateOf(made) === TaskState.RUNNING && isWanted(made) && silentPortCount(made, context) === 0) {
     return settled({ watchedFromMs: changed, busyUntilMs: changed + delayMs, progressMs: changed }, context);
   }
   const current = currentTask(slot);
@@ -110,9 +120,10 @@ function progressOfUpdated(
   }
   // The task ended without counting as failed, because it was up for longer than it is monitored. The tasks after it are restarts.
   if (hasEnded(made)) return settled({ busyUntilMs: changed + delayMs, progressMs: changed }, context);
-  const awaited = isWanted(made) ? made : slot.tasks.findLast((task) => isWanted(task) && rules.isClean(task));
+  const isReplaced = !isWanted(made) || (stateOf(made) === TaskState.RUNNING && !isUp(made, context));
+  const awaited = isReplaced ? slot.tasks.findLast((task) => isWanted(task) && rules.isClean(task)) : made;
   const progressMs = createdMs(made);
-  if (!awaited || isUp(awaited, context)) return settled({ progressMs }, context);
+  if (!awaited || isAvailable(awaited, context)) return settled({ progressMs }, context);
   return { ...CURRENT, phase: "under way", awaited, progressMs };
 }
 

@@ -61,9 +61,10 @@ export class SlotTable {
 
   /**
    * Adds a task, or updates one that is known.
+   * @param wasSilent whether its routed ports accepted no connections before, so that it has not come up
    * @returns the key of the task's slot
    */
-  put(task: Task, previous?: Task): SlotKey {
+  put(task: Task, previous?: Task, wasSilent = false): SlotKey {
     const key = this.keyOf(task);
     if (previous && this.keyOf(previous) !== key) this.remove(previous);
     const entry = this.#entries.get(key);
@@ -76,7 +77,7 @@ export class SlotTable {
     }
     const at = entry.tasks.findIndex(({ id }) => id === task.id);
     entry.tasks = at < 0 ? inserted(entry.tasks, task) : entry.tasks.with(at, task);
-    if (previous && hasEnded(task) && stateOf(previous) === TaskState.RUNNING) {
+    if (previous && hasEnded(task) && stateOf(previous) === TaskState.RUNNING && !wasSilent) {
       entry.cameUpMs ??= new Map();
       entry.cameUpMs.set(task.id, changedMs(previous));
     }

@@ -29,6 +29,8 @@ export interface ClusterContext {
   isObsolete?(task: Task): boolean;
   /** Whether one of Docker's managers could become the leader. */
   hasDockerManager?(): boolean;
+  /** Returns the ports on which a running task refuses the connections of the proxies; none where no proxy serves its routes. */
+  silentPorts?(task: Task): readonly number[];
 }
 
 /** Whether a task of the slot may start only when all others are known to have ended. */

@@ -26,9 +26,11 @@ export interface TaskHooks {
   isHeldBack(read: StoreReader, service: Service): boolean;
   /** Returns the service to create a slot's next task from; undefined when none of its versions may run. */
   taskSource(read: StoreReader, service: Service, place: Pick<Task, "slot" | "nodeId">): Service | undefined;
-  /** Whether tasks that lack the service's HTTP port are out of date. */
+  /** Whether tasks that lack one of the service's HTTP ports are out of date. */
   replacesForRoutes(read: StoreReader, service: Service): boolean;
-  /** Runs in the transaction of an automatic rollback, which nothing may refuse. */
+  /** Whether a proxy serves a route of the service. The answer is costly. */
+  isProxied(read: StoreReader, serviceId: string): boolean;
+  /** Runs in the transaction of an automatic rollback, which nothing may refuse. The previous specification is the one that it restores. */
   beforeRollback(tx: RecordWriter, service: Service): void;
   /** Whether a task of the slot may start only when all others are known to have ended. */
   isExclusive(read: StoreReader, service: Service, slot: number): boolean;
@@ -46,6 +48,7 @@ export const NO_TASK_HOOKS: TaskHooks = {
   isHeldBack: () => false,
   taskSource: (_read, service) => service,
   replacesForRoutes: () => false,
+  isProxied: () => false,
   beforeRollback: () => undefined,
   isExclusive: () => false,
   slotVolumes: () => undefined,

@@ -13,12 +13,16 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { serviceRouting } from "../../model/http-routes.js";
+import { keptNoteIn } from "../../model/safe-rollback.js";
+import { silentRouteText, withRouteWait } from "../../model/silent-routes.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stateOf } from "../task-life.js";
 import { successorLabels } from "../task-succession.js";
 import type { Action, Step } from "./action.js";
 import { isServing, stopsFirst } from "./handover.js";
+import { silentPortCount } from "./node-condition.js";
 import { deadlineText } from "./progress-deadline.js";
 import { replacement, stop } from "./reconcile-slot.js";
 import { type ClusterContext, changedMs, type Slot, wantedTasks } from "./slot.js";
@@ -73,18 +77,23 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
     const reason = `due to failure or early termination of task ${tally.lastFailure}`;
     return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
   }
+  const { awaited } = tally;
+  const status = service.updateStatus!;
+  const silence = awaited && silentRouteText(awaited, serviceRouting(service.spec)?.target);
+  const blocker = silence && `task ${awaited.id} ${silence}`;
+  const message = withRouteWait(status.message, blocker);
+  if (message !== status.message) return { start: 0, change: setStatus(service, { ...status, message }) };
   if (tally.old === 0 && tally.underWay === 0) {
     const monitorMs = delayMs >= settings.monitorMs ? delayMs + 1000 : settings.monitorMs;
     const doneMs = isMonitored && tally.watchedFromMs > 0 ? tally.watchedFromMs + monitorMs : 0;
     return nowMs < doneMs ? { start: 0, wakeAtMs: doneMs } : { start: 0, change: complete(service, nowMs) };
   }
   const start = Math.min(tally.old, Math.max(0, settings.parallelism - tally.underWay));
-  const { awaited } = tally;
   if (!awaited || deadlineMs === Number.POSITIVE_INFINITY) return { start };
-  const sinceMs = Math.max(tally.lastProgressMs, timestampMs(service.updateStatus?.startedAt), preparedMs(awaited));
+  const sinceMs = Math.max(tally.lastProgressMs, timestampMs(status.startedAt), preparedMs(awaited));
   const lateMs = sinceMs + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${describeBlocker(awaited)}`;
+  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${blocker ?? describeBlocker(awaited)}`;
   return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
 }
 
@@ -112,7 +121,8 @@ export function failUpdate(service: Service, { failureAction }: UpdateSettings, 
   const status = service.updateStatus!;
   if (status.state === UpdateState.ROLLBACK_STARTED) {
     // A rollback is never rolled back.
-    return setStatus(service, { ...status, state: UpdateState.ROLLBACK_PAUSED, message: `rollback paused ${reason}` });
+    const message = `rollback paused ${reason}${keptNoteIn(status.message)}`;
+    return setStatus(service, { ...status, state: UpdateState.ROLLBACK_PAUSED, message });
   }
   const paused = { ...status, state: UpdateState.PAUSED, message: `update paused ${reason}` };
   if (failureAction !== FailureAction.ROLLBACK) return setStatus(service, paused);
@@ -138,7 +148,7 @@ function complete(service: Service, nowMs: number): Action {
     ...status,
     state: isRollback ? UpdateState.ROLLBACK_COMPLETED : UpdateState.COMPLETED,
     completedAt: timestampOf(nowMs),
-    message: isRollback ? "rollback completed" : "update completed",
+    message: isRollback ? `rollback completed${keptNoteIn(status.message)}` : "update completed",
   });
 }
 
@@ -153,9 +163,10 @@ function setStatus(service: Service, status: UpdateStatus): Action {
 export function replaceSlot(slot: Slot, order: UpdateOrder, update: string, context: ClusterContext): Step {
   const wanted = wantedTasks(slot);
   const waits = stopsFirst(slot, order, context);
-  const kept = wanted.findLast(
-    (task) => isServing(slot, task, order, context) && !(waits && mustFreeVolume(task, context)),
-  );
+  const kept = wanted
+    .filter((task) => isServing(slot, task, order, context) && !(waits && mustFreeVolume(task, context)))
+    .sort((a, b) => silentPortCount(b, context) - silentPortCount(a, context))
+    .at(-1);
   const stopped = wanted.filter((task) => task !== kept).map(stop);
   const labels = { ...madeBy(update), ...(kept && successorLabels(kept.id, waits)) };
   return [...stopped, replacement(slot, kept && !waits ? TaskState.RUNNING : TaskState.READY, labels)];

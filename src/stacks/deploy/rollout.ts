@@ -130,6 +130,8 @@ export class Rollout {
       // The time that writes took says nothing about the cost of a poll.
       () => (isNew ? 0 : this.#verifyLeftMs()),
     );
+    for (const { progress } of states)
+      if (progress?.converged && progress.warning) this.#options.tell(progress.warning);
   }
 
   /** Whether every service was created or updated, or needed no change. */

@@ -7,6 +7,7 @@ import {
   loopbackPorts,
   parseSockets,
   servedPorts,
+  silentPorts,
 } from "../../../src/agent/network/kernel/listening-ports.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { testNamespace } from "../../kernel/sandbox-name.js";
@@ -68,7 +69,8 @@ kernelTest("a sandbox serves while somebody is connected to it", { needs: ["netw
 
 const LISTENERS = `const { createServer } = require("node:net");
 const hosts = ["0.0.0.0", "::", "192.0.2.127", "::ffff:192.0.2.127", "127.0.0.1", "127.9.9.9", "::ffff:127.0.0.1", "::1"];
-Promise.all(hosts.map((host, at) => new Promise((done) => createServer().listen(1 + at, host, done)))).then(() => console.log());`;
+Promise.all(hosts.map((host, at) => new Promise((done) => createServer().listen(1 + at, host, done))))
+  .then(() => createServer().listen({ port: 9, host: "::", ipv6Only: true }, () => console.log()));`;
 
 kernelTest(
   "listeners of both families are told apart by their scope",
@@ -84,12 +86,20 @@ kernelTest(
     });
     t.teardown(() => server.kill("SIGKILL"));
     await once(server.stdout, "data");
-    t.deepEqual(servedPorts(name), { tcp: [1, 2, 3, 4], udp: [] });
+    t.deepEqual(servedPorts(name), { tcp: [1, 2, 3, 4, 9], udp: [] });
     const ports = [1, 2, 3, 4, 5, 6, 7, 8].map((port) => ({
       protocol: "tcp" as const,
       publishedPort: port,
       targetPort: port,
     }));
     t.deepEqual(loopbackPorts(name, ports), ports.slice(4));
+    const reachedAt = (taskAddress: string) =>
+      [1, 2, 3, 4, 5, 9].filter(
+        (port) => silentPorts(name, [{ ...ports[0]!, targetPort: port, taskAddress }]).length === 0,
+      );
+    t.deepEqual(["192.0.2.127", "10.0.0.7"].map(reachedAt), [
+      [1, 2, 3, 4],
+      [1, 2],
+    ]);
   },
 );

@@ -52,6 +52,39 @@ test("the row on the ingress network has the task's port, and a node can claim n
   t.is(readTask({ ...ROUTED, networks: ROUTED.networks.slice(0, 1) }).task.http, undefined);
 });
 
+test("a row has the ports of further routes as far as the task listens on them", async (t) => {
+  const more = {
+    "tswarm.http.routes.api.path": "/api",
+    "tswarm.http.routes.api.port": "8443",
+    "tswarm.http.routes.api.protocol": "https",
+  };
+  const task = { ...ROUTED, serviceAnnotations: { ...ROUTED.serviceAnnotations!, labels: { ...labels, ...more } } };
+  const owner = { nodeId: "n1", tunnelAddress: "192.0.2.1", pathMtu: 1500, networkKey: 0 };
+  const rows = [[], [8443], [8000], [8000, 8443]].map(
+    (silentRoutes) =>
+      taskEndpoints({ ...readTask(task).task, silentRoutes }, EndpointState.ENDPOINT_ACTIVE, 1, owner)[0]!,
+  );
+  const [main, api] = [
+    { port: 8000, isH2c: true },
+    { port: 8443, isH2c: false, isTls: true },
+  ];
+  const others = { routes: { api } };
+  t.deepEqual(
+    rows.map(({ http }) => http),
+    [{ ...main, others }, main, { port: 0, isH2c: false, others }, undefined],
+  );
+  const store = new Store(new MemoryProposer(), new ManualClock());
+  await store.update((tx) => tx.create("task", task));
+  const scope = store.view((read) => nodeScope(read, "n1", "ingress"));
+  t.true(rows.every((row) => isOwnRow(scope, row)));
+  const wrong: Record<string, typeof api>[] = [
+    { api: { ...api, port: 22 } },
+    { api: { ...api, isTls: false } },
+    { admin: api },
+  ];
+  for (const routes of wrong) t.false(isOwnRow(scope, { ...rows[0]!, http: { ...main, others: { routes } } }));
+});
+
 test("a task's status says when nothing listens on its routed port", (t) => {
   const note = silentPortsNote(readTask(ROUTED).task, { isServing: () => false, silentPorts: (_, ports) => ports });
   t.regex(note, /nothing listens on .*8000\/tcp/);

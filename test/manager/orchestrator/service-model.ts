@@ -70,6 +70,9 @@ export interface TaskRow {
   /** Whether the task is on a network. */
   readonly isAttached?: boolean;
   readonly labels?: Readonly<Record<string, string>>;
+  /** The labels of the service's routes when the task was created. */
+  readonly routes?: Readonly<Record<string, string>>;
+  readonly message?: string;
 }
 
 export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
@@ -81,9 +84,13 @@ export function tasksOf(rows: readonly TaskRow[]): readonly Task[] {
       nodeId: node,
       spec: row.spec ?? taskSpec("one"),
       specVersion: { index: version },
-      status: { state: TaskState[row.state], appliedAt: { seconds: since }, err: row.err ?? "" },
+      status: { state: TaskState[row.state], appliedAt: { seconds: since }, err: row.err ?? "", message: row.message },
       desiredState: TaskState[row.wanted ?? "RUNNING"],
       networks: row.isAttached ? [{ network: { id: "shop" } }] : [],
+      ...(row.routes && {
+        serviceAnnotations: { labels: row.routes },
+        networks: [{ network: { spec: { ingress: true } } }],
+      }),
       meta: { createdAt: { seconds: at }, updatedAt: { seconds: row.changed ?? since } },
       annotations: { labels: { ...marks(row, version), ...row.labels } },
       ...(row.iteration === undefined ? {} : { jobIteration: { index: row.iteration } }),
@@ -128,6 +135,7 @@ export interface Table {
   readonly isExclusive?: boolean;
   readonly isObsolete?: boolean;
   readonly hasDockerManager?: boolean;
+  readonly isProxied?: boolean;
 }
 
 /** Runs one reconciliation pass for a service with the given tasks and nodes. */
@@ -141,6 +149,7 @@ export function reconcile(
     isExclusive = false,
     isObsolete = false,
     hasDockerManager = false,
+    isProxied = false,
   }: Table = {},
 ): Pass {
   const tasks = tasksOf(rows);
@@ -152,6 +161,8 @@ export function reconcile(
     tasksOf: () => tasks,
     isObsolete: () => isObsolete,
     hasDockerManager: () => hasDockerManager,
+    isProxied: () => isProxied,
+    replacesForRoutes: () => true,
     volumesOf: () => (isExclusive ? { isExclusive: () => true, isOrdered: true, holder: undefined } : undefined),
   };
   return outcome(new ServiceReconciler("web", service).pass(view));

@@ -1,8 +1,10 @@
 /** Finds the ports that programs of a sandbox listen on, from the kernel's tables of sockets. */
 import { readFileSync } from "node:fs";
-import { tcpListeners } from "../../../../native-bindings/socket-diagnostics.js";
+import { ipToBytes } from "../../../../native-bindings/address-text.js";
+import { type TcpListener, tcpListeners } from "../../../../native-bindings/socket-diagnostics.js";
 import { inNamespace, openNamespace } from "../../../../netns/index.js";
 import type { ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
+import { getOrAdd } from "../../../async/get-or-add.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import { GOSSIP_PORT } from "../../../model/gossip-port.js";
 import type { PublishedPort } from "../local-task.js";
@@ -34,9 +36,20 @@ export const LISTENING = { tcp: "0A", udp: "07" } as const;
 export function silentPorts(namespaceName: string, ports: readonly PublishedPort[]): readonly PublishedPort[] {
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
-    const listening = { tcp: listeningPorts("tcp"), udp: listeningPorts("udp") };
-    return ports.filter(({ protocol, targetPort }) => protocol !== "sctp" && !listening[protocol].has(targetPort));
+    const listening = new Map<string, ReadonlySet<number>>();
+    return ports.filter(({ protocol, targetPort, taskAddress }) => {
+      if (protocol === "sctp") return false;
+      const read = () => (taskAddress === undefined ? listeningPorts(protocol) : tcpPortsAt(taskAddress));
+      return !getOrAdd(listening, taskAddress ?? protocol, read).has(targetPort);
+    });
   });
+}
+
+/** Returns the ports that accept connections at an IPv4 address. A program that binds the address of its host name is often on another one. */
+function tcpPortsAt(address: string): ReadonlySet<number> {
+  const reached = new RegExp(`^(?:0{32}|(?:0{20}ffff)?(?:0{8}|${ipToBytes(address).toString("hex")}))$`);
+  const found = listeners()?.filter((one) => !one.isIpv6Only && reached.test(one.address.toString("hex")));
+  return found ? new Set(found.map(({ port }) => port)) : listeningPorts("tcp");
 }
 
 /** Returns those of `ports` that a program of a sandbox listens on at a loopback address. */
@@ -91,15 +104,21 @@ export function hostServicePorts(vxlanPort: number): Readonly<Record<"tcp" | "ud
 /** A kernel without tcp_diag is asked only once, because each question makes it run modprobe. */
 let hasDiagnostics = true;
 
+function listeners(): readonly TcpListener[] | undefined {
+  try {
+    return hasDiagnostics ? tcpListeners() : undefined;
+  } catch (error) {
+    if (!["EPROTONOSUPPORT", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    hasDiagnostics = false;
+    return undefined;
+  }
+}
+
 function listeningPorts(protocol: "tcp" | "udp", scope: Scope = "outside"): ReadonlySet<number> {
-  if (protocol === "tcp" && hasDiagnostics) {
-    try {
-      const isInScope = (address: Buffer) => LOOPBACK_BYTES.test(address.toString("hex")) === (scope === "loopback");
-      return new Set(tcpListeners().flatMap(({ address, port }) => (isInScope(address) ? [port] : [])));
-    } catch (error) {
-      if (!["EPROTONOSUPPORT", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
-      hasDiagnostics = false;
-    }
+  const found = protocol === "tcp" ? listeners() : undefined;
+  if (found) {
+    const isInScope = (address: Buffer) => LOOPBACK_BYTES.test(address.toString("hex")) === (scope === "loopback");
+    return new Set(found.flatMap(({ address, port }) => (isInScope(address) ? [port] : [])));
   }
   const ports = new Set<number>();
   for (const file of [protocol, `${protocol}6`]) {

@@ -2,6 +2,7 @@
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
+import { withPorts } from "../../../model/http-targets.js";
 import type { Endpoint } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 
@@ -32,6 +33,7 @@ export function taskEndpoints(
   revision: number,
   owner: RowAnnouncer,
 ): readonly Endpoint[] {
+  const http = task.http && withPorts(task.http, (port) => !task.silentRoutes?.includes(port));
   return task.attachments.map((attachment) => {
     const address = bareAddress(attachment.addressPrefix);
     const taskId = attachment.taskId ?? task.id;
@@ -55,7 +57,7 @@ export function taskEndpoints(
       networkKey: owner.networkKey,
       wireguardKey: owner.wireguardKey ?? NO_KEY,
       ...(task.listening && { listening: task.listening }),
-      ...(task.http?.networkId === attachment.networkId && { http: { port: task.http.port, isH2c: task.http.isH2c } }),
+      ...(http && task.http?.networkId === attachment.networkId && { http }),
     };
   });
 }

@@ -8,6 +8,8 @@ import { serviceKey } from "./row-table.js";
 export interface ServicePeers {
   /** Whether another task of the service gets new connections. */
   readonly isAnotherServing: boolean;
+  /** Whether one of them gets the requests of the proxies. */
+  readonly isAnotherRouted?: true;
   /** The ports that the other tasks listen on; undefined when none has reported any, not even that it has none. */
   readonly listening?: ListeningPorts;
   /** Whether the service is gone from all of the task's networks, so that nothing leads to the task any more. */
@@ -23,15 +25,18 @@ export function servicePeers(view: ClusterView, { id, serviceId, attachments }: 
   const networkIds = attachments.map(({ networkId }) => networkId);
   const [row] = networkIds.flatMap((networkId) => view.services.get(serviceKey({ serviceId, networkId })) ?? []);
   let isAnotherServing = false;
+  let isAnotherRouted = false;
   const reports: ListeningPorts[] = [];
   for (const peer of view.endpoints.values()) {
     if (peer.serviceId !== serviceId || peer.taskId === id || !networkIds.includes(peer.networkId)) continue;
     isAnotherServing ||= peer.state === EndpointState.ENDPOINT_ACTIVE;
+    isAnotherRouted ||= peer.state === EndpointState.ENDPOINT_ACTIVE && peer.http !== undefined;
     if (peer.listening) reports.push(peer.listening);
   }
   const all = (protocol: "tcp" | "udp") => [...new Set(reports.flatMap((report) => report[protocol]))];
   return {
     isAnotherServing,
+    ...(isAnotherRouted && { isAnotherRouted }),
     ...(reports.length > 0 && { listening: { tcp: all("tcp"), udp: all("udp") } }),
     isRemoved: row === undefined,
     drainTimeoutMs: row?.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,

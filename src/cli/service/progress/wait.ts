@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Connection } from "../../../client/connection.js";
 import { type AwaitedService, untilConverged } from "../../../client/convergence/until-converged.js";
-import { isHeldBackReason } from "../../../client/volumes/waiting-task.js";
+import { isAdvice } from "../../../client/convergence/view.js";
 import { CommandError, ExitCode } from "../../failure.js";
 import { FlagReader } from "../../flag-reader.js";
 import type { Invocation } from "../../invocation.js";
@@ -65,7 +65,7 @@ export async function waitForService(
       waitTimeoutMs,
       nodeNames,
       onProgress(present) {
-        heldBack = present.slots.map(({ reason }) => reason).find(isHeldBackReason);
+        heldBack = present.slots.map(({ reason }) => reason).find(isAdvice);
         display.show(present);
       },
     });
@@ -77,6 +77,7 @@ export async function waitForService(
     if (progress.schedule !== undefined)
       display.end(visible(await nextRunText(connection, awaited.id, progress.schedule)));
     else display.end(progress.completed === undefined ? "verify: service converged" : "job complete");
+    if (progress.warning) terminal.writeError(`${visible(progress.warning)}\n`);
     return ExitCode.success;
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
