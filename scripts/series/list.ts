@@ -69,6 +69,7 @@ export const DEEPER: readonly string[] = [
   "agent/gossip/networkdb/simulation",
   "agent/gossip/swim/simulation",
   "agent/gossip/wire/codec",
+  "agent/ingress/haproxy/changing-rules",
   "cluster/database",
   "daemon/flows",
   "manager/schedules/simulation",

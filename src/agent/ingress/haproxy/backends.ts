@@ -1,5 +1,5 @@
 /**
- * Decides which backend serves each share of a route. A share that only passes requests to the main port of its tasks uses its service's backend of
+ * Decides which backend serves each share of a route. A share that only passes requests to the tasks of a main route uses its service's backend of
  * the pool. Any other has a backend of its own, which is named after its contents: a route can never lead to a backend that lacks its rules. This
  * module is pure.
  */
@@ -23,6 +23,8 @@ export interface Backend {
   /** Absent for a backend of the pool, which gets its name later. */
   readonly own?: { readonly name: string; readonly text: string };
   readonly isByClient?: boolean;
+  /** Whether it takes part in a sign-in, for which requests wait. */
+  readonly isWaiting?: boolean;
 }
 
 export interface PlacedRoute extends Omit<ProxyRoute, "shares"> {
@@ -53,7 +55,7 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
   const backends = new Map<string, Backend>();
   const refusals = new Set<string>();
   const routes: PlacedRoute[] = [];
-  const mainTargets = mainTargetsOf(wanted);
+  const choiceOf = taskChoices(wanted);
   const add = (backend: Backend): Backend =>
     getOrAdd(backends, backend.own?.name ?? `/${backend.serviceId}`, () => backend);
   for (const route of withTrueWeights(wanted)) {
@@ -65,8 +67,7 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
       continue;
     }
     const shares = route.shares.map((share) => {
-      const isMain = share.route === undefined || mainTargets.get(share.serviceId) === targetKey(share.target);
-      const found = share.rules?.closedBecause ? [] : backendsOf(share, route.path, isMain, context);
+      const found = share.rules?.closedBecause ? [] : backendsOf(share, route.path, choiceOf(share), context);
       if (typeof found === "string") refusals.add(`the route ${address} is closed: ${oneLine(found)}`);
       return { backend: typeof found === "string" ? undefined : found.map(add)[0], weight: share.weight };
     });
@@ -84,8 +85,8 @@ export function machinesOf(routes: readonly ProxyRoute[]): Machine[] {
 }
 
 /** @returns the share's backend and that of its login service, or why there can be none */
-function backendsOf(share: RouteShare, path: string, isMain: boolean, context: PlacementContext): Backend[] | string {
-  const { serviceId, route, target, rules = NO_RULES } = share;
+function backendsOf(share: RouteShare, path: string, tasks: TaskChoice, context: PlacementContext): Backend[] | string {
+  const { serviceId, route, rules = NO_RULES } = share;
   const part = invalidPart(share);
   if (part !== undefined) return `its ${part} is not valid`;
   const login = rules.forwardAuth && loginBackend(rules.forwardAuth.serviceId, rules.forwardAuth.upstream!, context);
@@ -96,10 +97,14 @@ function backendsOf(share: RouteShare, path: string, isMain: boolean, context: P
   const scope = digest(`${serviceId}/${route ?? ""}`);
   const { lines, refusal } = backendRules(rules, path, { ...context, scope, loginBackend: login?.own?.name });
   if (refusal !== undefined) return refusal;
-  const tasks = { target, route, isMain };
-  if (isMain && !machine && lines.length === 0) return [{ serviceId, tasks }];
+  if (route === undefined && !machine && lines.length === 0) return [{ serviceId, tasks }];
   const servers = rules.redirect ? {} : machine ? { machine } : { tasks };
-  const backend = ownBackend({ serviceId, ...servers, isByClient: rules.algorithm === "source-hash" }, lines, context);
+  const traits = { isByClient: rules.algorithm === "source-hash", isWaiting: Boolean(rules.basicAuth ?? login) };
+  const backend = ownBackend(
+    { serviceId, ...servers, ...traits },
+    [...lines, ...(machine ? noLoop(scope) : [])],
+    context,
+  );
   return login ? [backend, login] : [backend];
 }
 
@@ -108,7 +113,7 @@ function loginBackend(serviceId: string, upstream: Upstream, context: PlacementC
   const target = { port: machine.port, isH2c: false, isTls: machine.isTls };
   const backend = serviceId ? { serviceId, tasks: { target, isMain: false } } : { serviceId: undefined, machine };
   // Each question comes on a new connection, and has no body.
-  return ownBackend(backend, ["http-reuse always"], context);
+  return ownBackend({ ...backend, isWaiting: true }, ["http-reuse always"], context);
 }
 
 function ownBackend(backend: Backend, rules: readonly string[], context: PlacementContext): Backend {
@@ -128,6 +133,15 @@ function machineRules({ isVerified }: Machine, { paths, rootsDigest }: Placement
   ];
 }
 
+/** The machine gets the client's Host, so an upstream that names a proxy would have a request go round until no connection is left (RFC 8586). */
+function noLoop(scope: string): string[] {
+  const answer = 'status 508 content-type text/plain string "508 The upstream of this route leads back to it\\n"';
+  return [
+    `http-request return ${answer} if { req.hdr(cdn-loop) -m str tswarm-${scope} }`,
+    `http-request add-header cdn-loop tswarm-${scope}`,
+  ];
+}
+
 function machineOf({ url, skipsVerification }: Upstream): Machine {
   const { protocol, hostname, port } = new URL(url);
   const isTls = protocol === "https:";
@@ -137,16 +151,22 @@ function machineOf({ url, skipsVerification }: Upstream): Machine {
   };
 }
 
-/** The main port of a service's tasks is that of its short form, or else the only one that its routes name. */
-function mainTargetsOf(routes: readonly ProxyRoute[]): Map<string, string | undefined> {
-  const shares = routes.flatMap((route) => route.shares).filter(({ target }) => target);
-  const main = new Map<string, string | undefined>();
-  for (const { serviceId, target } of shares) {
-    const key = targetKey(target);
-    main.set(serviceId, main.has(serviceId) && main.get(serviceId) !== key ? undefined : key);
+/** Returns a function that says which port of its service's tasks a share uses. */
+function taskChoices(routes: readonly ProxyRoute[]): (share: RouteShare) => TaskChoice {
+  const services = new Map<string, { targets: Set<string>; main?: string; guardedPorts: number[] }>();
+  for (const { serviceId, route, target, rules } of routes.flatMap(({ shares }) => shares)) {
+    if (!target) continue;
+    const service = getOrAdd(services, serviceId, () => ({ targets: new Set<string>(), guardedPorts: [] }));
+    service.targets.add(targetKey(target));
+    if (route === undefined) service.main = targetKey(target);
+    if (isProtected(rules) && !service.guardedPorts.includes(target.port)) service.guardedPorts.push(target.port);
   }
-  for (const { serviceId, route, target } of shares) if (route === undefined) main.set(serviceId, targetKey(target));
-  return main;
+  return ({ serviceId, route, target }) => {
+    const { targets, main, guardedPorts } = services.get(serviceId) ?? {};
+    // The main port is that of the short form, or else the only one.
+    const isMain = route === undefined || main === targetKey(target) || targets?.size === 1;
+    return { target, route, isMain, guardedPorts };
+  };
 }
 
 function targetKey(target: HttpTarget | undefined): string {

@@ -13,6 +13,7 @@ import { type Config, configOf, type StartSettings } from "./config.js";
 import { HaproxyFolder, type Owner } from "./folder.js";
 import { HaproxyError } from "./haproxy-error.js";
 import { createLayOut, type Entries, FIRST_POOL, type LayOut, type Layout, type Pool } from "./layout.js";
+import { LingeringBackends } from "./lingering.js";
 import { logSettings } from "./log-rules.js";
 import { observe, observeCounts, observeMap, observeRetired, observeWorker, type Worker } from "./observe.js";
 import { OutsideWatch, type Resolve } from "./outside.js";
@@ -52,6 +53,7 @@ export class HaproxyControl {
   readonly #layOut: LayOut;
   readonly #outside: OutsideWatch;
   readonly #passwords: PasswordChecker;
+  readonly #lingering: LingeringBackends;
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
   #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
@@ -76,6 +78,7 @@ export class HaproxyControl {
     this.#folder = new HaproxyFolder(this.#paths, this.#config, owner);
     this.#sweepSeconds = sweepSeconds;
     this.#layOut = createLayOut(this.#paths);
+    this.#lingering = new LingeringBackends(sweepSeconds * 1000);
     this.#outside = new OutsideWatch(() => this.#folder.readAddresses(), resolve);
     this.#passwords = new PasswordChecker(this.#paths.passwordSocket, owner?.gid);
   }
@@ -92,7 +95,7 @@ export class HaproxyControl {
       this.#known = undefined;
       this.#failedReload = undefined;
       this.#folder.forget();
-      this.#write(wanted, FIRST_POOL);
+      this.#write(wanted);
       this.#folder.writeLedger({ ...EMPTY_LEDGER, totals: this.#folder.readLedger().totals });
     });
   }
@@ -171,8 +174,10 @@ export class HaproxyControl {
     this.#wanted = wanted;
   }
 
-  #write(wanted: ProxyWanted, pool: Pool): Layout {
-    this.#layout = this.#layOut(wanted, this.#checked, pool, this.#outside.current);
+  /** @param served absent for files that owe nothing to the present worker */
+  #write(wanted: ProxyWanted, served?: Served): Layout {
+    const layout = this.#layOut(wanted, this.#checked, served ? poolOf(served) : FIRST_POOL, this.#outside.current);
+    this.#layout = this.#lingering.addTo(layout, wanted.servers, served?.backends ?? new Map(), performance.now());
     this.#folder.write(wanted, this.#layout);
     return this.#layout;
   }
@@ -197,11 +202,11 @@ export class HaproxyControl {
   /** @returns undefined after a reload */
   async #round(session: ApiSession, worker: Worker, wanted: ProxyWanted): Promise<Layout | undefined> {
     if (worker.template !== this.#config.template) {
-      this.#write(wanted, FIRST_POOL);
+      this.#write(wanted);
       return this.#reloadOrFollowTasks(session, worker, wanted);
     }
     const served = this.#known?.workerId === worker.id ? this.#known.served : await observe(session, this.#paths);
-    const layout = this.#write(wanted, poolOf(served));
+    const layout = this.#write(wanted, served);
     if (needsReload(served, layout, worker.version)) return this.#reloadOrFollowTasks(session, worker, wanted);
     const steps = plan(served, layout);
     await this.#run(session, steps);

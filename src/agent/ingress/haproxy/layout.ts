@@ -28,6 +28,8 @@ export interface Layout {
   readonly maps: Readonly<Record<MapName, Entries>>;
   /** The rules of each backend outside of the pool. */
   readonly backends: ReadonlyMap<string, string>;
+  /** Those of them that take part in a sign-in. */
+  readonly waiting: readonly string[];
   /** The names of the servers that get requests, for each backend that is used. */
   readonly servers: ReadonlyMap<string, ReadonlySet<string>>;
   /** The keys of the routes that keep some clients out. */
@@ -89,7 +91,8 @@ export function createLayOut(paths: Paths): LayOut {
         clients: clientsOf(byClient.join("\n")),
         ...mapsOf(placed.routes, names, taskless.join(" ")),
       },
-      ...{ backends: placed.texts, servers, guarded: placed.guarded, certificates: certificates.entries, outside },
+      ...{ backends: placed.texts, waiting: placed.waiting, guarded: placed.guarded },
+      ...{ servers, certificates: certificates.entries, outside },
       refusals: [
         placed.refusals,
         badServers,
@@ -123,6 +126,7 @@ function summarize(placement: Placement) {
   return {
     ...placement,
     texts: new Map(backends.flatMap(({ own }) => (own ? [[own.name, own.text] as const] : []))),
+    waiting: backends.filter(({ isWaiting }) => isWaiting).map(({ own }) => own!.name),
     guarded: new Set(routes.filter(({ isGuarded }) => isGuarded).map(routeKey)),
     sharing: backends.filter((backend) => sharing.has(backend) && (backend.tasks ?? backend.machine)),
     byClient: backends.filter(({ isByClient }) => isByClient),

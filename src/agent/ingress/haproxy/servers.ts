@@ -20,6 +20,8 @@ export interface TaskChoice {
   readonly route?: string | undefined;
   /** Whether the task's main port will do otherwise. */
   readonly isMain: boolean;
+  /** The ports of the service's protected routes, which stand in for no other. */
+  readonly guardedPorts?: readonly number[] | undefined;
 }
 
 /** A server outside of the cluster. */
@@ -59,12 +61,14 @@ export function choiceOfName(backend: string): TaskChoice | undefined {
 }
 
 /** Returns the task with the port that a backend uses; undefined if it has none for it. */
-export function chosenServer(task: WantedServer, { target, route, isMain }: TaskChoice): WantedServer | undefined {
+export function chosenServer(task: WantedServer, choice: TaskChoice): WantedServer | undefined {
+  const { target, route, isMain, guardedPorts } = choice;
   const others = new Map(Object.entries(task.others?.routes ?? {}));
   const isWanted = (one: HttpTarget): boolean => one.port === target?.port && protocolOf(one) === protocolOf(target);
   // The port is 0 while the task listens only on others.
-  const main = isMain && task.port !== 0 ? task : undefined;
-  const chosen = [task, ...others.values()].find(isWanted) ?? others.get(route ?? "") ?? main;
+  const earlier = others.get(route ?? "") ?? (isMain && task.port !== 0 ? task : undefined);
+  const mayStandIn = earlier && (earlier.port === target?.port || !guardedPorts?.includes(earlier.port));
+  const chosen = [task, ...others.values()].find(isWanted) ?? (mayStandIn ? earlier : undefined);
   const { taskId, address } = task;
   return chosen && { taskId, address, port: chosen.port, isH2c: chosen.isH2c, isTls: chosen.isTls };
 }

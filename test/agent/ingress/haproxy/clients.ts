@@ -89,7 +89,7 @@ export class WebSocketClient {
       ...{ connection: "Upgrade", upgrade: "websocket" },
       ...{ "sec-websocket-version": "13", "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==" },
     };
-    const request = open(proxy, url, { ...options, headers }).end();
+    const request = open(proxy, url, { ...options, headers: { ...options?.headers, ...headers } }).end();
     request.on("response", ({ statusCode }) => request.destroy(new Error(`no upgrade, but status ${statusCode}`)));
     const [, socket] = (await once(request, "upgrade")) as [IncomingMessage, Socket];
     return new WebSocketClient(socket.on("error", () => socket.destroy()));

@@ -121,7 +121,7 @@ test("text is compressed for clients that accept it, and each part of a stream a
     t.is((isCompressed ? gunzipSync(body) : body).toString(), page);
     if (isCompressed) t.true(body.length < page.length / 10 && reply.headers.vary === "Accept-Encoding");
   }
-  for (const type of ["text/event-stream", "application/x-ndjson"]) {
+  for (const type of ["text/event-stream", "application/x-ndjson", "text/plain"]) {
     const [reply, response] = await get(type);
     let [sent, received] = ["", ""];
     (reply.headers["content-encoding"] ? reply.pipe(createGunzip()) : reply).on("data", (chunk: Buffer) => {

@@ -2,6 +2,7 @@
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { ExecutionContext } from "ava";
 import type { WantedServer } from "../../../../src/agent/ingress/wanted.js";
@@ -31,16 +32,28 @@ export class Task implements WantedServer {
   readonly connections = new Set<Socket>();
   /** Takes over the requests for a path. */
   readonly handlers = new Map<string, (request: IncomingMessage, response: ServerResponse) => void>();
-  readonly #server: Server = createServer({ keepAliveTimeout: 0 }, (...call) => this.#answer(...call));
+  readonly isTls: boolean;
+  readonly #server: Server;
 
   private constructor(
     readonly taskId: string,
     readonly address: string,
-  ) {}
+    pem: string | undefined,
+  ) {
+    const options = { keepAliveTimeout: 0 };
+    this.isTls = pem !== undefined;
+    this.#server = pem ? createTlsServer({ ...options, cert: pem, key: pem }) : createServer(options);
+    this.#server.on("request", (...call) => this.#answer(...call));
+  }
 
-  /** @param at a stopped task whose address and port it takes */
-  static async start(t: Pick<ExecutionContext, "teardown">, id: string, at?: WantedServer): Promise<Task> {
-    const task = new Task(id, at?.address ?? ownLoopbackAddress());
+  /** @param at a stopped task whose address and port it takes @param pem the certificate and the key of a task that speaks HTTPS */
+  static async start(
+    t: Pick<ExecutionContext, "teardown">,
+    id: string,
+    at?: Pick<WantedServer, "address" | "port">,
+    pem?: string,
+  ): Promise<Task> {
+    const task = new Task(id, at?.address ?? ownLoopbackAddress(), pem);
     const server = task.#server.listen(at?.port ?? 0, task.address).on("upgrade", echoFrames);
     server.on("connection", (socket) =>
       task.connections.add(socket.on("close", () => task.connections.delete(socket))),

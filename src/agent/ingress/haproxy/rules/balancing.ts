@@ -15,7 +15,8 @@ export function balancingRules(algorithm: string, paths: Paths): string[] {
   if (algorithm === "least-connections") return ["balance leastconn"];
   if (algorithm !== "source-hash") return [];
   return [
-    "http-request set-var(txn.backend) be_name",
+    // HAProxy 2.4.0 does not take be_name here.
+    "http-request set-var(txn.backend) var(txn.route),field(1,:)",
     `use-server %[${BUCKET},concat(@,txn.backend),map_str(${paths.maps.clients})] if TRUE`,
   ];
 }

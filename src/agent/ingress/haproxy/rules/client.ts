@@ -5,16 +5,25 @@ export const CLIENT_VARIABLE = "txn.client";
 /** How many trusted proxies may stand in a row. */
 const MAX_HOPS = 4;
 
-/** Sets the variable to the last address of X-Forwarded-For that is no trusted proxy's. The frontend must have appended the peer's. */
+/**
+ * Sets the variable to the last entry of X-Forwarded-For that is no trusted proxy's; the frontend must have appended the peer's address. If that entry
+ * is no address, or too far back, the client is 0.0.0.0: it must not pass for the proxy before it.
+ */
 export function clientRules(paths: Paths): string[] {
+  const set = (value: string): string => `http-request set-var(${CLIENT_VARIABLE}) ${value}`;
   const entry = (hop: number): string => `req.hdr_ip(x-forwarded-for,-${hop + 1})`;
   const isTrusted = (hop: number): string => `{ ${entry(hop)},map_ip(${paths.maps.trusted}) -m found }`;
-  const hops = Array.from({ length: MAX_HOPS }, (_, hop) => hop);
+  const hops = Array.from({ length: MAX_HOPS + 1 }, (_, hop) => hop);
   return [
-    `http-request set-var(${CLIENT_VARIABLE}) ${entry(0)}`,
-    ...hops.map((hop) => {
-      const nearer = hops.slice(0, hop + 1).map(isTrusted);
-      return `http-request set-var(${CLIENT_VARIABLE}) ${entry(hop + 1)} if ${nearer.join(" ")}`;
+    set(entry(0)),
+    `http-request set-var(txn.relay) var(${CLIENT_VARIABLE}),map_ip(${paths.maps.trusted})`,
+    "acl relayed var(txn.relay) -m found",
+    ...hops.flatMap((hop) => {
+      const condition = ["if relayed", ...hops.slice(1, hop + 1).map(isTrusted)].join(" ");
+      const unknown = `${set("ipv4(0.0.0.0)")} ${condition} { req.hdr_cnt(x-forwarded-for) gt ${hop + 1} }`;
+      return hop < MAX_HOPS ? [unknown, `${set(entry(hop + 1))} ${condition}`] : [unknown];
     }),
+    // A proxy may write an IPv4 address in this way.
+    `${set(`var(${CLIENT_VARIABLE}),regsub(^::ffff:,),ipmask(32,128)`)} if relayed`,
   ];
 }

@@ -9,9 +9,17 @@ import { literal } from "../values.js";
 const PREFLIGHT_SECONDS = 7200;
 /** HAProxy compares the beginnings of types. Those of streams, such as text/event-stream and application/x-ndjson, are not among them. */
 const COMPRESSED_TYPES = [
-  "text/html text/css text/javascript text/plain text/xml text/csv text/markdown image/svg+xml font/ttf font/otf",
+  "text/html text/css text/javascript text/xml text/csv text/markdown image/svg+xml font/ttf font/otf",
   "application/javascript application/x-javascript application/wasm application/xml application/xhtml+xml application/rss+xml application/atom+xml",
   "application/json application/ld+json application/manifest+json application/problem+json application/geo+json application/vnd.api+json",
+];
+const COMPRESSION = [
+  "compression algo gzip",
+  ...COMPRESSED_TYPES.map((types) => `compression type ${types}`),
+  // Logs and progress are streamed as plain text. Earlier versions hold the last bytes of a part back until the next one, and no rule can exempt a response.
+  ".if version_atleast(2.8.1)",
+  "compression type text/plain",
+  ".endif",
 ];
 
 /** They must come before any rule that can answer, since a request cannot be read any more when its response is. */
@@ -22,7 +30,7 @@ export function responseRules({ cors, hsts, responseHeaders, compresses }: Route
     ...responseHeaders.map(({ name, value }) =>
       value === "" ? `http-after-response del-header ${name}` : setHeader(name, literal(value)),
     ),
-    ...(compresses ? ["compression algo gzip", ...COMPRESSED_TYPES.map((types) => `compression type ${types}`)] : []),
+    ...(compresses ? COMPRESSION : []),
   ];
 }
 
