@@ -197,7 +197,16 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
   await mount("traefik", await secret("given", "t".repeat(40)));
   await secret("key", "a".repeat(37));
   await secret("env", `CF_DNS_API_TOKEN=${"t".repeat(40)}`);
-  const cloudflare = [...ENABLE, "--dns-provider", "cloudflare", "--dns-domain", "shop.test", "--dns-secret"];
+  const cloudflare = [
+    ...ENABLE,
+    "--dns-provider",
+    "cloudflare",
+    "--dns-endpoint",
+    "https://dns.invalid",
+    "--dns-domain",
+    "shop.test",
+    "--dns-secret",
+  ];
   const refusals = {
     none: /names no secret/,
     key: /not the Global API Key/,
@@ -208,7 +217,7 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
   await output(...cloudflare, "token");
   t.regex(
     await output("ingress", "inspect"),
-    /^DNS provider: +cloudflare\nDNS secret: +token\nDNS domains:\n +shop.test$/m,
+    /^DNS provider: +cloudflare\n.*\nDNS secret: +token\nDNS domains:\n +shop.test$/m,
   );
   t.regex((await tsctl("secret", "rm", "token")).stderr, /in use by the DNS provider/);
   await t.throwsAsync(mount("web", token), { message: /only managers may have it/ });
@@ -218,7 +227,7 @@ test("the DNS provider's secret is checked, stays on the managers, and is kept f
   await host.call(IngressService.configure, { settings: { ...previous, skipsUrlTest: true }, previous });
   t.like(await stored(), { skipsUrlTest: true, dns: { secret: "token" } });
 
-  await output("ingress", "enable", "--dns-provider", "httpreq", "--dns-endpoint", "http://127.0.0.1:1");
+  await output("ingress", "enable", "--dns-provider", "httpreq", "--dns-endpoint", "https://other.invalid");
   t.like((await stored()).dns, { provider: "httpreq", secret: "", domains: ["shop.test"] });
   t.regex((await tsctl("ingress", "enable", "--dns-provider", "")).stderr, /replace shop.test/);
   t.is((await stored()).dns, undefined);

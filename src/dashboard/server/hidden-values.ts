@@ -19,8 +19,8 @@ export const HIDDEN = "(hidden)";
 
 type Values = Readonly<Record<string, string>>;
 
-/** The history keeps these for operators: where backups are, and a CA's URL, which may hold a token. */
-const PRIVATE_FIELD = /^(repository|acme-directory)$/;
+/** The history keeps these for operators: where backups are, and the URLs of a CA and a DNS provider, which may hold a token. */
+const PRIVATE_FIELD = /^(repository|acme-directory|dns-endpoint)$/;
 /** Matches a location in restic's syntax, a path or a URL. That of a REST server has the user's name from a secret. */
 const LOCATION =
   /(?<=^|[\s"(])(?:\/|(?:local|sftp|rest|s3|swift|b2|azure|gs|rclone|https?):)[^\s"]+?(?=:?(?:[\s"]|$))/g;
@@ -40,7 +40,10 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       tasks: [...snapshot.tasks.values()].map(viewerTask),
       networks: snapshot.networks.values(),
       pins: snapshot.pins,
-      ingress: ingress && { ...ingress, settings: ingress.settings && { ...ingress.settings, acmeDirectory: "" } },
+      ingress: ingress && {
+        ...ingress,
+        settings: ingress.settings && { ...ingress.settings, acmeDirectory: "", dns: undefined },
+      },
       schedules: [...snapshot.schedules.values()].map(viewerSchedule),
       backups: snapshot.backups && viewerBackups(snapshot.backups),
     }),

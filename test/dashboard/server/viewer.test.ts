@@ -22,7 +22,7 @@ import { WITHOUT_HEARTBEATS } from "../../manager/manager-group.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { outputOf, serve, tsctlAt } from "./client.js";
 
-const SECRETS = ["acme", "config", "container", "dump", "earlier", "log", "process", "step", "volume"];
+const SECRETS = ["acme", "config", "container", "dns", "dump", "earlier", "log", "process", "step", "volume"];
 
 function secretsIn(value: unknown): readonly string[] {
   return [...new Set([...JSON.stringify(value).matchAll(/private-(\w+)/g)].map(([, name]) => name!))].sort();
@@ -53,7 +53,8 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
       `tswarm.pre-start=${JSON.stringify([{ command: ["migrate"], environment: { KEY: "private-step" } }])}`,
     ],
   );
-  const settings = IngressSettings.fromPartial({ acmeDirectory: "https://127.0.0.1:1/private-acme" });
+  const dns = { provider: "httpreq", endpoint: "https://dns.invalid/private-dns", domains: ["shop.test"] };
+  const settings = IngressSettings.fromPartial({ acmeDirectory: "https://127.0.0.1:1/private-acme", dns });
   await cluster.call(IngressService.configure, { settings });
   // The agent joins last, because it answers no questions about volumes, and a creation would wait for it.
   const agent = await cluster.join(1);

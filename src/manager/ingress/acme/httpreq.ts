@@ -17,6 +17,6 @@ async function post(api: DnsApi, path: string, { name, value }: Txt): Promise<vo
   if (status >= 200 && status < 300) return;
   const remedy = [401, 403].includes(status)
     ? "give it a secret with USER:PASSWORD by 'tsctl ingress enable --dns-secret'"
-    : `see the log of ${api.endpoint}, and check that URL`;
+    : `see the log of the server at ${new URL(api.endpoint).host}, and check --dns-endpoint`;
   throw new DnsError(`the httpreq server refuses ${path} for ${name} (${refusalText(api, status, body)})`, remedy);
 }
