@@ -172,6 +172,26 @@ test.serial("behind a router without hairpin NAT, the CA is asked before the cer
   t.deepEqual(bed.actions("hairpin.test").slice(0, 2), ["issued", "renewed"]);
 });
 
+test.serial("orders without a passed test do not lengthen the wait for one with it", async (t) => {
+  const strict = await start({ env: { PEBBLE_AUTHZREUSE: "0" } });
+  t.teardown(() => strict.stop());
+  const lookUp = lookUpIn({ hostsFile: "/dev/null", nameServers: [strict.nameServer] });
+  const settings = { acmeDirectory: strict.directory, acmeRoots: strict.rootsPem };
+  const bed = await Bed.create(t, { proxy, lookUp, settings });
+  bed.lead();
+  await bed.route("gone.test");
+  await bed.untilServed("gone.test");
+  await strict.setAddresses("gone.test", [ownLoopbackAddress()]);
+  const failure = () => bed.store.view((read) => CERTIFICATES.all(read))[0]!.failure;
+  for (const skippedMs of [LIFETIME_MS * 0.8, 62 * MINUTE_MS]) {
+    const before = failure();
+    bed.clock.skip(skippedMs);
+    await until("the CA has failed too", () => failure() !== before);
+    t.true(failure()!.retryMs <= bed.clock.now() + MINUTE_MS);
+  }
+  t.is(strict.orders(), 3);
+});
+
 test.serial(
   "the certificate of a removed route is neither sent nor renewed, and is kept until it expires",
   async (t) => {
