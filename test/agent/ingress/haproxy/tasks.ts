@@ -46,11 +46,11 @@ export class Task implements WantedServer {
     this.#server.on("request", (...call) => this.#answer(...call));
   }
 
-  /** @param at a stopped task whose address and port it takes @param pem the certificate and the key of a task that speaks HTTPS */
+  /** @param at the address and the port that it takes, such as those of a stopped task @param pem the certificate and the key of a task that speaks HTTPS */
   static async start(
     t: Pick<ExecutionContext, "teardown">,
     id: string,
-    at?: Pick<WantedServer, "address" | "port">,
+    at?: Partial<WantedServer>,
     pem?: string,
   ): Promise<Task> {
     const task = new Task(id, at?.address ?? ownLoopbackAddress(), pem);
