@@ -70,6 +70,8 @@ export const DEEPER: readonly string[] = [
   "agent/gossip/swim/simulation",
   "agent/gossip/wire/codec",
   "agent/ingress/haproxy/changing-rules",
+  "agent/ingress/haproxy/limits",
+  "agent/ingress/haproxy/paths",
   "cluster/database",
   "daemon/flows",
   "manager/schedules/simulation",

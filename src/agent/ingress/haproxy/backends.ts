@@ -30,8 +30,8 @@ export interface Backend {
 export interface PlacedRoute extends Omit<ProxyRoute, "shares"> {
   /** A share without a backend is closed. */
   readonly shares: readonly { readonly backend: Backend | undefined; readonly weight: number }[];
-  /** Whether some clients must be kept out. */
-  readonly isGuarded: boolean;
+  /** The same for routes that admit the same clients, and empty for one that admits all. */
+  readonly access: string;
 }
 
 export interface Placement {
@@ -63,7 +63,7 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
     if (!isRoute(route)) {
       refusals.add(invalid("the route", address));
       // Its requests must not go to the route of a shorter path.
-      if (isRouteAddress(route)) routes.push({ ...route, shares: CLOSED_SHARES, isGuarded: true });
+      if (isRouteAddress(route)) routes.push({ ...route, shares: CLOSED_SHARES, access: "closed" });
       continue;
     }
     const shares = route.shares.map((share) => {
@@ -71,9 +71,16 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
       if (typeof found === "string") refusals.add(`the route ${address} is closed: ${oneLine(found)}`);
       return { backend: typeof found === "string" ? undefined : found.map(add)[0], weight: share.weight };
     });
-    routes.push({ ...route, shares, isGuarded: route.shares.some(({ rules }) => isProtected(rules)) });
+    routes.push({ ...route, shares, access: accessOf(route) });
   }
   return { routes, backends: [...backends.values()], refusals: [...refusals] };
+}
+
+function accessOf({ shares }: ProxyRoute): string {
+  const texts = shares.map(({ rules = NO_RULES }) =>
+    isProtected(rules) ? JSON.stringify([rules.closedBecause, rules.allowed, rules.basicAuth, rules.forwardAuth]) : "",
+  );
+  return [...new Set(texts)].sort().join();
 }
 
 /** Returns the machines outside of the cluster that the routes name. */

@@ -127,7 +127,7 @@ function summarize(placement: Placement) {
     ...placement,
     texts: new Map(backends.flatMap(({ own }) => (own ? [[own.name, own.text] as const] : []))),
     waiting: backends.filter(({ isWaiting }) => isWaiting).map(({ own }) => own!.name),
-    guarded: new Set(routes.filter(({ isGuarded }) => isGuarded).map(routeKey)),
+    guarded: new Set(routes.filter(({ access }) => access !== "").map(routeKey)),
     sharing: backends.filter((backend) => sharing.has(backend) && (backend.tasks ?? backend.machine)),
     byClient: backends.filter(({ isByClient }) => isByClient),
   };

@@ -3,7 +3,7 @@ import type { ProxyWanted } from "../wanted.js";
 import type { CertificateEntry } from "./certificates.js";
 import { type Entries, type Layout, taskServers } from "./layout.js";
 import type { MapName } from "./paths.js";
-import { unavailableRoute } from "./route-maps.js";
+import { unavailableRoute, withCheckOf } from "./route-maps.js";
 import { choiceOfName, isSlot, serverOfName } from "./servers.js";
 
 /** What a worker of HAProxy serves. */
@@ -92,7 +92,7 @@ export function planWithoutReload(
   for (const [key, value] of layout.maps.routes) {
     const present = served.maps.routes.get(key);
     const stays = present === value || (present !== undefined && !layout.guarded.has(key));
-    routes.set(key, stays ? present : unavailableRoute(value));
+    routes.set(key, stays ? withCheckOf(present, value) : unavailableRoute(value));
   }
   const servers = new Map(served.servers);
   for (const [name, serviceId] of served.maps.services) {

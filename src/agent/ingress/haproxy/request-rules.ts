@@ -2,9 +2,10 @@
  * Writes the rules that every request passes. This module is pure.
  *
  * The map of routes has keys such as `shop.example.com/api/`, of which the longest that begins the request's host and path is found. Its values are
- * `TARGET:SCHEME:TOTAL:PREFIX`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
- * `TOTAL-1@TARGET`.
+ * `TARGET:SCHEME:TOTAL:PREFIX:CHECK`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
+ * `TOTAL-1@TARGET`. path-checks.ts describes the check.
  */
+import { pathRules } from "./path-rules.js";
 import type { Paths } from "./paths.js";
 import { CLIENT_VARIABLE, clientRules } from "./rules/client.js";
 
@@ -27,16 +28,17 @@ const MISSPELT_HEADERS = "^x([^a-z0-9-](forwarded[^a-z0-9]|real[^a-z0-9]ip$)|-(f
 export function requestRules(paths: Paths, scheme: Scheme): string {
   return [
     `acl trusted src,map_ip(${paths.maps.trusted}) -m found`,
-    String.raw`acl odd_path path -m reg '[%;#\\]|/[/.]'`,
-    "acl routed var(txn.route) -m found",
     // Formatting an address costs as much as several rules, so it is done once for a connection.
     "tcp-request session set-var(sess.client) src,regsub(^::ffff:,)",
+    // The first request of a client's connection gets a new connection to the task, so no closing of an idle one can cross it.
+    "http-request disable-l7-retry if !METH_GET || { http_first_req }",
     ...shortcut(paths, scheme),
     // Without a route, it goes to the default backend.
     "http-request allow if { stopping }",
     ...challenges(paths),
-    ...routing(paths),
     ...forwarding(scheme),
+    ...clientRules(paths),
+    ...pathRules(paths),
     ...(scheme === "http" ? [REDIRECT] : []),
     ...sharing(paths),
     "use_backend %[var(txn.route),field(1,:)]",
@@ -48,11 +50,13 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
 /** Does for the usual request what the other rules would do, in a fraction of their time. */
 function shortcut(paths: Paths, scheme: Scheme): string[] {
   // `base` would end the host at a comma.
-  const unusual = "{ stopping } || trusted || odd_path || { req.fhdr(host) -m sub / * , } || odd_headers";
+  const unusual = "{ stopping } || trusted || !plain_url || { req.fhdr(host) -m sub / * , } || odd_headers";
   return [
+    String.raw`acl plain_url url -m reg '^(?:https://[\w.:-]++)?(?:/(?![/.])[\w.~@:,=+-]*+)++(?:[?]|$)'`,
     "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
     `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,
     `http-request set-var(txn.route) base,concat(/),map_beg(${paths.maps.routes}) unless ${unusual}`,
+    "http-request unset-var(txn.route) if { var(txn.route) -m end :case }",
     `http-request add-header x-forwarded-for ${CLIENT} if usual`,
     `http-request add-header x-real-ip ${CLIENT} if usual`,
     `http-request add-header x-forwarded-proto ${scheme} if usual`,
@@ -68,29 +72,6 @@ function challenges(paths: Paths): string[] {
   return [
     `http-request set-var(txn.answer) path,map_str(${paths.maps.challenges})`,
     "http-request return status 200 content-type text/plain lf-string %[var(txn.answer)] if { var(txn.answer) -m found }",
-  ];
-}
-
-/**
- * Servers differ in how they read escapes, backslashes, parameters and repeated slashes. The route is found for the most lenient reading, and a
- * request is refused unless its literal path has that route too. Paths are never rewritten.
- */
-function routing(paths: Paths): string[] {
-  const lookUp = `concat(,txn.clean,/),map_beg(${paths.maps.routes})`;
-  const lenient = String.raw`url_dec,regsub("[\\\\]",/,g),regsub("[;#][^/]*",,g),regsub(//+,/,g)`;
-  const hasPrefix = String.raw`'var(txn.route),field(4,:),concat(:,txn.path,/),regsub("^([^:]*):\\1",yes)' -m beg yes`;
-  return [
-    "http-request deny deny_status 404 unless { req.fhdr(host) -m reg '^[A-Za-z0-9._-]+(:[0-9]{1,5})?$' }",
-    "http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower",
-    "http-request set-var(txn.clean) path",
-    "http-request set-var(txn.path) path if odd_path",
-    `http-request set-var(txn.clean) 'path,${lenient}' if odd_path`,
-    "http-request deny deny_status 400 if odd_path !{ path,url_dec -m found }",
-    "http-request deny deny_status 400 if odd_path { var(txn.clean) -m reg '/[.][.]?(/|$)' }",
-    `http-request set-var(txn.route) var(txn.host),${lookUp}`,
-    `http-request set-var(txn.route) 'var(txn.host),regsub("^[^.]+",*),${lookUp}' unless routed`,
-    "http-request deny deny_status 404 unless routed",
-    `http-request deny deny_status 400 if odd_path !{ ${hasPrefix} }`,
   ];
 }
 
@@ -131,7 +112,6 @@ function sharing(paths: Paths): string[] {
     "http-request set-var(txn.target) var(txn.route),field(1,:)",
     "http-request set-var(txn.total) var(txn.route),field(3,:)",
     "http-request set-var(txn.lot) rand,mod(txn.total)",
-    ...clientRules(paths),
     // Scaling, unlike a remainder, moves few clients when the weights change.
     `http-request set-var(txn.lot) var(${CLIENT_VARIABLE}),crc32(1),and(65535),mul(txn.total),div(65536) if { var(txn.target) -m beg ${BY_CLIENT} }`,
     `http-request set-var(txn.route) ${draw}`,

@@ -1,5 +1,6 @@
 /** Turns routes into the entries of the two maps that request-rules.ts describes. This module is pure. */
 import type { Backend, PlacedRoute } from "./backends.js";
+import { pathChecks, prefixOf } from "./path-checks.js";
 import { BY_CLIENT, CLOSED, UNAVAILABLE } from "./request-rules.js";
 import { digest } from "./servers.js";
 
@@ -19,7 +20,8 @@ export function routeMaps(
   nameOf: (backend: Backend) => string,
   taskless: ReadonlySet<string>,
 ): RouteMaps {
-  const routes = new Map<string, string>();
+  const checks = pathChecks(wanted);
+  const routes = new Map(checks.entries);
   const shares = new Map<string, string>();
   const backendOf = ({ backend }: Share): string => (backend ? nameOf(backend) : CLOSED);
   for (const route of wanted) {
@@ -29,7 +31,7 @@ export function routeMaps(
     const target = lots.length > 1 ? draw + digest(lots.join()) : (lots[0] ?? UNAVAILABLE);
     if (lots.length > 1) for (const [index, slot] of lots.entries()) shares.set(`${index}@${target}`, slot);
     const value = [target, route.isPlain ? "http" : "https", Math.max(lots.length, 1), prefixOf(route)];
-    routes.set(routeKey(route), value.join(":"));
+    routes.set(routeKey(route), [...value, checks.byRoute.get(route)].join(":"));
   }
   return { routes, shares };
 }
@@ -43,8 +45,9 @@ export function unavailableRoute(value: string): string {
   return value.replace(/^[^:]*:(\w+):\d+/, `${UNAVAILABLE}:$1:1`);
 }
 
-function prefixOf({ path }: PlacedRoute): string {
-  return path === "/" ? "/" : `${path}/`;
+/** Returns the present value of a route with the check of its paths that the wanted value has. */
+export function withCheckOf(present: string, wanted: string): string {
+  return wanted.includes(":") ? [...present.split(":", 4), wanted.split(":")[4]].join(":") : wanted;
 }
 
 /** Returns the shortest list in which each share occurs in proportion to its weight. If none has a task, each gets its part of the 503s. */

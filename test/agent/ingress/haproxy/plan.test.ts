@@ -45,14 +45,17 @@ const PLANS: readonly (readonly [title: string, before: Wishes, after: Wishes, s
       "add-server s0/w1",
       "enable-server s0/w1",
       "add-certificate",
-      "add routes a.test/api/ a.test/",
+      "add routes a.test/api/ :a.test/./ a.test/",
     ],
   ],
   [
     "a route is removed before its servers, and the longer path last",
     { ...WEB, routes: [route("a.test/api", "web"), route("a.test", "web")] },
     {},
-    ["delete-entry routes a.test/", "delete-entry routes a.test/api/", "barrier", "retire-server s0/w1", "barrier"],
+    [
+      ...["a.test/", ":a.test/./", "a.test/api/"].map((key) => `delete-entry routes ${key}`),
+      ...["barrier", "retire-server s0/w1", "barrier"],
+    ],
   ],
   [
     "a task is retired when its successor serves",

@@ -40,7 +40,7 @@ export class Task implements WantedServer {
     readonly address: string,
     pem: string | undefined,
   ) {
-    const options = { keepAliveTimeout: 0 };
+    const options = { keepAliveTimeout: 0, maxHeaderSize: 1 << 17 };
     this.isTls = pem !== undefined;
     this.#server = pem ? createTlsServer({ ...options, cert: pem, key: pem }) : createServer(options);
     this.#server.on("request", (...call) => this.#answer(...call));
