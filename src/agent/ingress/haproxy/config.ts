@@ -23,8 +23,16 @@ export interface Config {
   readonly template: string;
 }
 
-/** Old workers live as long as their connections, but no more than this many of them. */
-const MAX_OLD_WORKERS = 20;
+/** An old worker lives as long as its connections, but through no more than this many reloads. */
+const MAX_RELOADS = 200;
+/** 64 KiB of headers, and HAProxy's own bytes for each of them. */
+const HEADER_BYTES = 68 * 1024;
+/** For the headers that the proxy adds, such as the tokens of a login service. */
+const ADDED_HEADER_BYTES = 16 * 1024;
+/** 250, and those that the proxy adds. */
+const MAX_HEADERS = 300;
+/** An upload by HTTP/2 sends this much in a round trip. It waits in the kernel and in the client, not in HAProxy. */
+const UPLOAD_WINDOW_BYTES = 4 * 1024 * 1024;
 /** HAProxy's tables grow with this number, whether or not the connections come. */
 const MAX_CONNECTIONS = 50_000;
 const MIN_DESCRIPTORS = 1024;
@@ -85,7 +93,7 @@ function globalSection(paths: Paths, settings: StartSettings): string {
   return `# Written by tswarmd, which overwrites any change.
 global
   maxconn ${maxConnections(settings)}
-  mworker-max-reloads ${MAX_OLD_WORKERS}
+  mworker-max-reloads ${MAX_RELOADS}
   stats socket ${paths.workerSocket} mode 600 level admin
   stats timeout 2m
   ssl-default-bind-options ssl-min-ver TLSv1.2
@@ -93,6 +101,14 @@ global
   ssl-load-extra-files none
   # The lists of patterns are so short that a cache costs more than it saves.
   tune.pattern.cache-size 0
+  tune.bufsize ${HEADER_BYTES + ADDED_HEADER_BYTES}
+  tune.maxrewrite ${ADDED_HEADER_BYTES}
+  tune.http.maxhdr ${MAX_HEADERS}
+.if version_atleast(2.8)
+  tune.h2.fe.initial-window-size ${UPLOAD_WINDOW_BYTES}
+.else
+  tune.h2.initial-window-size ${UPLOAD_WINDOW_BYTES}
+.endif
 `;
 }
 
@@ -105,8 +121,10 @@ function defaults(): string {
   balance roundrobin
   # Long enough for a second SYN.
   timeout connect 2s
-  # Only connections are retried, each time on another server: a request that a task may have read is not sent again.
+  # A failed connection is tried again on another server. So is a GET or HEAD whose reused connection closes before any answer; the
+  # frontends switch that off for all other requests. HAProxy has one count for both.
   retries 3
+  retry-on conn-failure empty-response
   option redispatch 1
   timeout http-request 10s
   timeout http-keep-alive 3m
@@ -150,6 +168,7 @@ function successor(paths: Paths, scheme: Scheme): string {
   const server = `unix@${paths.sockets}/${scheme} send-proxy-v2`;
   return `backend successor-${scheme}
   http-reuse never
+  retry-on conn-failure
   use-server h2 if { fc_http_major eq 2 }
   server h1 ${server}
   server h2 ${server} proto h2 weight 0
