@@ -75,6 +75,23 @@ test("a rollback brings back what was there before, once", async (t) => {
   t.is(service().updateStatus?.state, UpdateState.ROLLBACK_STARTED);
 });
 
+test("an update is paused when its rollback would open a route", async (t) => {
+  const { store, act, service } = await world();
+  const routed = (more: Record<string, string>) => {
+    const all = Object.entries({ host: "a.test", port: "80", ...more });
+    const labels = Object.fromEntries(all.map(([key, text]) => [`tswarm.http.${key}`, text]));
+    return replicated(1, { annotations: { name: "web", labels } }).spec;
+  };
+  const spec = routed({ "routes.c.path": "/b/c", "routes.c.allow": "10.0.0.0/8" });
+  const previousSpec = routed({ "routes.b.path": "/b", "routes.b.port": "81" });
+  await store.update((tx) => tx.update("service", { ...service(), spec, previousSpec, updateStatus: status }));
+  const started = { ...status, state: UpdateState.ROLLBACK_STARTED, message: "update rolled back due to a task" };
+  await act({ kind: "roll-back", of: service(), status: started });
+  const message =
+    "update paused due to a task; it is not rolled back automatically, because that would open a.test/b/c again";
+  t.like(service(), { spec, previousSpec, updateStatus: { state: UpdateState.PAUSED, message } });
+});
+
 test("a desired state only advances, and labels and message are written with it", async (t) => {
   const { act, task } = await world([
     { id: "t1", desiredState: TaskState.SHUTDOWN, status: { state: TaskState.FAILED } },
