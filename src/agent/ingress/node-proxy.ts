@@ -224,10 +224,15 @@ export class NodeProxy {
     const settings = this.#settings;
     if (settings === "off") return this.#end();
     if (typeof settings === "string") return;
-    if (this.#tried?.settings !== settings || this.#tried.wanted.servers !== servers) {
+    const subnet = this.#options.ingress()?.subnet;
+    if (
+      this.#tried?.settings !== settings ||
+      this.#tried.wanted.servers !== servers ||
+      this.#tried.wanted.subnet !== subnet
+    ) {
       // HAProxy must not be given a server that the kernel cannot reach yet.
       if (this.#tried?.wanted.servers !== servers) await flushed();
-      this.#tried = { settings, wanted: { ...settings, servers } };
+      this.#tried = { settings, wanted: { ...settings, servers, subnet } };
     }
     const obstacle = this.#obstacle();
     if (obstacle === undefined || runner.isRunning) await runner.serve(this.#tried.wanted);
