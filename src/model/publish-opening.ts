@@ -9,14 +9,19 @@ import {
   restrictionOf,
   writeLabel,
 } from "./publish-label.js";
+import { openedRoute } from "./route-opening.js";
 
 /** The addresses that ports had before, by the keys that the ports have afterwards. */
 type Opened = ReadonlyMap<string, readonly string[]>;
 
-/** Returns a line if the change opens a port. */
+/** Returns a line if the change opens a port, and one if it takes an access rule from a route. */
 export function openingWarnings(before: PublishingSpec | undefined, after: PublishingSpec): readonly string[] {
   const opened = openedPorts(before, after);
-  return opened.size === 0 ? [] : [`${subject(opened)} opens on all addresses`];
+  const route = openedRoute(before?.annotations?.labels ?? {}, after.annotations?.labels ?? {});
+  return [
+    ...(opened.size === 0 ? [] : [`${subject(opened)} opens on all addresses`]),
+    ...(route === undefined ? [] : [`route ${route} loses an access rule or a policy`]),
+  ];
 }
 
 /**

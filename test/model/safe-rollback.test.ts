@@ -1,5 +1,6 @@
 import test from "ava";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { openingWarnings } from "../../src/model/publish-opening.js";
 import { keptNoteIn, safeRollback } from "../../src/model/safe-rollback.js";
 
 /** @param text labels as "KEY=VALUE KEY=VALUE", those of routes without their prefix */
@@ -78,4 +79,9 @@ test("a port keeps its address when its number is rolled back, but not on the ho
     spec: undefined,
     note: "; it is not rolled back automatically, because that would open a restricted port again",
   });
+});
+
+test("a change by hand that takes an access rule from a route gets a warning", (t) => {
+  t.deepEqual(openingWarnings(spec(ADMIN), spec("")), ["route a.test/admin loses an access rule or a policy"]);
+  t.deepEqual(openingWarnings(spec(""), spec(ADMIN)), []);
 });
