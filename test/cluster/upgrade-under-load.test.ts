@@ -108,6 +108,7 @@ test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (
     published.results.filter(({ answer }) => answer !== "1"),
     [],
   );
-  t.like(report, { failed: 0, failures: [], versions: ["1", "2"], connections: routed.connections });
+  // Each proxy is reloaded once for its new configuration. It then answers one more request on each connection, with "Connection: close".
+  t.like(report, { failed: 0, failures: [], versions: ["1", "2"], connections: 2 * routed.connections });
   t.is(bed.pebble.issued(), 1, "the certificate was kept");
 });
