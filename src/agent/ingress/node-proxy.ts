@@ -224,15 +224,10 @@ export class NodeProxy {
     const settings = this.#settings;
     if (settings === "off") return this.#end();
     if (typeof settings === "string") return;
-    const subnet = this.#options.ingress()?.subnet;
-    if (
-      this.#tried?.settings !== settings ||
-      this.#tried.wanted.servers !== servers ||
-      this.#tried.wanted.subnet !== subnet
-    ) {
+    if (this.#tried?.settings !== settings || this.#tried.wanted.servers !== servers) {
       // HAProxy must not be given a server that the kernel cannot reach yet.
       if (this.#tried?.wanted.servers !== servers) await flushed();
-      this.#tried = { settings, wanted: { ...settings, servers, subnet } };
+      this.#tried = { settings, wanted: { ...settings, servers } };
     }
     const obstacle = this.#obstacle();
     if (obstacle === undefined || runner.isRunning) await runner.serve(this.#tried.wanted);

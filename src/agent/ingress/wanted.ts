@@ -14,8 +14,6 @@ export interface ProxyWanted {
   readonly routes: readonly ProxyRoute[];
   /** The tasks that get new requests, by service id. Any other task finishes the requests that it has, and keeps no idle connection. */
   readonly servers: ReadonlyMap<string, readonly WantedServer[]>;
-  /** That of the ingress network, in which no machine outside of the cluster can be reached. */
-  readonly subnet?: string | undefined;
   /** The id of each host's certificate. */
   readonly hosts: ReadonlyMap<string, string>;
   /** Chains with their keys in PEM, by id. */
@@ -26,5 +24,5 @@ export interface ProxyWanted {
   readonly accessLog?: AccessLogConfig | undefined;
 }
 
-/** What a proxy serves, but for what follows from the ingress network. */
-export type ProxySettings = Omit<ProxyWanted, "servers" | "subnet">;
+/** What a proxy serves, but for its servers. */
+export type ProxySettings = Omit<ProxyWanted, "servers">;

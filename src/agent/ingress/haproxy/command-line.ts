@@ -24,10 +24,10 @@ export function haproxyVersion(output: string): string {
   return version;
 }
 
-/** Returns the first alert in HAProxy's output, as one line. A service without tasks is an alert to HAProxy, but no fault of the proxy. */
+/** Returns the first alert in HAProxy's output, as one line. A service without tasks, or a client that leaves during its sign-in, is no fault of the proxy. */
 export function alertOf(output: string): string | undefined {
   for (const [, text = ""] of output.matchAll(/^\[ALERT\][^:\n]*: (.*(?:\n[^[\n].*)?)/gm)) {
-    if (!text.includes("has no server available")) return oneLine(text.replace(/^config : /, ""));
+    if (!/has no server available|^Lua function/.test(text)) return oneLine(text.replace(/^config : /, ""));
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 /** Translates what is wanted into HAProxy's terms: backends, servers, entries of maps, certificates. This module is pure. */
 import type { ProxyChallenge, ProxyRoute } from "../../../api/generated/tswarm/v1/ingress.js";
-import { contains, formatRange, parseAddress, rangeOf } from "../../../model/address.js";
+import { formatRange, rangeOf } from "../../../model/address.js";
 import type { ProxyWanted, WantedServer } from "../wanted.js";
 import { type Backend, type Placement, placeRoutes } from "./backends.js";
 import { type CertificateEntry, type CheckedCertificate, certificateEntries } from "./certificates.js";
@@ -9,15 +9,7 @@ import type { MapName, Paths } from "./paths.js";
 import { CHALLENGE_PATH } from "./request-rules.js";
 import { routeKey, routeMaps } from "./route-maps.js";
 import { bucketEntries } from "./rules/balancing.js";
-import {
-  chosenServer,
-  isSlot,
-  type Machine,
-  machineServerName,
-  serverName,
-  slotName,
-  type TaskChoice,
-} from "./servers.js";
+import { chosenServer, isSlot, machineServerName, serverName, slotName, type TaskChoice } from "./servers.js";
 import { invalid, isChallenge, isServer } from "./values.js";
 
 export type Entries = ReadonlyMap<string, string>;
@@ -80,8 +72,9 @@ export function createLayOut(paths: Paths): LayOut {
     const servers = new Map<string, ReadonlySet<string>>();
     const badServers: string[] = [];
     for (const [{ serviceId = "", tasks, machine }, name] of names) {
-      if (tasks) servers.set(name, taskServers(wanted.servers.get(serviceId), tasks, badServers));
-      else servers.set(name, new Set(machine && machineServers(machine, outside, wanted.subnet, badServers)));
+      const addresses = machine?.isNamed ? outside.addresses[machine.host] : machine && [machine.host];
+      const ofMachine = new Set(addresses?.map((address) => machineServerName(machine!, address)));
+      servers.set(name, tasks ? taskServers(wanted.servers.get(serviceId), tasks, badServers) : ofMachine);
     }
     const named = (backends: readonly Backend[]): string[] => backends.map((backend) => names.get(backend)!);
     const taskless = named(placed.sharing).filter((name) => servers.get(name)?.size === 0);
@@ -125,19 +118,6 @@ export function taskServers(
     else if (server) refusals.push(invalid("the server", serverName(server)));
   }
   return names;
-}
-
-/** An address of the ingress network would lead to whichever task has it, past that task's access rules. */
-function machineServers(machine: Machine, outside: Outside, subnet: string | undefined, refusals: string[]): string[] {
-  const range = rangeOf(subnet ?? "");
-  const addresses = machine.isNamed ? (outside.addresses[machine.host] ?? []) : [machine.host];
-  const reachable = addresses.filter((address) => !(range && contains(range, parseAddress(address)!)));
-  if (reachable.length < addresses.length) {
-    refusals.push(
-      `${machine.host} lies in the ingress network's subnet ${subnet}: create that network anew with another --subnet`,
-    );
-  }
-  return reachable.map((address) => machineServerName(machine, address));
 }
 
 function summarize(placement: Placement) {

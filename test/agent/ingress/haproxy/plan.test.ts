@@ -191,9 +191,10 @@ test("versions before 2.4 are refused by name, and the first alert is one line",
   const output = [
     "[NOTICE]   (7) : haproxy version is 2.6.12",
     "[ALERT]    (8) : backend 's0' has no server available!",
+    "[ALERT]    (8) : Lua function 'ask-login': aborting Lua processing on expired timeout.",
     "[ALERT]    (7) : config : parsing [/run/x.cfg:2] : 'bind' :\n  cannot load it.",
     "[ALERT]    (7) : config : Fatal errors found in configuration.\n",
   ];
   t.is(alertOf(output.join("\n")), "parsing [/run/x.cfg:2] : 'bind' : cannot load it.");
-  t.is(alertOf(output.slice(0, 2).join("\n")), undefined);
+  t.is(alertOf(output.slice(0, 3).join("\n")), undefined);
 });

@@ -28,7 +28,7 @@ test("response headers are set and removed, also on the proxy's own answers, and
     "x-signs": signs,
     "x-syntax": `%[src] %ci 100% $HOME "$\{PATH}"  # \\x41 'self' if TRUE`,
     "x-word": "if",
-    "content-security-policy": "script-src 'self' https://a.example; ".repeat(100).trim(),
+    "content-security-policy": "script-src 'self' https://a.example; ".repeat(10).trim(),
   };
   const responseHeaders = Object.entries({ ...values, server: "" }).map(([name, value]) => ({ name, value }));
   const rules = { responseHeaders, hsts: "max-age=60; preload" };

@@ -48,13 +48,6 @@ test("a name is followed when it changes, and keeps its address while it cannot 
   t.deepEqual([await answerer(proxy, "http://a.test"), proxy.control.refusals], ["next", [problem]]);
   t.is(await proxy.workerId(), workerId);
 
-  await proxy.apply({ routes, subnet: `${old.address}/32` });
-  t.deepEqual([await answerer(proxy, "http://a.test"), await answerer(proxy, "http://b.test")], ["next", 503]);
-  t.regex(
-    proxy.control.refusals[0] ?? "",
-    /^127\S+ lies in the ingress network's subnet 127\S+: create that network anew/,
-  );
-
   await proxy.apply({ routes: [upstream("a.test", `http://127.0.0.1:${proxy.ports.http}`)] });
   t.like(await send(proxy, "http://a.test"), {
     status: 508,

@@ -9,9 +9,7 @@ export interface TestCertificate {
 }
 
 export interface Wishes
-  extends Partial<
-    Pick<ProxyWanted, "routes" | "trustedProxies" | "challenges" | "passwordFiles" | "subnet" | "accessLog">
-  > {
+  extends Partial<Pick<ProxyWanted, "routes" | "trustedProxies" | "challenges" | "passwordFiles" | "accessLog">> {
   readonly servers?: Readonly<Record<string, readonly WantedServer[]>>;
   /** By host. */
   readonly certificates?: Readonly<Record<string, TestCertificate>>;

@@ -180,7 +180,7 @@ function login(url: string, identity: readonly string[], { paths, loginBackend =
     String.raw`http-request deny deny_status 400 if { path,url_dec -m reg '[/\\][.][.]([/\\;#]|$)' }`,
     "http-request set-var(txn.address) var(txn.client)",
     "http-request set-var(txn.scheme) str(http)",
-    "http-request set-var(txn.scheme) str(https) if { ssl_fc } || { req.hdr(x-forwarded-proto,1) -i https }",
+    "http-request set-var(txn.scheme) str(https) if { req.hdr(x-forwarded-proto,1) -i https }",
     ...withLua(`ask-login ${words.map((word) => `'${word}'`).join(" ")}`),
     ...unavailable("The login service is not available", "unless { var(txn.admitted) -m found }"),
     // With these, a login service renews a session.

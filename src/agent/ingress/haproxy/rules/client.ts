@@ -23,7 +23,7 @@ export function clientRules(paths: Paths): string[] {
       const unknown = `${set("ipv4(0.0.0.0)")} ${condition} { req.hdr_cnt(x-forwarded-for) gt ${hop + 1} }`;
       return hop < MAX_HOPS ? [unknown, `${set(entry(hop + 1))} ${condition}`] : [unknown];
     }),
-    // A proxy may write an IPv4 address in this way.
-    `${set(`var(${CLIENT_VARIABLE}),regsub(^::ffff:,),ipmask(32,128)`)} if relayed`,
+    // A proxy may write an IPv4 address in this way. HAProxy 3.0 would also make one of an address in 2002::/16.
+    `${set(`var(${CLIENT_VARIABLE}),regsub(^::ffff:,),ipmask(32,128)`)} if relayed { var(${CLIENT_VARIABLE}) -m beg ::ffff: }`,
   ];
 }
