@@ -98,7 +98,12 @@ export const NEED_SHARED: Readonly<Record<string, readonly string[]>> = {
 export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   ae3b577: ["systems/rolling-upgrade", "systems/upgrade"],
   b1ce8b26: ["cluster/volume-upgrade", "deployments/*-upgrade"],
-  "87e7ad40": ["agent/volumes/transfer-upgrade", "cluster/names-restart", "cluster/upgrade-under-load"],
+  "87e7ad40": [
+    "agent/volumes/transfer-upgrade",
+    "cluster/names-restart",
+    "cluster/upgrade-under-load",
+    "https/access-faults",
+  ],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -1,13 +1,13 @@
 /** Runs Debian's Chromium on the client, with pebble's root installed as a user would install it. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 import { PATIENCE_MS } from "../dashboard/browser/browser.js";
 import { CLIENT, type HttpsBed } from "./bed.js";
 
 export function launchClientBrowser({ cluster, rootFile }: HttpsBed): Promise<Browser> {
-  const home = join(cluster.directory, "browser");
+  const home = mkdtempSync(join(cluster.directory, "browser-"));
   const database = join(home, ".pki/nssdb");
   mkdirSync(database, { recursive: true });
   execFileSync("certutil", ["-d", `sql:${database}`, "-N", "--empty-password"]);

@@ -103,10 +103,6 @@ test.serial("a route leads to another machine or to a node itself, and a failure
   await bed().cluster.until("the problem has gone", async () =>
     (await bed().status()).proxies.every(({ problem }) => !problem),
   );
-  await bed().setLabel("out", "routes.named.upstream", "http://10.0.0.200");
-  await bed().cluster.until("the proxies refuse an address of the ingress network", async () =>
-    (await bed().status()).proxies.every(({ problem }) => problem.startsWith("10.0.0.200 lies in the ingress network")),
-  );
   t.pass();
 });
 
