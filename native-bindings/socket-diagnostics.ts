@@ -1,18 +1,23 @@
-/** Asks the kernel for the listening TCP sockets of a network namespace; see sock_diag(7). */
+/** Asks the kernel for the TCP sockets of a network namespace, and ends them; see sock_diag(7). */
 import { AF_INET, AF_INET6 } from "./libc.js";
 import { NLM_F_DUMP } from "./netlink/constants.js";
 import { parseAttributes } from "./netlink/message-reader.js";
+import type { MessageWriter } from "./netlink/message-writer.js";
 import { NetlinkSocket } from "./netlink/socket.js";
 
 /** Numbers of include/uapi/linux/netlink.h, sock_diag.h and in.h, and of include/net/tcp_states.h. */
 const NETLINK_SOCK_DIAG = 4;
 const SOCK_DIAG_BY_FAMILY = 20;
+const SOCK_DESTROY = 21;
 const IPPROTO_TCP = 6;
+const TCP_ESTABLISHED = 1;
+const TCP_SYN_SENT = 2;
 const TCP_LISTEN = 10;
-/** The size of struct inet_diag_sockid, and the places of its source port and address in struct inet_diag_msg. */
+/** The size of struct inet_diag_sockid, and the places of its source port and of its addresses in struct inet_diag_msg. */
 const SOCKET_ID_BYTES = 48;
 const PORT_AT = 4;
 const ADDRESS_AT = 8;
+const PEER_AT = 24;
 /** The size of struct inet_diag_msg, and the number of an attribute that follows it, from include/uapi/linux/inet_diag.h. */
 const MESSAGE_BYTES = 72;
 const INET_DIAG_SKV6ONLY = 11;
@@ -35,11 +40,7 @@ export function tcpListeners(): readonly TcpListener[] {
   return [AF_INET, AF_INET6].flatMap((family) =>
     socket
       .dump("list listening sockets", (writer) => {
-        writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP).u8(family).u8(IPPROTO_TCP).zeroes(2);
-        writer
-          .u32(1 << TCP_LISTEN)
-          .zeroes(SOCKET_ID_BYTES)
-          .end();
+        writeRequest(writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP), family, 1 << TCP_LISTEN);
       })
       .map(({ payload }) => ({
         address: payload.subarray(ADDRESS_AT, ADDRESS_AT + (family === AF_INET ? 4 : 16)),
@@ -47,4 +48,37 @@ export function tcpListeners(): readonly TcpListener[] {
         isIpv6Only: parseAttributes(payload, MESSAGE_BYTES).get(INET_DIAG_SKV6ONLY)?.[0] === 1,
       })),
   );
+}
+
+/**
+ * Ends the connections of the thread's namespace with some IPv4 addresses. Their programs get ECONNABORTED.
+ * @returns their number
+ * @throws as {@link tcpListeners}, and NetlinkError EOPNOTSUPP when the kernel lacks CONFIG_INET_DIAG_DESTROY
+ */
+export function endTcpConnections(peers: ReadonlySet<string>): number {
+  using socket = NetlinkSocket.open(NETLINK_SOCK_DIAG, { strictCheck: false });
+  const states = (1 << TCP_ESTABLISHED) | (1 << TCP_SYN_SENT);
+  const found = socket
+    .dump("list connections", (writer) => writeRequest(writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP), AF_INET, states))
+    .filter(({ payload }) => peers.has(payload.subarray(PEER_AT, PEER_AT + 4).join(".")));
+  for (const { payload } of found) {
+    const id = payload.subarray(PORT_AT, PORT_AT + SOCKET_ID_BYTES);
+    try {
+      socket.request("end a connection", (writer) => writeRequest(writer.begin(SOCK_DESTROY, 0), AF_INET, states, id));
+    } catch (error) {
+      // It has ended meanwhile.
+      if (!["ENOENT", "ESTALE"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    }
+  }
+  return found.length;
+}
+
+/** Writes struct inet_diag_req_v2, and ends the message. */
+function writeRequest(
+  writer: MessageWriter,
+  family: number,
+  states: number,
+  id: Uint8Array = Buffer.alloc(SOCKET_ID_BYTES),
+): void {
+  writer.u8(family).u8(IPPROTO_TCP).zeroes(2).u32(states).raw(id).end();
 }

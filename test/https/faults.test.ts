@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import test, { type ExecutionContext } from "ava";
 import { listenTcp, openNamespace } from "../../netns/index.js";
+import { HEALTH_PATH } from "../../src/agent/ingress/haproxy/request-rules.js";
 import { CertificateCause } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { AcmeRelay } from "./acme-relay.js";
 import { CLIENT } from "./bed.js";
@@ -99,6 +100,7 @@ test.serial("a rate limit is explained, and nothing is ordered before its end", 
 
 test.serial("without a manager the proxies serve on, and a node that loses power leaves their rotation", async (t) => {
   const { cluster } = bed();
+  const sandboxOf = (node: string) => `/run/netns/tsw-${cluster.nodeId(node).slice(0, 8)}-sbx-ingress`;
   /** Returns the nodes whose tasks answer some rounds of requests, and the errors. */
   const rotation = async (node: string) => {
     const answers = Array.from({ length: 12 }, () => bed().echo(node, SHOP, { timeoutMs: 3000 }));
@@ -112,12 +114,33 @@ test.serial("without a manager the proxies serve on, and a node that loses power
   };
   await untilRotation(THREE_HOSTS, THREE_HOSTS);
 
+  // Requests that are never answered. Those of host1 are in an old worker of host3's proxy, as after any change of rules.
+  const ended: number[] = [];
+  const slow = () =>
+    bed()
+      .request("host3", SHOP, { path: "/?wait=600000" })
+      .then(({ status }) => ended.push(status), String);
+  const sockets = ["nsenter", `--net=${sandboxOf("host3")}`, "ss", "-Htn", "state", "established", "dport", "8000"];
+  const connections = async () => (await bed().run("host3", sockets)).stdout.split("\n").length - 1;
+  await cluster.until("the proxy has no idle connection", async () => (await connections()) === 0);
+  for (let count = 0; count < 6; count++) void slow();
+  await cluster.until("each task has two requests", async () => (await connections()) === 6);
+  await bed().setLabel("shop", "header.x-reloaded", "yes");
+  const headers = () => bed().curl(...bed().via("host3"), "--head", `https://${SHOP}`);
+  await cluster.until("the proxy has reloaded", async () => (await headers()).includes("x-reloaded"));
+  await cluster.until("the proxy has no idle connection", async () => (await connections()) === 6);
+
+  const cutMs = performance.now();
   await cluster.powerOff("host1");
+  await cluster.until("the requests to host1 have ended", () => ended.length >= 2);
+  t.log(`requests to the dead host ended after ${Math.round(performance.now() - cutMs)} ms`);
+  t.true(performance.now() - cutMs < 15_000, "keep-alive probes alone take half a minute");
+  t.deepEqual([ended, await connections()], [[502, 502], 4]);
   const others = ["host2", "host3"];
   await untilRotation(others, others);
   // HAProxy tries another task when it cannot connect, so answers alone do not show that the node has left.
   const triesOnlyOthers = async (node: string) => {
-    const sandbox = `/run/netns/tsw-${cluster.nodeId(node).slice(0, 8)}-sbx-ingress`;
+    const sandbox = sandboxOf(node);
     const failedAttempts = async () => {
       const { stdout } = await bed().run(node, ["nsenter", `--net=${sandbox}`, "nstat", "-asz", "TcpAttemptFails"]);
       return /TcpAttemptFails +(\d+)/.exec(stdout)![1];
@@ -136,4 +159,20 @@ test.serial("without a manager the proxies serve on, and a node that loses power
   await cluster.startDaemon("host1");
   await cluster.untilReady();
   await untilRotation(THREE_HOSTS, THREE_HOSTS);
+});
+
+test.serial("the health URL fails while the node is drained, and its proxy serves on", async (t) => {
+  const urls = [`http://${bed().cluster.host("host3").address}`, `https://${SHOP}`].map((one) => one + HEALTH_PATH);
+  const until = (wanted: string) =>
+    bed().cluster.until(
+      `the health is ${wanted}`,
+      async () =>
+        (await bed().curl(...bed().via("host3"), "--write-out", "%{http_code} ", ...urls)) === wanted.repeat(2),
+    );
+  await until("ok\n200 ");
+  await bed().tsctl("node", "update", "--availability", "drain", "host3");
+  await until("drained\n503 ");
+  t.is((await bed().request("host3", SHOP)).status, 200);
+  await bed().tsctl("node", "update", "--availability", "active", "host3");
+  await until("ok\n200 ");
 });

@@ -4,16 +4,18 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { type ProxyReport, ProxyUpdate, type RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
 import { type BackoffRange, exponentialBackoffMs } from "../../async/exponential-backoff.js";
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { logLine } from "../../log/log-line.js";
-import type { EndpointDirectory } from "../cluster-view.js";
+import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { WriteCoalescer } from "../concurrency.js";
 import type { NetworkFacts } from "../network/network-facts.js";
 import { serviceKey } from "../network/rows/row-table.js";
 import type { RowContext } from "../network/wanted/usable-rows.js";
+import type { DeadHosts } from "./dead-hosts.js";
 import { ProxyFeed, type ReceivedConfig } from "./proxy-feed.js";
 import { PROXY_PORTS } from "./proxy-ports.js";
 import type { ProxyRunner } from "./proxy-runner.js";
@@ -30,6 +32,7 @@ export interface NodeProxyOptions {
   readonly flushed: () => Promise<void>;
   /** Returns the TCP ports that services and containers publish on this node. */
   readonly publishedPorts: () => readonly number[];
+  readonly deadHosts?: Pick<DeadHosts, "look"> | undefined;
   readonly report: (report: ProxyReport) => void;
   readonly log: Log;
   /** How long an acknowledgement waits for HAProxy. */
@@ -78,6 +81,8 @@ export class NodeProxy {
   /** What the proxy is to serve: "adopt" until it is read from an earlier agent's files, and "unknown" where they do not say. */
   #settings: ProxySettings | "off" | "adopt" | "unknown" = "off";
   #servers: Servers = new Map();
+  /** The rows of routed tasks that this node cannot reach. */
+  #unreachable: readonly Endpoint[] = [];
   #hasNewRows = true;
   /** What the last round has tried to apply. */
   #tried: { readonly settings: ProxySettings; readonly wanted: ProxyWanted } | undefined;
@@ -86,6 +91,8 @@ export class NodeProxy {
   /** Whether HAProxy has missed the limit of an acknowledgement, and has not caught up since. */
   #isStalled = false;
   #lacksIngress = false;
+  /** Undefined until a manager has described the node. */
+  #isDrained: boolean | undefined;
   #problem = "";
   #failures = { count: 0, lastMs: 0, retryMs: 0 };
   #lastReport: ProxyReport | undefined;
@@ -131,7 +138,8 @@ export class NodeProxy {
     await isLate(this.#rounds.request(), STOP_LIMIT_MS);
   }
 
-  onNode({ attachments }: Node): void {
+  onNode({ attachments, spec }: Node): void {
+    this.#isDrained = spec?.availability === NodeSpec_Availability.DRAIN;
     this.#lacksIngress = !attachments.some(({ network }) => network?.spec?.ingress);
   }
 
@@ -188,7 +196,9 @@ export class NodeProxy {
   #currentServers(): Servers {
     if (!this.#hasNewRows) return this.#servers;
     const { directory, ingress, node } = this.#options;
-    const servers = proxyServers(directory.view().endpoints.values(), ingress(), node);
+    const [rows, network] = [[...directory.view().endpoints.values()], ingress()];
+    const servers = proxyServers(rows, network, node);
+    this.#unreachable = rows.filter((row) => row.isUnreachable && row.http && row.networkId === network?.id);
     if (!isDeepStrictEqual(servers, this.#servers)) this.#servers = servers;
     this.#hasNewRows = false;
     return this.#servers;
@@ -210,6 +220,8 @@ export class NodeProxy {
       this.#failed(error as Error);
     }
     this.#settled = servers;
+    // After the round, so that HAProxy does not try those tasks again.
+    if (this.#settings !== "off") this.#options.deadHosts?.look(this.#unreachable);
     this.#report();
   }
 
@@ -224,10 +236,15 @@ export class NodeProxy {
     const settings = this.#settings;
     if (settings === "off") return this.#end();
     if (typeof settings === "string") return;
-    if (this.#tried?.settings !== settings || this.#tried.wanted.servers !== servers) {
+    const isDrained = this.#isDrained ?? this.#tried?.wanted.isDrained ?? settings.isDrained;
+    if (
+      this.#tried?.settings !== settings ||
+      this.#tried.wanted.servers !== servers ||
+      this.#tried.wanted.isDrained !== isDrained
+    ) {
       // HAProxy must not be given a server that the kernel cannot reach yet.
       if (this.#tried?.wanted.servers !== servers) await flushed();
-      this.#tried = { settings, wanted: { ...settings, servers } };
+      this.#tried = { settings, wanted: { ...settings, servers, isDrained } };
     }
     const obstacle = this.#obstacle();
     if (obstacle === undefined || runner.isRunning) await runner.serve(this.#tried.wanted);

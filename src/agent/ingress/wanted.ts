@@ -20,6 +20,8 @@ export interface ProxyWanted {
   readonly certificates: ReadonlyMap<string, Uint8Array>;
   readonly challenges: readonly ProxyChallenge[];
   readonly passwordFiles: readonly PasswordFile[];
+  /** Whether the node is drained. The proxy serves on, and only its health URL fails. */
+  readonly isDrained?: boolean | undefined;
   /** Absent while the access log is off. */
   readonly accessLog?: AccessLogConfig | undefined;
 }

@@ -1,6 +1,7 @@
 /** Assembles a node's ingress proxy, and connects it to the agent's link. */
 
-import { namespacePath } from "../../../netns/index.js";
+import { endTcpConnections } from "../../../native-bindings/socket-diagnostics.js";
+import { inNamespace, namespacePath, openNamespace } from "../../../netns/index.js";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import type { CallHandler } from "../../agent/calls/call-handler.js";
 import type { EndpointDirectory } from "../../agent/cluster-view.js";
@@ -9,6 +10,7 @@ import type { SocketKeeper } from "../../agent/dns/keeper/socket-keeper.js";
 import { accessLogPath } from "../../agent/ingress/access-log/log-file.js";
 import { accessLogCalls } from "../../agent/ingress/access-log/log-reader.js";
 import { RequestRecorder } from "../../agent/ingress/access-log/request-recorder.js";
+import { DeadHosts } from "../../agent/ingress/dead-hosts.js";
 import { NodeProxy, type NodeProxyOptions } from "../../agent/ingress/node-proxy.js";
 import { ProxyFolder } from "../../agent/ingress/proxy-folder.js";
 import { proxyUnitName } from "../../agent/ingress/proxy-process.js";
@@ -18,6 +20,7 @@ import type { AgentNetwork } from "../../agent/network/agent-network.js";
 import type { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import { INGRESS_SANDBOX } from "../../agent/network/wanted/node-wanted.js";
 import type { PortsInUse } from "../addresses/ports-in-use.js";
+import type { AgentGossip } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
 
 export interface ProxyNeighbours {
@@ -27,6 +30,7 @@ export interface ProxyNeighbours {
   readonly network: AgentNetwork;
   readonly dataPlane: DataPlaneClient;
   readonly ports: PortsInUse;
+  readonly gossip: Pick<AgentGossip, "view">;
   readonly keeper: SocketKeeper | undefined;
 }
 
@@ -52,7 +56,7 @@ export function agentProxy(
   { nodeId, runDir, settings, underlay, log }: AgentOptions,
   neighbours: ProxyNeighbours,
 ): AgentProxy {
-  const { relay, directory, network, dataPlane, ports, keeper } = neighbours;
+  const { relay, directory, network, dataPlane, ports, gossip, keeper } = neighbours;
   const sandbox = namespacePath(sandboxNamespace(nodeId, INGRESS_SANDBOX));
   const recorder = new RequestRecorder({
     ...{ nodeName: settings.hostname, namespacePath: sandbox, keeper, log },
@@ -65,11 +69,16 @@ export function agentProxy(
     recorder,
     log,
   });
+  const endConnections = (addresses: ReadonlySet<string>): number => {
+    using namespace = openNamespace(sandboxNamespace(nodeId, INGRESS_SANDBOX));
+    return inNamespace(namespace, () => endTcpConnections(addresses));
+  };
   const options: NodeProxyOptions = {
     ...{ node: { nodeId, tunnelAddress: underlay.address }, runner, directory, log },
     ingress: () => network.ingress,
     flushed: () => dataPlane.flushed(),
     publishedPorts: () => ports.published.filter(({ protocol }) => protocol === "tcp").map((one) => one.publishedPort),
+    deadHosts: new DeadHosts({ paths: () => gossip.view().paths, endConnections, log }),
     report: (report) => relay.reportProxy(report),
   };
   const proxy = new AgentProxy(options, recorder);

@@ -207,7 +207,7 @@ export class Agent {
       dataPathPort: settings.dataPathPort,
     });
     const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.#ports };
-    this.proxy = agentProxy(options, { ...neighbours, keeper: this.#names.keeper });
+    this.proxy = agentProxy(options, { ...neighbours, gossip: this.#gossip, keeper: this.#names.keeper });
     this.#disk = new DiskPressure(stateDir);
     const { noHostAccess = false } = containers;
     this.#volumes = new NodeVolumes({

@@ -31,8 +31,8 @@ const HEADER_BYTES = 68 * 1024;
 const ADDED_HEADER_BYTES = 16 * 1024;
 /** 250, and those that the proxy adds. */
 const MAX_HEADERS = 300;
-/** An upload by HTTP/2 sends this much in a round trip. It waits in the kernel and in the client, not in HAProxy. */
-const UPLOAD_WINDOW_BYTES = 4 * 1024 * 1024;
+/** An upload by HTTP/2 sends this much in a round trip. Other requests of its connection wait behind as much, if the task reads slowly. */
+const UPLOAD_WINDOW_BYTES = 2 * 1024 * 1024;
 /** HAProxy's tables grow with this number, whether or not the connections come. */
 const MAX_CONNECTIONS = 50_000;
 const MIN_DESCRIPTORS = 1024;

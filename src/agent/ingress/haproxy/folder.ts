@@ -24,7 +24,7 @@ export interface Owner {
 interface Notes {
   readonly "counts.json": Ledger;
   readonly "addresses.json": Outside["addresses"];
-  readonly "wanted.json": Pick<ProxyWanted, "trustedProxies" | "routes" | "challenges"> & {
+  readonly "wanted.json": Pick<ProxyWanted, "trustedProxies" | "routes" | "challenges" | "isDrained"> & {
     readonly passwordFiles?: ProxyWanted["passwordFiles"];
     readonly hosts: readonly (readonly [host: string, id: string])[];
     readonly files: readonly (readonly [id: string, name: string])[];
@@ -73,13 +73,14 @@ export class HaproxyFolder {
     }
     if (!before) this.#replace(this.paths.config, this.config.text);
     if (maps.length > 0 || layout.certificates !== before?.certificates) {
-      const { trustedProxies, routes, challenges, passwordFiles } = wanted;
+      const { trustedProxies, routes, challenges, passwordFiles, isDrained } = wanted;
       const files = [...layout.certificates].map(([name, { id }]) => [id, name] as const);
       this.#writeNote("wanted.json", {
         trustedProxies,
         routes,
         challenges,
         passwordFiles,
+        isDrained,
         hosts: [...wanted.hosts],
         files,
       });

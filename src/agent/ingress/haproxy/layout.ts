@@ -6,7 +6,7 @@ import { type Backend, type Placement, placeRoutes } from "./backends.js";
 import { type CertificateEntry, type CheckedCertificate, certificateEntries } from "./certificates.js";
 import { NOTHING_OUTSIDE, type Outside } from "./outside.js";
 import type { MapName, Paths } from "./paths.js";
-import { CHALLENGE_PATH } from "./request-rules.js";
+import { CHALLENGE_PATH, DRAINED } from "./request-rules.js";
 import { routeKey, routeMaps } from "./route-maps.js";
 import { bucketEntries } from "./rules/balancing.js";
 import { chosenServer, isSlot, machineServerName, serverName, slotName, type TaskChoice } from "./servers.js";
@@ -66,6 +66,7 @@ export function createLayOut(paths: Paths): LayOut {
   const certificatesOf = rememberLast(certificateEntries);
   const trustedOf = rememberLast(trustedEntries);
   const challengesOf = rememberLast(challengeEntries);
+  const nodeOf = rememberLast((isDrained?: boolean): Entries => new Map(isDrained ? [[DRAINED, "yes"]] : []));
   return (wanted, checked, pool, outside = NOTHING_OUTSIDE) => {
     const placed = placementOf(wanted.routes, wanted.passwordFiles, outside.roots?.digest);
     const { size, owners, names } = namesOf(placed.backends, pool.owners, pool.size);
@@ -88,6 +89,7 @@ export function createLayOut(paths: Paths): LayOut {
         services: owners,
         trusted: trusted.entries,
         challenges: challenges.entries,
+        node: nodeOf(wanted.isDrained),
         clients: clientsOf(byClient.join("\n")),
         ...mapsOf(placed.routes, names, taskless.join(" ")),
       },

@@ -68,6 +68,7 @@ export function plan(served: Served, layout: Layout): Step[] {
     ...certificates.additions,
     ...whole("trusted"),
     ...whole("challenges"),
+    ...whole("node"),
     ...whole("clients"),
     ...shares.additions,
     ...shares.updates,

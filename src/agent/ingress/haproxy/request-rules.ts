@@ -18,6 +18,10 @@ export const CLOSED = "closed";
 /** Begins the name of a table of shares in which a client always draws the same lot. */
 export const BY_CLIENT = "by-client-";
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
+/** For load balancers in front. It is answered for every host, and applications leave /.well-known to the names that others give out. */
+export const HEALTH_PATH = "/.well-known/tswarm/health";
+/** A key that the map "node" has while the node is drained. */
+export const DRAINED = "drained";
 
 const PORTS: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
 const CLIENT = "%[var(sess.client)]";
@@ -36,6 +40,7 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
     // Without a route, it goes to the default backend.
     "http-request allow if { stopping }",
     ...challenges(paths),
+    ...health(paths),
     ...forwarding(scheme),
     ...clientRules(paths),
     ...pathRules(paths),
@@ -72,6 +77,17 @@ function challenges(paths: Paths): string[] {
   return [
     `http-request set-var(txn.answer) path,map_str(${paths.maps.challenges})`,
     "http-request return status 200 content-type text/plain lf-string %[var(txn.answer)] if { var(txn.answer) -m found }",
+  ];
+}
+
+function health(paths: Paths): string[] {
+  const answer = (status: number, text: string): string =>
+    `http-request return status ${status} content-type text/plain string "${text}\\n" hdr cache-control no-store if health`;
+  return [
+    `acl health path ${HEALTH_PATH}`,
+    "http-request set-var(txn.refusal) str(health) if health",
+    `${answer(503, "drained")} { str(${DRAINED}),map_str(${paths.maps.node}) -m found }`,
+    answer(200, "ok"),
   ];
 }
 

@@ -2,10 +2,11 @@
 import { Agent } from "node:http";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
+import { HEALTH_PATH } from "../../../../src/agent/ingress/haproxy/request-rules.js";
 import { answerer, type Options, seenIn, send } from "./clients.js";
 import { IPV6_LOOPBACK, RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
-import { plain, route } from "./wanted.js";
+import { plain, route, wantedOf } from "./wanted.js";
 
 const TRUSTED = { localAddress: "127.0.9.1" };
 
@@ -178,4 +179,25 @@ test("weights hold between services whatever their numbers of tasks, and each se
   const counts = await proxy.control.counts();
   t.deepEqual(counts.get("one"), { requests: one.requests + 1, clientErrors: 20, serverErrors: 1 });
   t.deepEqual(counts.get("many"), { requests: 420 - one.requests, clientErrors: 0, serverErrors: 0 });
+});
+
+test("the health URL answers for any host, fails while the node is drained, and hides no other path", async (t) => {
+  const wishes = {
+    routes: [route("tls.test", "web")],
+    servers: { web: [await Task.start(t, "web")] },
+    certificates: { "tls.test": certificate("tls", ["tls.test"]) },
+  };
+  const proxy = await RunningHaproxy.start(t, wishes);
+  const workerId = await proxy.workerId();
+  const origins = ["http://192.0.2.1", "http://tls.test", "https://tls.test"];
+  const health = () => Promise.all(origins.map(async (one) => (await send(proxy, `${one}${HEALTH_PATH}?x`)).status));
+  t.deepEqual(await health(), [200, 200, 200]);
+  await proxy.control.apply({ ...wantedOf(wishes), isDrained: true });
+  t.deepEqual(await health(), [503, 503, 503]);
+  for (const path of ["/", "/health", `${HEALTH_PATH}/x`])
+    t.is(await answerer(proxy, `https://tls.test${path}`), "web");
+  t.true((await proxy.adopt().adopted())?.isDrained, "a new agent knows it without a manager");
+  await proxy.apply(wishes);
+  t.deepEqual(await health(), [200, 200, 200]);
+  t.is(await proxy.workerId(), workerId);
 });
