@@ -10,6 +10,13 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 
+const HEADERS = { "x-frame-options": "DENY", "x-content-type-options": "nosniff", "referrer-policy": "same-origin" };
+/** The labels of a route with headers and compression, without "tswarm.http.". */
+export const RULES: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(Object.entries(HEADERS).map(([name, value]) => [`header.${name}`, value])),
+  ...{ hsts: "365d", compress: "true" },
+};
+
 export class Peers {
   readonly #cluster: Cluster;
   readonly #node: string;
@@ -30,7 +37,7 @@ export class Peers {
   }
 
   /** Starts HAProxy with the least that does the job. */
-  startHaproxy(port: number): Promise<void> {
+  startHaproxy(port: number): Promise<number> {
     const config = `defaults
   mode http
   timeout connect 5s
@@ -47,15 +54,22 @@ ${this.#servers.map((server, at) => `  server s${at} ${server}\n`).join("")}`;
     return this.#start(port, ["haproxy", "-db", "-f", this.#write("by-hand.cfg", config)]);
   }
 
-  /** Starts Traefik with its defaults, and without its calls home. */
-  startTraefik(program: string, port: number): Promise<void> {
+  /** Starts Traefik with its defaults, and without its calls home. @param hasRules whether it does what {@link RULES} and the access log do */
+  startTraefik(program: string, port: number, hasRules = false): Promise<number> {
+    const middlewares = {
+      headers: { headers: { stsSeconds: 31_536_000, customResponseHeaders: HEADERS } },
+      compress: { compress: {} },
+    };
+    const web = { rule: `Host(\`${this.#name}\`)`, service: "web", tls: {} };
     const routes = {
       http: {
-        routers: { web: { rule: `Host(\`${this.#name}\`)`, service: "web", tls: {} } },
+        routers: { web: hasRules ? { ...web, middlewares: Object.keys(middlewares) } : web },
+        middlewares,
         services: { web: { loadBalancer: { servers: this.#servers.map((server) => ({ url: `http://${server}` })) } } },
       },
       tls: { certificates: [{ certFile: this.#certificate, keyFile: this.#certificate }] },
     };
+    const log = ["--accesslog.format=json", `--accesslog.filepath=${join(this.#cluster.directory, "traefik.log")}`];
     return this.#start(port, [
       ...["sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=https exec "$@"', "activate", program],
       ...[
@@ -63,7 +77,8 @@ ${this.#servers.map((server, at) => `  server s${at} ${server}\n`).join("")}`;
         "--global.checknewversion=false",
         "--global.sendanonymoususage=false",
       ],
-      `--providers.file.filename=${this.#write("traefik.yml", JSON.stringify(routes))}`,
+      ...(hasRules ? log : []),
+      `--providers.file.filename=${this.#write(`traefik-${port}.yml`, JSON.stringify(routes))}`,
     ]);
   }
 
@@ -71,7 +86,8 @@ ${this.#servers.map((server, at) => `  server s${at} ${server}\n`).join("")}`;
     for (const child of this.#children) child.kill("SIGKILL");
   }
 
-  async #start(port: number, command: readonly string[]): Promise<void> {
+  /** @returns the process id */
+  async #start(port: number, command: readonly string[]): Promise<number> {
     using host = openNamespace(this.#cluster.host(this.#node).namespace);
     const listener = await listenTcp(host, { address: "0.0.0.0", port }, (socket) => socket.destroy());
     const { fd } = (listener as unknown as { readonly _handle: { readonly fd: number } })._handle;
@@ -80,6 +96,7 @@ ${this.#servers.map((server, at) => `  server s${at} ${server}\n`).join("")}`;
     // Linux shares the CPU among sessions, and the node's HAProxy has its own.
     this.#children.push(spawn(program!, args, { stdio: ["ignore", "ignore", "inherit", fd], detached: true }));
     listener.close();
+    return this.#children.at(-1)!.pid!;
   }
 
   #write(name: string, text: string): string {
