@@ -5,6 +5,7 @@ import { join } from "node:path";
 import test from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
 import type { Finding } from "../../src/cli/doctor/report.js";
+import { HASHES, PASSWORD } from "../agent/ingress/haproxy/access.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end("shop")).listen(8000)';
@@ -36,6 +37,12 @@ test("the proxy is a unit that outlives the agent, and ends with disable, leave 
   t.not(await bed.run("grep -rl 'PRIVATE KEY' /run/tswarm/*/proxy"), "");
   t.notRegex(await bed.run("tsctl node inspect self"), /tcp\/(80|443)\b/, "the ports are not another program's");
   await bed.until(`curl -s 127.0.0.1:9323/metrics | grep '^tswarm_ingress_requests_total{service="shop"} [1-9]'`);
+
+  // The agent's sandbox has to allow the socket, the thread and the library with which it checks passwords.
+  await bed.run(`echo 'ann:${HASHES.bcrypt}' | tsctl secret create users -`);
+  await bed.run("tsctl ingress policy set default basic-auth=secret:users");
+  t.is(await bed.run(`${ASK} || ${ASK} --user 'ann:${PASSWORD}' --write-out ' for ann'`), "shop for ann");
+  await bed.run("tsctl ingress policy rm default");
 
   await bed.run("nft 'add table ip site; add chain ip site in { type filter hook input priority 0; }'");
   await bed.run("nft add rule ip site in iifname eth0 tcp dport 80 drop");

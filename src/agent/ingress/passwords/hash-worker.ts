@@ -1,10 +1,13 @@
 /** The thread that hashes passwords, one at a time. */
-import { constants, getPriority, setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { parentPort } from "node:worker_threads";
 import { isPassword } from "./hashes.js";
 
-// On Linux each thread has a priority of its own. Somebody who guesses passwords gets little of a core that others want.
-setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+/** Somebody who guesses passwords gets a quarter of a core that another thread wants. With less, users of a busy node would wait too long. */
+const NICENESS = 5;
+
+// On Linux each thread has a priority of its own.
+setPriority(Math.max(getPriority(), NICENESS));
 parentPort?.on("message", ([password, hash]: [Uint8Array, string]) => {
   parentPort?.postMessage(isPassword(password, hash));
 });
