@@ -66,6 +66,7 @@ export function layOut({ project, modules, runtime, manual }: PackageParts, root
   copy(join(project, "packaging/debian/lintian-overrides.txt"), "usr/share/lintian/overrides/tswarm");
   copy(join(project, "packaging/monitoring"), "usr/share/tswarm/monitoring");
   copy(join(project, "packaging/fail2ban-filter.txt"), "usr/share/tswarm/monitoring/fail2ban.conf");
+  copy(join(project, "packaging/crowdsec-parser.yaml"), "usr/share/tswarm/monitoring/crowdsec.yaml");
   layOutManual(manual, root, copy);
   layOutDocuments(project, modules, root, facts);
 }

@@ -9,7 +9,7 @@ export const MAX_REFUSAL_COUNTS = 200;
 /** The causes that are counted, each with the words that follow its number. */
 export const REFUSALS = {
   // HAProxy's parser does not say which of these it was.
-  "unreadable-request": "malformed or with over 64 KiB or 250 lines of headers",
+  "unreadable-request": "malformed or with too large or too many headers",
   "request-timeout": "sent too slowly",
   "tls-handshake": "whose TLS handshake failed",
   "ambiguous-path": "with an ambiguous path",

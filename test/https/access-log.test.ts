@@ -1,8 +1,10 @@
 /** Follows requests from real clients into the nodes' files, `tsctl ingress logs`, fail2ban, `why` and the metrics, through faults. Needs root. */
+
 import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "ava";
+import { LOCK_FILE } from "../../src/agent/dns/keeper/protocol.js";
 import { accessLogPath } from "../../src/agent/ingress/access-log/log-file.js";
 import { openConnection } from "../../src/client/connection.js";
 import { readAccessLogs } from "../../src/client/ingress/access-log.js";
@@ -103,13 +105,13 @@ test.serial("a follower gets each line once through a restart of the agent, whic
   const { cluster } = bed();
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
   const ended = new AbortController();
-  const shown: string[] = [];
+  const [shown, warnings]: [string[], string[]] = [[], []];
   const { proxies } = await bed().status();
   const filter = { hosts: [], services: [], clients: [], statuses: [], paths: ["/restart"], isRefused: false };
   const following = readAccessLogs(connection, {
     ...{ request: { follows: true, filter }, nodes: proxies, nodesNow: async () => proxies, signal: ended.signal },
     show: async (lines) => void shown.push(...lines),
-    warn: () => {},
+    warn: (text) => void warnings.push(text),
   });
   t.teardown(async () => {
     ended.abort();
@@ -125,6 +127,10 @@ test.serial("a follower gets each line once through a restart of the agent, whic
   await cluster.until("all lines are shown", () => shown.length >= 300);
   t.is(new Set(shown.map((line) => (JSON.parse(line) as RequestLine).path)).size, 300);
   t.is(shown.length, 300);
+  t.deepEqual(
+    warnings.map((text) => text.split(":")[0]),
+    ["cannot read the lines of node host2", "node host2 answers again"],
+  );
 
   await cluster.stopDaemon("host2");
   const { status, stdout, stderr } = await logs();
@@ -150,6 +156,23 @@ test.serial("a full disk fails no request, and the lost lines are counted", asyn
   await get("host1", "/again");
   await untilSays(async () => (await logs("--node", "host1")).stderr, /node host1 at \S+: 50 lines got lost/);
   t.like(await linesOf("--node", "host1"), [{ path: "/again" }]);
+});
+
+test.serial("an agent that hangs delays no request, and each line is either written or counted", async (t) => {
+  const { cluster } = bed();
+  const agent = Number(readFileSync(join(cluster.directory, "host2", LOCK_FILE), "utf8").split(" ")[0]);
+  const load = ["h2load", "--h1", "-n", "50000", "-c", "8", "-H", ":authority: other.example.test"];
+  process.kill(agent, "SIGSTOP");
+  const { stdout } = await bed().run(CLIENT, [...load, `http://${cluster.host("host2").address}/flood`]);
+  process.kill(agent, "SIGCONT");
+  t.regex(stdout, / 50000 4xx/);
+  let lost = 0;
+  await cluster.until("all lines are accounted for", () => {
+    const text = readFileSync(fileOf("host2"), "utf8");
+    lost = Number(/"warning":"(\d+) lines got lost/.exec(text)?.[1]);
+    return text.split('"path":"/flood"').length - 1 + lost === 50_000;
+  });
+  t.true(lost > 0);
 });
 
 test.serial("query strings are written when asked for, and nothing once the log is off", async (t) => {

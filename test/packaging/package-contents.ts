@@ -37,6 +37,7 @@ export function checkContents(t: ExecutionContext, built: string, work: string):
     "usr/share/zsh/vendor-completions/_tsctl",
     "usr/share/fish/vendor_completions.d/tsctl.fish",
     "usr/share/tswarm/monitoring/alerts.yml",
+    "usr/share/tswarm/monitoring/crowdsec.yaml",
     "usr/share/tswarm/monitoring/fail2ban.conf",
     "usr/share/tswarm/monitoring/grafana.json",
     "usr/share/doc/tswarm/copyright",

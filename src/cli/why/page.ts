@@ -5,7 +5,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../client/diagnosis/explanation.js";
 import { leaderGaps } from "../../client/diagnosis/leader-gaps.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
-import { clusterRefusals } from "../../client/diagnosis/refusal-findings.js";
+import { clusterRecords } from "../../client/diagnosis/refusal-findings.js";
 import { routesOf } from "../../client/diagnosis/routes.js";
 import { counted } from "../../model/text/format.js";
 import { displayWidth, visible } from "../render/table.js";
@@ -39,12 +39,11 @@ export function clusterPage(snapshot: ClusterSnapshot, problems: readonly Proble
   const { state, all } = routesOf(snapshot);
   const routes = state === "on" ? `, ${counted(all.length, "route")}` : "";
   const unanswered = leaderGaps(snapshot);
-  const refusals = clusterRefusals(snapshot);
   const calm = `${calmText(unanswered)} with ${counted(services.size, "service")}${routes} and ${counted(nodes.size, "node")}.`;
   return page([
     problems.length === 0 ? wrapped(calm) : [],
     ...problems.map((problem) => [...problemLines(problem, undefined, nowMs), ...commandLines(problem.command)]),
-    refusals ? wrapped(`The HTTPS proxy ${refusals}.`) : [],
+    ...clusterRecords(snapshot).map(wrapped),
     unansweredLines(unanswered),
   ]);
 }

@@ -1,9 +1,12 @@
 /** Says what the HTTPS proxies have refused in the last hour, and where their access logs lack lines. This module is pure. */
+
 import type { ProxyRecords, RefusalCount } from "../../api/generated/tswarm/v1/access_log.js";
 import { isRefusal, REFUSALS, type Refusal } from "../../model/access-log.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
 import type { Finding } from "./explanation.js";
+import { hostOf } from "./wording.js";
 
 /** Any client can provoke the other causes, and access rules are there to refuse. */
 const FAULTS: readonly Refusal[] = ["invalid-response", "login-unavailable", "route-closed", "proxy-error"];
@@ -30,10 +33,15 @@ export function nodeRefusals(snapshot: ClusterSnapshot, nodeId: string): readonl
   return [...ofLog, ...refusalFindings(refusals, "")];
 }
 
-/** Returns the line for the page of the whole cluster; undefined when nothing was refused. */
-export function clusterRefusals(snapshot: ClusterSnapshot): string | undefined {
+/** Returns the sentences for the page of the whole cluster. */
+export function clusterRecords(snapshot: ClusterSnapshot): readonly string[] {
   const all = recordsOf(snapshot).flatMap(({ refusals }) => refusals);
-  return refusalFindings(all, "")[0]?.text;
+  const lacking = recordsOf(snapshot).filter(({ logProblem }) => logProblem !== "");
+  const names = nameList(lacking.map(({ nodeId }) => hostOf(snapshot, nodeId)));
+  return [
+    ...refusalFindings(all, "").map(({ text }) => `The HTTPS proxy ${text}.`),
+    ...(lacking.length > 0 ? [`The access log is incomplete on ${names}: see "tsctl why NODE".`] : []),
+  ];
 }
 
 function recordsOf(snapshot: ClusterSnapshot): readonly ProxyRecords[] {

@@ -1,4 +1,5 @@
 /** Reads the access logs of all proxy nodes: what they have kept in the order of time, and then what they write. */
+import { setMaxListeners } from "node:events";
 import {
   type AccessLogLines,
   AccessLogService,
@@ -39,6 +40,7 @@ export async function readAccessLogs(connection: Connection, reading: AccessLogR
   if (!request.follows) return [...sources.values()].every(({ failure }) => failure === "");
   const failure = new AbortController();
   const ended = AbortSignal.any([failure.signal, ...(signal ? [signal] : [])]);
+  setMaxListeners(0, ended);
   const follow = (source: NodeSource) => void source.follow(ended).catch((error) => failure.abort(error));
   for (const source of sources.values()) follow(source);
   for (await pause(NEW_NODES_MS, ended); !ended.aborted; await pause(NEW_NODES_MS, ended)) {
@@ -87,7 +89,7 @@ class NodeSource {
   /** Yields what the node has now. */
   async *kept(): AsyncGenerator<string[], void> {
     const ended = new AbortController();
-    const responses = this.#open(false, ended.signal)[Symbol.asyncIterator]();
+    const responses = this.#open(false, ended.signal);
     try {
       for (;;) {
         const next = await within(SILENCE_MS, responses.next());
@@ -115,9 +117,18 @@ class NodeSource {
     }
   }
 
-  #open(follows: boolean, signal: AbortSignal): AsyncIterable<AccessLogLines> {
-    const request = { ...this.reading.request, follows, nodeId: this.node.nodeId, position: this.#position };
-    return this.connection.stream(AccessLogService.readLines, request, signal);
+  /** Unlike a stream, an exchange that fails leaves the connection to the other nodes' calls. */
+  async *#open(follows: boolean, signal: AbortSignal): AsyncGenerator<AccessLogLines, void> {
+    const exchange = await this.connection.exchange(AccessLogService.readLines);
+    signal.addEventListener("abort", exchange.close);
+    try {
+      if (signal.aborted) return;
+      await exchange.send({ ...this.reading.request, follows, nodeId: this.node.nodeId, position: this.#position });
+      yield* exchange.responses;
+    } finally {
+      signal.removeEventListener("abort", exchange.close);
+      exchange.close();
+    }
   }
 
   #take({ text, position, warning }: AccessLogLines): string[] {

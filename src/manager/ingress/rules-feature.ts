@@ -1,4 +1,5 @@
 /** Named routes, policies, and the rules of routes. They need later releases than routes as such do, so they are declared apart. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { harmful } from "../../model/docker-limits.js";
 import { DEFAULT_POLICY } from "../../model/http-labels.js";
@@ -13,6 +14,7 @@ import { serviceName } from "../names.js";
 import { policyEvent } from "./ingress-events.js";
 import { POLICIES } from "./policy-records.js";
 import { secretNamed } from "./route-secrets.js";
+import { ingressSettings } from "./settings.js";
 
 const LATER_LABELS = harmful(
   "node",
@@ -27,6 +29,8 @@ export const ROUTE_RULES: Feature = {
     *byCluster(read) {
       if (restrictsAccess(POLICIES.get(read, DEFAULT_POLICY)?.settings ?? {}))
         yield { what: "the default policy of the ingress" };
+      const { isEnabled, logsAccess } = ingressSettings(read);
+      if (isEnabled && logsAccess) yield { what: "the access log" };
     },
   },
   secretUsers: passwordUsers,

@@ -46,6 +46,19 @@ function report(machine: FeedMachine, nodeId: string, fields: Partial<ProxyRepor
   machine.reported(nodeId, ProxyReport.fromPartial(fields), nowMs);
 }
 
+test("of a node's records only what is plausible is kept, and only while it runs a proxy", (t) => {
+  const machine = linked("n1");
+  machine.serve(content(["a"]));
+  drain(machine, "n1", true);
+  const good = { cause: "no-task", host: "a.test", serviceId: "a", count: 2 };
+  const odd = [{ cause: "constructor" }, { count: Number.NaN }, { count: -1 }, { serviceId: "other" }];
+  const refusals = [good, ...odd.map((one) => ({ ...good, ...one }))];
+  report(machine, "n1", { records: { nodeId: "n2", refusals, logProblem: "" } });
+  t.deepEqual(machine.records(), [{ nodeId: "n1", refusals: [good, { ...good, serviceId: "" }], logProblem: "" }]);
+  drain(machine, "n1", false);
+  t.deepEqual(machine.records(), []);
+});
+
 test("a chosen node gets nothing before the content is known", (t) => {
   const machine = linked("n1");
   t.deepEqual(drain(machine, "n1", true), []);

@@ -1,74 +1,105 @@
-/** Turns HAProxy's datagrams into lines of the access log. It runs for every request, so it reads only what it has not seen before. It does no I/O. */
+/**
+ * Turns HAProxy's datagrams into lines of the access log. It runs for every request, so it copies bytes, and reads only what it has not seen before.
+ * It does no I/O.
+ */
 import { isRefusal, type Refusal } from "../../../model/access-log.js";
 import { type Outcome, parseOutcome, WHOLE_LINE } from "../haproxy/log-rules.js";
 
 export type OnRefusal = (cause: Refusal, serviceId: string, hostHeader: string) => void;
 
+/** With the end of its lines. */
+type KnownOutcome = Outcome & { readonly end: Buffer };
+
 const MAX_OUTCOMES = 10_000;
+const FIRST_BYTES = 64 * 1024;
+const [SPACE, QUOTE, SLASH, BACKSLASH] = [0x20, 0x22, 0x2f, 0x5c];
 
 export class LineMaker {
   readonly #node: string;
-  readonly #names: Readonly<Record<string, string>>;
+  readonly #names: ReadonlyMap<string, string>;
   readonly #onRefusal: OnRefusal;
-  /** With the end of their lines; false for those that are left out. */
-  readonly #outcomes = new Map<string, (Outcome & { readonly end: string }) | false>();
-  #last = { ms: "", start: "" };
+  /** False for those that are left out. */
+  readonly #outcomes = new Map<string, KnownOutcome | false>();
+  #last: { readonly ms: string; readonly start: Buffer } | undefined;
+  #text = Buffer.alloc(0);
+  #length = 0;
+  #lines = 0;
 
   /** @param serviceNames by id */
   constructor(nodeName: string, serviceNames: Readonly<Record<string, string>>, onRefusal: OnRefusal) {
     this.#node = JSON.stringify(nodeName);
-    this.#names = serviceNames;
+    this.#names = new Map(Object.entries(serviceNames));
     this.#onRefusal = onRefusal;
   }
 
-  /** @returns the line with its line break; empty for a datagram that makes none */
-  take(datagram: string): string {
-    const timeEnd = datagram.indexOf(" ");
-    const outcomeEnd = datagram.indexOf(' "', timeEnd);
-    const start = outcomeEnd > timeEnd ? this.#startOf(datagram.slice(0, timeEnd)) : "";
-    if (start === "") {
+  /** @param length that of the datagram without its line break */
+  add(datagram: Buffer, length: number): void {
+    let members = 0;
+    while (members < length && datagram[members] !== QUOTE) members++;
+    const head = datagram.toString("latin1", 0, members);
+    const timeEnd = head.indexOf(" ");
+    const start = members < length && datagram[members - 1] === SPACE && this.#startOf(head.slice(0, timeEnd));
+    if (!start) {
       // HAProxy has a fixed text for a connection that fails before its first request.
-      if (datagram.includes("SSL handshake")) this.#onRefusal("tls-handshake", "", "");
-      return "";
+      if (head.includes("SSL handshake")) this.#onRefusal("tls-handshake", "", "");
+      return;
     }
-    const outcome = this.#outcomeOf(datagram.slice(timeEnd + 1, outcomeEnd));
-    if (!outcome) return "";
-    const members = datagram.slice(outcomeEnd + 1);
+    const outcome = this.#outcomeOf(head.slice(timeEnd + 1, -1));
+    if (!outcome) return;
     const { cause, serviceId, end } = outcome;
-    if (cause !== "" && isRefusal(cause))
-      this.#onRefusal(cause, serviceId, /"host":"([^"]*)"/.exec(members)?.[1] ?? "");
-    if (!members.startsWith(WHOLE_LINE)) return "";
+    const text = datagram.toString("latin1", members, cause === "" ? members + WHOLE_LINE.length : length);
+    if (cause !== "" && isRefusal(cause)) this.#onRefusal(cause, serviceId, /"host":"([^"]*)"/.exec(text)?.[1] ?? "");
+    if (!text.startsWith(WHOLE_LINE)) return;
     // HAProxy makes up a status for a client that has left.
-    return start + (cause === "client-left" ? members.replace(/,"status":-?\d+/, ',"status":0') : members) + end;
+    const changed = cause === "client-left" && Buffer.from(text.replace(/,"status":-?\d+/, ',"status":0'));
+    if (changed) this.#write(start, changed, 0, changed.length, end);
+    else this.#write(start, datagram, members, length, end);
+  }
+
+  /** Returns the lines that were made since the last call. */
+  take(): { readonly text: Buffer; readonly lines: number } {
+    const taken = { text: Buffer.from(this.#text.subarray(0, this.#length)), lines: this.#lines };
+    this.#length = this.#lines = 0;
+    return taken;
   }
 
   /** Returns the line that stands where others are missing. */
-  gap(nowMs: number, warning: string): string {
-    return `${this.#startOf(String(nowMs))}"warning":${JSON.stringify(warning)}}\n`;
+  gap(nowMs: number, warning: string): Buffer {
+    return Buffer.from(`${this.#startOf(String(nowMs))}"warning":${JSON.stringify(warning)}}\n`);
   }
 
-  #startOf(ms: string): string {
-    if (ms === this.#last.ms) return this.#last.start;
-    if (!/^\d{1,14}$/.test(ms)) return "";
-    this.#last = { ms, start: `{"time":"${new Date(Number(ms)).toISOString()}","node":${this.#node},` };
+  #write(start: Buffer, source: Buffer, from: number, to: number, end: Buffer): void {
+    const needed = this.#length + start.length + to - from + end.length;
+    if (needed > this.#text.length) this.#text = Buffer.concat([this.#text], Math.max(FIRST_BYTES, 2 * needed));
+    const text = this.#text;
+    text.set(start, this.#length);
+    let length = this.#length + start.length;
+    for (let at = from; at < to; at++) {
+      const byte = source[at]!;
+      // HAProxy writes each slash as "\/", which is valid, but in the way of people and their patterns.
+      if (byte !== BACKSLASH || source[at + 1] !== SLASH) text[length++] = byte;
+    }
+    text.set(end, length);
+    this.#length = length + end.length;
+    this.#lines++;
+  }
+
+  #startOf(ms: string): Buffer | undefined {
+    if (ms === this.#last?.ms) return this.#last.start;
+    if (!/^\d{1,14}$/.test(ms)) return undefined;
+    this.#last = { ms, start: Buffer.from(`{"time":"${new Date(Number(ms)).toISOString()}","node":${this.#node},`) };
     return this.#last.start;
   }
 
-  #outcomeOf(text: string): (Outcome & { readonly end: string }) | false {
+  #outcomeOf(text: string): KnownOutcome | false {
     const known = this.#outcomes.get(text);
     if (known !== undefined) return known;
     if (this.#outcomes.size >= MAX_OUTCOMES) this.#outcomes.clear();
     const outcome = parseOutcome(text);
-    const service =
-      outcome && (Object.hasOwn(this.#names, outcome.serviceId) ? this.#names[outcome.serviceId] : outcome.serviceId);
-    const end = `,${JSON.stringify({ service, task: outcome?.taskId, cause: outcome?.cause }).slice(1)}\n`;
-    const made = outcome ? { ...outcome, end } : false;
+    const { serviceId = "", taskId: task, cause } = outcome ?? {};
+    const last = JSON.stringify({ service: this.#names.get(serviceId) ?? serviceId, task, cause });
+    const made = outcome ? { ...outcome, end: Buffer.from(`,${last.slice(1)}\n`) } : false;
     this.#outcomes.set(text, made);
     return made;
   }
-}
-
-/** Joins lines. HAProxy writes each slash as "\/", which is valid, but in the way of people and their patterns. */
-export function joinLines(lines: readonly string[]): Buffer {
-  return Buffer.from(lines.join("").replaceAll("\\/", "/"));
 }

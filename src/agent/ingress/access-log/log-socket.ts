@@ -46,10 +46,14 @@ export class LogSocket {
     return getsockoptInt(this.fd, SOL_SOCKET, SO_MEMINFO, DROPS_INDEX) >>> 0;
   }
 
-  /** Returns the next datagram without its line break; undefined when none waits. */
-  next(): string | undefined {
-    const length = recv(this.fd, this.#buffer, 0);
-    return length === undefined ? undefined : this.#buffer.toString("latin1", 0, length - 1);
+  /** Passes on the datagrams that wait, in a buffer that the next one overwrites. @returns their number, which is at most the limit */
+  read(limit: number, take: (datagram: Buffer, length: number) => void): number {
+    for (let count = 0; count < limit; count++) {
+      const length = recv(this.fd, this.#buffer, 0);
+      if (length === undefined) return count;
+      take(this.#buffer, length);
+    }
+    return limit;
   }
 
   close(): void {

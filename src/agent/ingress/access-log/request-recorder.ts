@@ -13,7 +13,7 @@ import type { SocketKeeper } from "../../dns/keeper/socket-keeper.js";
 import { replaceStateFileSync } from "../../state-file.js";
 import type { ProxySettings } from "../wanted.js";
 import { HourCounts, type Steps } from "./hour-counts.js";
-import { joinLines, LineMaker } from "./line-maker.js";
+import { LineMaker } from "./line-maker.js";
 import { LogFile } from "./log-file.js";
 import { LogSocket } from "./log-socket.js";
 
@@ -119,7 +119,7 @@ export class RequestRecorder {
       this.#read();
       this.#hosts = new Set(settings.routes.map(({ host }) => host));
     }
-    const hasLogged = this.#config !== undefined && isProxyRunning;
+    const hasLogged = isProxyRunning && this.#config !== undefined && this.#settings === undefined;
     if (settings.accessLog !== this.#config) {
       this.#config = settings.accessLog;
       this.#maker = this.#newMaker();
@@ -182,7 +182,7 @@ export class RequestRecorder {
     this.#poll();
   }
 
-  /** @param hasLogged whether HAProxy has sent lines before now */
+  /** @param hasLogged whether HAProxy has sent lines before this agent started */
   async #listen(hasLogged: boolean): Promise<void> {
     await this.#adopt();
     const { namespacePath, keeper } = this.#options;
@@ -234,16 +234,10 @@ export class RequestRecorder {
   #read(): number {
     const socket = this.#open?.socket;
     if (!socket) return 0;
-    const lines: string[] = [];
-    let count = 0;
-    for (; count < BATCH_LINES; count++) {
-      const datagram = socket.next();
-      if (datagram === undefined) break;
-      const line = this.#maker.take(datagram);
-      if (line !== "") lines.push(line);
-    }
-    if (this.#config && lines.length > 0) this.#file.append(joinLines(lines), lines.length);
+    const count = socket.read(BATCH_LINES, (datagram, length) => this.#maker.add(datagram, length - 1));
     if (count === 0) return count;
+    const { text, lines } = this.#maker.take();
+    if (this.#config && lines > 0) this.#file.append(text, lines);
     const { drops } = socket;
     if (this.#config && drops > this.#drops) this.#lose(drops - this.#drops, "the agent did not read them in time");
     this.#drops = drops;
@@ -285,7 +279,7 @@ export class RequestRecorder {
     const untold = [...this.#untold];
     this.#untold.clear();
     for (const [reason, count] of untold) {
-      this.#file.append(Buffer.from(this.#maker.gap(Date.now(), lossText(count, reason))), 0);
+      this.#file.append(this.#maker.gap(Date.now(), lossText(count, reason)), 0);
     }
   }
 

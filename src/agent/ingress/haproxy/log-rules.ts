@@ -71,6 +71,7 @@ const BY_STATUS: Readonly<Record<string, Cause>> = {
   404: "no-route",
   408: "request-timeout",
   429: "rate-limited",
+  503: "route-closed",
 };
 
 /** @returns undefined for a health check, and for a request that an old worker has passed to the current one, which reports it too */

@@ -1,16 +1,18 @@
 /** Tests what a real HAProxy reports about requests, and the lines that are made of it. */
+
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
 import test, { type ExecutionContext } from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
-import { joinLines, LineMaker } from "../../../../src/agent/ingress/access-log/line-maker.js";
+import { LineMaker } from "../../../../src/agent/ingress/access-log/line-maker.js";
 import type { LogSettings } from "../../../../src/agent/ingress/haproxy/log-rules.js";
+import type { RouteRules } from "../../../../src/api/generated/tswarm/v1/route_rules.js";
 import type { RequestLine } from "../../../../src/model/access-log.js";
 import { http2Session, open, send, sendHttp2, servedCertificate, WebSocketClient } from "./clients.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
-import { plain, route, type Wishes } from "./wanted.js";
+import { plain, route, type Wishes, withRules } from "./wanted.js";
 
 async function start(t: ExecutionContext, detail: LogSettings["detail"], more: Wishes = {}) {
   const task = await Task.start(t, "task1");
@@ -20,8 +22,9 @@ async function start(t: ExecutionContext, detail: LogSettings["detail"], more: W
   const [lines, refusals]: [string[], string[]] = [[], []];
   const maker = new LineMaker("host1", { web: "shop_web" }, (...refusal) => refusals.push(refusal.join(" ").trim()));
   socket.on("message", (datagram) => {
-    const line = maker.take(datagram.toString("latin1").trimEnd());
-    if (line !== "") lines.push(joinLines([line]).toString());
+    maker.add(datagram, datagram.length - 1);
+    const line = maker.take().text.toString();
+    if (line !== "") lines.push(line);
   });
   const routes = [
     plain("shop.test", "web"),
@@ -73,10 +76,41 @@ test("a line has the facts of a request, and no query string", async (t) => {
   t.notRegex(JSON.stringify(await next()), /secret/);
 });
 
-test("query strings are kept when asked for", async (t) => {
-  const { proxy, next } = await start(t, "queries");
-  await send(proxy, "http://shop.test/a?b=c", { headers: HEADERS });
-  t.like(await next(), { path: "/a?b=c", referer: HEADERS.referer });
+test("query strings are kept when asked for, and a trusted proxy names the client", async (t) => {
+  const { proxy, next } = await start(t, "queries", { trustedProxies: ["127.0.0.1"] });
+  await send(proxy, "http://shop.test/a?b=c", { headers: { ...HEADERS, "x-forwarded-for": "192.0.2.1, 2001:db8::9" } });
+  t.like(await next(), { path: "/a?b=c", referer: HEADERS.referer, client: "2001:db8::9" });
+  await send(proxy, "http://other.test/", { headers: { "x-forwarded-for": "192.0.2.1" } });
+  t.like(await next(), { status: 404, client: "192.0.2.1" });
+  await send(proxy, "http://shop.test/", { headers: { "x-forwarded-for": "unknown" } });
+  t.like(await next(), { client: "0.0.0.0" }, "the trusted proxy is not blamed");
+});
+
+test("access rules have their causes and their service", async (t) => {
+  const login = await Task.start(t, "login");
+  login.handlers.set("/check", (_, response) => response.writeHead(302, { location: "/login" }).end());
+  const askAt = (port: number) => ({
+    forwardAuth: {
+      serviceId: "",
+      upstream: { url: `http://${login.address}:${port}/check`, skipsVerification: false },
+    },
+  });
+  const cases: readonly (readonly [Partial<RouteRules>, number, string])[] = [
+    [{ allowed: ["192.0.2.0/24"] }, 403, "forbidden"],
+    [{ basicAuth: { secretId: "users" } }, 401, "unauthorized"],
+    [askAt(login.port), 302, "login-required"],
+    [askAt(1), 503, "login-unavailable"],
+    [{ closedBecause: "the secret is missing" }, 503, "route-closed"],
+    [{ redirect: { location: "/new", status: 302 } }, 302, "redirect"],
+    [{ rateLimit: { requests: 1, periodSeconds: 3600 } }, 200, ""],
+  ];
+  const routes = cases.map(([rules], at) => withRules(plain(`r${at}.test`, "web"), rules));
+  const passwordFiles = [{ secretId: "users", text: "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n" }];
+  const { proxy, next } = await start(t, "paths", { routes, passwordFiles });
+  for (const [at, [, status, cause]] of [...cases.entries(), [6, [{}, 429, "rate-limited"]] as const]) {
+    await send(proxy, `http://r${at}.test/`, { auth: "ann:wrong" });
+    t.like(await next(), { status, cause, ...(cause !== "route-closed" && { service: "shop_web" }) });
+  }
 });
 
 test("odd and long values leave a line valid", async (t) => {

@@ -1,0 +1,55 @@
+/** Tests where `why` shows what the proxies have refused. */
+import test from "ava";
+import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { describe } from "../../../src/client/diagnosis/describe.js";
+import type { Target } from "../../../src/client/diagnosis/explanation.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { clusterRecords } from "../../../src/client/diagnosis/refusal-findings.js";
+import { NOW_MS } from "./sample-cluster.js";
+import { H1, routed, SHOP, serving } from "./sample-ingress.js";
+
+const [WEB, API, BLOG] = [routed("web"), routed("api", { path: "/api" }), routed("blog", { host: "blog.test" })];
+const refusals = [
+  { cause: "ambiguous-path", host: SHOP, count: 3 },
+  { cause: "unauthorized", host: SHOP, serviceId: WEB.id, count: 40 },
+  { cause: "invalid-response", host: SHOP, serviceId: API.id, count: 1 },
+  { cause: "no-route", count: 900 },
+  { cause: "unreadable-request", count: 1 },
+];
+const nodes = [
+  { nodeId: H1.id, refusals, logProblem: "2 lines got lost" },
+  { nodeId: "other", refusals: refusals.slice(0, 1) },
+];
+const SNAPSHOT = snapshotOf(serving([WEB, API, BLOG], { records: { nodes } }));
+const UNREAD = /^fine refused 1 request for unknown hosts in the last hour: 1 malformed or with too large or too many/;
+
+const PAGES: Readonly<Record<string, readonly [Target, readonly RegExp[]]>> = {
+  "access rules are no fault": [
+    { kind: "service", id: WEB.id },
+    [
+      /^fine refused 46 requests in the last hour: 40 without a valid password \(401\), 6 with an ambiguous path$/,
+      UNREAD,
+    ],
+  ],
+  "an invalid response is one": [{ kind: "service", id: API.id }, [/^wrong refused 7 .* 1 with an invalid/, UNREAD]],
+  "other hosts do not count": [{ kind: "host", id: "blog.test" }, [UNREAD]],
+  "a node has all of its own": [
+    { kind: "node", id: H1.id },
+    [/^wrong access log: 2 lines got lost$/, /^wrong refused 945 requests in the last hour: 900 without a route/],
+  ],
+};
+
+for (const [title, [target, expected]] of Object.entries(PAGES)) {
+  test(title, (t) => {
+    const lines = describe(SNAPSHOT, target, NOW_MS)
+      .findings.filter(({ text }) => /^(refused|access log)/.test(text))
+      .map(({ isWrong, text }) => `${isWrong ? "wrong" : "fine"} ${text}`);
+    t.is(lines.length, expected.length);
+    for (const [at, pattern] of expected.entries()) t.regex(lines[at]!, pattern);
+  });
+}
+
+test("the cluster's page has the sums, which are no problem", (t) => {
+  t.regex(clusterRecords(SNAPSHOT).join(" "), /^The HTTPS proxy refused 948 requests .* is incomplete on h1: /);
+  t.deepEqual(findProblems(SNAPSHOT, NOW_MS), []);
+});
