@@ -14,7 +14,9 @@ import { CLIENT } from "./bed.js";
 import { useHttpsBed } from "./use-bed.js";
 
 const SHOP = "shop.example.test";
-const bed = useHttpsBed(test, "hl", {
+/** Some servers read it as /admin, which has a route of its own. */
+const AMBIGUOUS = "/off/%2e%2e/admin";
+const bed = useHttpsBed(test, "hg", {
   hosts: ["host1", "host2"],
   daemonArguments: ["--metrics-addr", "127.0.0.1:9323"],
 });
@@ -46,10 +48,15 @@ const untilWhySays = (words: RegExp, ...args: readonly string[]) => untilSays(()
 test.serial("refusals are counted while the access log is off", async (t) => {
   await bed().tsctl("update", "--dispatcher-heartbeat", "60s");
   await bed().enable();
-  await bed().createService("shop", { host: SHOP, certificate: "none" });
+  await bed().createService("shop", {
+    host: SHOP,
+    certificate: "none",
+    "routes.admin.path": "/admin",
+    "routes.admin.allow": "192.0.2.0/24",
+  });
   for (const node of bed().nodes) await untilSays(() => get(node, "/"), /"service":"shop"/);
   await get("host1", "/[1-3]", "other.example.test");
-  await Promise.all(bed().nodes.map((node) => get(node, "/%zz")));
+  await Promise.all(bed().nodes.map((node) => get(node, AMBIGUOUS)));
   await untilWhySays(/Nothing is wrong.* refused \d+ requests in the last hour: .*2 with an ambiguous path/, "shop");
   await untilWhySays(/^Nothing is wrong.* The HTTPS proxy refused .* \d+ without a route/);
   t.regex(await metrics("host2"), /^tswarm_ingress_refusals_total\{cause="ambiguous-path"\} 1$/m);
@@ -180,7 +187,7 @@ test.serial("query strings are written when asked for, and nothing once the log 
   await get("host2", "/with?a=b");
   await untilSays(async () => readFileSync(fileOf("host2"), "utf8"), /"path":"\/with\?a=b"/);
   await bed().enable("--no-access-log");
-  await get("host2", "/off/%zz");
+  await get("host2", AMBIGUOUS);
   await untilSays(() => metrics("host2"), /refusals_total\{cause="ambiguous-path"\} 2 /);
   t.notRegex(readFileSync(fileOf("host2"), "utf8"), /\/off/);
   t.regex(
