@@ -72,3 +72,23 @@ test("a certificate in a stack's secret is checked before the deployment, also w
   t.is((await deployFor("a.test")).status, 0);
   t.deepEqual(table().sources.get("a.test"), { kind: "secret", name: "shop_tls.2" });
 });
+
+test("a stack brings its passwords and its login service, and a bad password file changes nothing", async (t) => {
+  const { folder, deploy, table } = await start(t);
+  const app = { ...A, "basic-auth": "secret:users", "forward-auth": "http://login/check" };
+  const file = compose({ app, login: B }, { secrets: { users: { file: "users" } } });
+  const deployWith = (text: string) => {
+    writeFileSync(join(folder, "users"), text);
+    return deploy(file);
+  };
+  const line = (user: string) => `${user}:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=\r\n`;
+  const state = () => ({ unmet: table().unmet, files: table().passwordFiles.map(({ text }) => text) });
+  const first = await deployWith(line("ann"));
+  t.is(first.status, 0, first.stderr);
+  t.notRegex(first.stderr, /closed|not used/);
+  const bad = await deployWith("ann:hunter2\n");
+  t.regex(bad.stderr, /the passwords of shop_app: line 1 has a password in clear text.*; nothing was changed/);
+  t.deepEqual(state(), { unmet: [], files: [line("ann")] });
+  t.is((await deployWith(line("bob"))).status, 0);
+  t.deepEqual(state(), { unmet: [], files: [line("bob")] });
+});

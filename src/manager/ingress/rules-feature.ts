@@ -39,7 +39,7 @@ export const ROUTE_RULES: Feature = {
     const [user] = passwordUsers(read, name);
     const problem =
       user && passwordFileProblem(Buffer.from(secretNamed(read, name, undefined)?.spec?.data ?? []).toString());
-    if (problem) throw invalidArgument(`secret ${name}, the passwords of ${user}: ${problem}`);
+    if (problem) throw invalidArgument(`the passwords of ${user}: ${problem}`);
   },
   events: ({ object, previous, action }) =>
     object.kind === POLICIES.kind

@@ -203,7 +203,7 @@ test("a policy is refused when it is malformed or would close a route, and stays
     tx.create("secret", secret("users-2", "oops", { [VERSION_LABEL]: "users" }));
     ROUTE_RULES.checkNewSecret!(tx, "users-2", 0);
   });
-  await t.throwsAsync(withBadVersion, { message: /^secret users-2, the passwords of ingress policy api: / });
+  await t.throwsAsync(withBadVersion, { message: /^the passwords of ingress policy api: / });
 });
 
 test("rules and policies wait for all managers", async (t) => {
