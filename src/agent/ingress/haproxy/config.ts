@@ -144,6 +144,8 @@ function defaults(): string {
   srvtcpka-cnt 3
   # A request whose client has left must not keep a draining task waiting.
   option abortonclose
+  # Otherwise the kernel holds each part of a stream back for 200 ms, in the hope of more.
+  option http-no-delay
   option http-ignore-probes
 .if version_atleast(2.4.14)
   option idle-close-on-response

@@ -135,6 +135,17 @@ test("text is compressed for clients that accept it, and each part of a stream a
     response.end();
     await once(reply, "end");
   }
+  const [events, source] = await get("text/event-stream");
+  const delaysMs: number[] = [];
+  while (delaysMs.length < 21) {
+    const startMs = performance.now();
+    source.write("data: now\n\n");
+    await once(events, "data");
+    delaysMs.push(performance.now() - startMs);
+  }
+  source.end();
+  // An event that the kernel holds back takes 200 ms or more. A busy machine delays some, but not the fastest of the later ones.
+  t.true(Math.min(...delaysMs.slice(1)) < 190, delaysMs.map(Math.round).join());
 });
 
 test("a redirect replaces the host and the prefix, keeps the rest, and never leads to a host of the client's choice", async (t) => {
