@@ -101,7 +101,8 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
     Cluster.fromPartial({ ...one, spec: { ...one.spec, annotations: { ...one.spec?.annotations, labels } } }),
   );
   const routes = [{ route: { host: "shop.test", path: "/", shares: [{ weight: 100 }] }, backends: [{}] }];
-  peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes }));
+  const policies = [{ policy: { name: "staff", settings: { compress: "true" } } }];
+  peer.overrides.set("getIngress", () => IngressStatus.fromPartial({ settings: {}, routes, policies }));
   t.teardown(() => peer.overrides.delete("getIngress"));
   peer.overrides.set("listSchedules", () => ListSchedulesResponse.fromPartial({ schedules: [{}] }));
   peer.overrides.set("getBackups", () => overview(status()));
