@@ -1,60 +1,56 @@
-/** An IPv4 prefix: an address and the number of its leading bits that matter. */
-import { isIPv4 } from "node:net";
+/** A prefix of either family: an address and the number of its leading bits that matter. */
+import { isIP } from "node:net";
+import { bytesToIp, ipToBytes } from "../../native-bindings/address-text.js";
 
-export interface Ipv4Prefix {
-  /** The network address, in which all bits beyond the length are zero. */
+export interface AddressPrefix {
+  /** The network address of 4 or 16 bytes, in which all bits beyond the length are zero. */
   readonly address: Buffer;
   readonly length: number;
 }
 
 /**
- * Parses an IPv4 address with or without a prefix length.
- * @returns undefined for any other text
+ * Parses an address with or without a prefix length.
+ * @returns undefined for any other text, and for an address of the other family
  */
-export function parsePrefix(text: string): Ipv4Prefix | undefined {
-  const match = /^([0-9.]+)(?:\/(\d{1,2}))?$/.exec(text);
-  if (!match || !isIPv4(match[1]!)) return undefined;
-  const length = match[2] === undefined ? 32 : Number(match[2]);
-  if (length > 32) return undefined;
-  const address = ipv4Bytes(match[1]!);
-  address.writeUInt32BE((address.readUInt32BE(0) & prefixMask(length)) >>> 0, 0);
-  return { address, length };
+export function parsePrefix(text: string, family: "ip" | "ip6" = "ip"): AddressPrefix | undefined {
+  const match = /^([0-9a-f.:]+)(?:\/(\d{1,3}))?$/i.exec(text);
+  if (!match || isIP(match[1]!) !== (family === "ip" ? 4 : 6)) return undefined;
+  const address = ipToBytes(match[1]!);
+  const length = match[2] === undefined ? address.length * 8 : Number(match[2]);
+  return length > address.length * 8 ? undefined : cutTo(address, length);
 }
 
-export function ipv4Bytes(address: string): Buffer {
-  return Buffer.from(address.split(".").map(Number));
+/** The network mask of a prefix. */
+export function maskOf({ address, length }: AddressPrefix): Buffer {
+  return Buffer.from(address.map((_, index) => 0xff00 >> Math.min(8, Math.max(0, length - index * 8))));
 }
 
-/** The network mask of a prefix length, as an unsigned number. */
-export function prefixMask(length: number): number {
-  return length === 0 ? 0 : (0xffff_ffff << (32 - length)) >>> 0;
+function cutTo(address: Buffer, length: number): AddressPrefix {
+  const mask = maskOf({ address, length });
+  return { address: Buffer.from(address.map((byte, index) => byte & mask[index]!)), length };
 }
 
-export function formatPrefix({ address, length }: Ipv4Prefix): string {
-  return `${address.join(".")}/${length}`;
+export function formatPrefix({ address, length }: AddressPrefix): string {
+  return `${bytesToIp(address)}/${length}`;
 }
 
 /** Whether every address of `inner` is in `outer`. */
-export function containsPrefix(outer: Ipv4Prefix, inner: Ipv4Prefix): boolean {
-  if (inner.length < outer.length) return false;
-  const mask = prefixMask(outer.length);
-  return (inner.address.readUInt32BE(0) & mask) >>> 0 === outer.address.readUInt32BE(0);
+export function containsPrefix(outer: AddressPrefix, inner: AddressPrefix): boolean {
+  return inner.length >= outer.length && cutTo(inner.address, outer.length).address.equals(outer.address);
 }
 
 /**
- * The prefixes that together contain every address of `whole` except for those of `part`: at most 32, and none when nothing is
- * left.
+ * The prefixes that together contain every address of `whole` except for those of `part`: at most one for each bit, and none when
+ * nothing is left.
  */
-export function prefixesWithout(whole: Ipv4Prefix, part: Ipv4Prefix): Ipv4Prefix[] {
+export function prefixesWithout(whole: AddressPrefix, part: AddressPrefix): AddressPrefix[] {
   if (containsPrefix(part, whole)) return [];
   if (!containsPrefix(whole, part)) return [whole];
-  const partAddress = part.address.readUInt32BE(0);
-  const rest: Ipv4Prefix[] = [];
-  for (let length = whole.length + 1; length <= part.length; length++) {
-    const sibling = ((partAddress ^ (1 << (32 - length))) & prefixMask(length)) >>> 0;
-    const address = Buffer.alloc(4);
-    address.writeUInt32BE(sibling);
-    rest.push({ address, length });
+  const rest: AddressPrefix[] = [];
+  for (let bit = whole.length; bit < part.length; bit++) {
+    const sibling = cutTo(part.address, bit + 1);
+    sibling.address[bit >> 3]! ^= 0x80 >> (bit % 8);
+    rest.push(sibling);
   }
   return rest;
 }

@@ -2,8 +2,17 @@
  * Compiles packet filter rules to iptables rules, word for word as `iptables-save` prints them, so that written and found rules
  * can be compared. All functions are pure.
  */
-import { formatPrefix, type Ipv4Prefix, parsePrefix, prefixesWithout } from "./address-prefix.js";
-import type { PacketAction, PacketHook, PacketMatch, PacketRule, PacketRules } from "./rules.js";
+
+import { bytesToIp, ipToBytes } from "../../native-bindings/address-text.js";
+import { type AddressPrefix, formatPrefix, parsePrefix, prefixesWithout } from "./address-prefix.js";
+import {
+  NEIGHBOUR_DISCOVERY_TYPES,
+  type PacketAction,
+  type PacketHook,
+  type PacketMatch,
+  type PacketRule,
+  type PacketRules,
+} from "./rules.js";
 import { HOOK_STAGES, type HookStage, hookStageOf } from "./stage.js";
 
 export type IptablesTable = HookStage["iptablesTable"];
@@ -43,9 +52,9 @@ function* compileRule(rule: PacketRule): Generator<IptablesRule> {
   if (rule.action.kind === "zone" || rule.action.kind === "notrack") return;
   const place = hookStageOf(rule);
   if (!place) throw new Error(`rule ${rule.key} was not validated`);
-  const { key, match, action } = rule;
-  const targets = compileAction(action, rule.family ?? "ip", match.protocol);
-  for (const addresses of addressWords(match)) {
+  const { key, match, action, family = "ip" } = rule;
+  const targets = compileAction(action, family, match.icmp6 ? "ipv6-icmp" : match.protocol);
+  for (const addresses of addressWords(match, family)) {
     for (const ports of portWords(match)) {
       for (const { protocol, words } of targets) {
         yield {
@@ -84,7 +93,9 @@ function compileAction(
   const one = (...words: string[]): Target[] => [{ ...(protocol ? { protocol } : {}), words }];
   switch (action.kind) {
     case "dnat": {
-      const to = action.port === undefined ? action.address : `${action.address}:${action.port}`;
+      const address = asSaved(action.address);
+      const host = family === "ip6" ? `[${address}]` : address;
+      const to = action.port === undefined ? address : `${host}:${action.port}`;
       return one("DNAT", "--to-destination", to);
     }
     case "redirect":
@@ -92,7 +103,7 @@ function compileAction(
     case "masquerade":
       return one("MASQUERADE");
     case "snat":
-      return one("SNAT", "--to-source", action.address);
+      return one("SNAT", "--to-source", asSaved(action.address));
     case "mark":
       return one("MARK", "--set-xmark", markAndMask(action.value, action.mask));
     case "connection-mark":
@@ -116,29 +127,38 @@ function compileAction(
   }
 }
 
+function asSaved(address: string): string {
+  return bytesToIp(ipToBytes(address));
+}
+
 /**
  * Yields the words for each pair of prefixes. iptables accepts one `-s` and one `-d`, so "in A but not in B" becomes several
  * rules.
  */
-function* addressWords(match: PacketMatch): Generator<string[]> {
-  for (const source of prefixWords("-s", match.source, match.notSource)) {
-    for (const destination of prefixWords("-d", match.destination, match.notDestination)) {
+function* addressWords(match: PacketMatch, family: "ip" | "ip6"): Generator<string[]> {
+  for (const source of prefixWords(family, "-s", match.source, match.notSource)) {
+    for (const destination of prefixWords(family, "-d", match.destination, match.notDestination)) {
       yield [...source, ...destination];
     }
   }
 }
 
-function prefixWords(option: string, inside: string | undefined, outside: string | undefined): string[][] {
-  const positive = nonTrivial(inside);
-  const negative = nonTrivial(outside);
+function prefixWords(
+  family: "ip" | "ip6",
+  option: string,
+  inside: string | undefined,
+  outside: string | undefined,
+): string[][] {
+  const positive = nonTrivial(inside, family);
+  const negative = nonTrivial(outside, family);
   if (positive && negative) return prefixesWithout(positive, negative).map((prefix) => [option, formatPrefix(prefix)]);
   if (positive) return [[option, formatPrefix(positive)]];
   if (negative) return [["!", option, formatPrefix(negative)]];
   return [[]];
 }
 
-function nonTrivial(text: string | undefined): Ipv4Prefix | undefined {
-  const prefix = text === undefined ? undefined : parsePrefix(text);
+function nonTrivial(text: string | undefined, family: "ip" | "ip6"): AddressPrefix | undefined {
+  const prefix = text === undefined ? undefined : parsePrefix(text, family);
   return prefix && prefix.length > 0 ? prefix : undefined;
 }
 
@@ -157,8 +177,11 @@ function flag(option: string, value: string | undefined): string[] {
   return value === undefined ? [] : [...option.split(" "), value];
 }
 
-/** Returns one list of words for each rule that the ports need. */
+/** Returns one list of words for each rule that the ports, or the ICMPv6 types, need. */
 function portWords(match: PacketMatch): string[][] {
+  if (match.icmp6 === "neighbour-discovery") {
+    return NEIGHBOUR_DISCOVERY_TYPES.map((type) => ["-m", "icmp6", "--icmpv6-type", String(type)]);
+  }
   const { protocol, sourcePort } = match;
   const source = sourcePort === undefined ? undefined : String(sourcePort);
   // The matches `tcp` and `udp` always exist. xt_sctp may be missing, but multiport supports SCTP as well.

@@ -1,9 +1,10 @@
 /** Compiles packet filter rules to nf_tables expressions. All functions are pure. */
+
+import { ipToBytes } from "../../native-bindings/address-text.js";
 import { encodeComment } from "../../native-bindings/nftables/comment.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import type { Expression, Verdict } from "../../native-bindings/nftables/expression.js";
 import type { ChainBase } from "../../native-bindings/nftables/objects.js";
-import { ipv4Bytes } from "./address-prefix.js";
 import {
   ALL_BITS,
   bitwise,
@@ -77,17 +78,17 @@ function baseOf(place: HookStage): ChainBase {
 }
 
 function* compileRule(rule: PacketRule, innerChains: Iterator<string, never>): Generator<CompiledRule> {
-  const { key, match, action } = rule;
+  const { key, match, action, family = "ip" } = rule;
   const chain = baseChainName(requireHookStage(rule));
-  const { expressions, portSet } = compileMatch(match);
+  const { expressions, portSet } = compileMatch(match, family);
   const base = { key, chain, ...(portSet ? { portSet } : {}) };
   if (action.kind === "reject") {
     const unreachable: Expression = {
       kind: "reject",
       type: "icmp",
-      code: rule.family === "ip6" ? nft.ICMPV6_PORT_UNREACH : nft.ICMP_PORT_UNREACH,
+      code: family === "ip6" ? nft.ICMPV6_PORT_UNREACH : nft.ICMP_PORT_UNREACH,
     };
-    if (match.protocol === undefined) {
+    if (match.protocol === undefined && !match.icmp6) {
       yield { ...base, expressions: [...expressions, ...matchProtocol("tcp"), TCP_RESET] };
       yield { ...base, expressions: [...expressions, unreachable] };
     } else {
@@ -101,7 +102,7 @@ function* compileRule(rule: PacketRule, innerChains: Iterator<string, never>): G
     yield* restoreBits(key, inner, action.mask!);
     return;
   }
-  yield { ...base, expressions: [...expressions, ...compileAction(action)] };
+  yield { ...base, expressions: [...expressions, ...compileAction(action, family)] };
 }
 
 /** Yields the names of regular chains: `restore-1`, `restore-2` … */
@@ -124,7 +125,7 @@ function* restoreBits(key: string, chain: string, mask: number): Generator<Compi
   }
 }
 
-function compileAction(action: Exclude<PacketAction, { kind: "reject" }>): Expression[] {
+function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family: "ip" | "ip6"): Expression[] {
   switch (action.kind) {
     case "zone":
       return [
@@ -134,8 +135,8 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>): Expre
     case "notrack":
       return [{ kind: "notrack" }];
     case "dnat": {
-      const to: Expression[] = [{ kind: "immediate", destination: REGISTER, value: ipv4Bytes(action.address) }];
-      const nat = { kind: "nat", type: "destination", family: "ip", address: REGISTER } as const;
+      const to: Expression[] = [{ kind: "immediate", destination: REGISTER, value: ipToBytes(action.address) }];
+      const nat = { kind: "nat", type: "destination", family, address: REGISTER } as const;
       if (action.port === undefined) return [...to, nat];
       return [
         ...to,
@@ -145,8 +146,8 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>): Expre
     }
     case "snat":
       return [
-        { kind: "immediate", destination: REGISTER, value: ipv4Bytes(action.address) },
-        { kind: "nat", type: "source", family: "ip", address: REGISTER },
+        { kind: "immediate", destination: REGISTER, value: ipToBytes(action.address) },
+        { kind: "nat", type: "source", family, address: REGISTER },
       ];
     case "redirect":
       return [

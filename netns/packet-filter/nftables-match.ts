@@ -5,8 +5,8 @@
 import { endianness } from "node:os";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { type Expression, type MetaKey, slot } from "../../native-bindings/nftables/expression.js";
-import { parsePrefix, prefixMask } from "./address-prefix.js";
-import type { PacketMatch, TransportProtocol } from "./rules.js";
+import { maskOf, parsePrefix } from "./address-prefix.js";
+import { NEIGHBOUR_DISCOVERY_TYPES, type PacketMatch, type TransportProtocol } from "./rules.js";
 
 /** The register that every match and action uses; no value is kept from one step to the next. */
 export const REGISTER = 1;
@@ -24,9 +24,8 @@ const STATE_BITS = {
   related: nft.CT_STATE_RELATED,
   invalid: nft.CT_STATE_INVALID,
 } as const;
-/** Offsets of the addresses in the IPv4 header (RFC 791). */
-const IPV4_SOURCE_OFFSET = 12;
-const IPV4_DESTINATION_OFFSET = 16;
+/** Offsets of the addresses in the headers of IPv4 (RFC 791) and IPv6 (RFC 8200). */
+const ADDRESS_OFFSETS = { ip: { source: 12, destination: 16 }, ip6: { source: 8, destination: 24 } } as const;
 /** The hardware type of Ethernet in include/uapi/linux/if_arp.h. */
 const ARPHRD_ETHER = 1;
 
@@ -40,23 +39,27 @@ export interface PortSet {
   readonly ports: readonly number[];
 }
 
-export function compileMatch(match: PacketMatch): { expressions: Expression[]; portSet?: PortSet } {
+export function compileMatch(
+  match: PacketMatch,
+  family: "ip" | "ip6" = "ip",
+): { expressions: Expression[]; portSet?: PortSet } {
   const expressions = [
     ...matchInterface("iifname", match.inInterface, "eq"),
     ...matchInterface("iifname", match.notInInterface, "neq"),
     ...matchInterface("oifname", match.outInterface, "eq"),
     ...matchInterface("oifname", match.notOutInterface, "neq"),
     ...matchMac(match.sourceMac),
-    ...matchAddress(IPV4_SOURCE_OFFSET, match.source, "eq"),
-    ...matchAddress(IPV4_SOURCE_OFFSET, match.notSource, "neq"),
-    ...matchAddress(IPV4_DESTINATION_OFFSET, match.destination, "eq"),
-    ...matchAddress(IPV4_DESTINATION_OFFSET, match.notDestination, "neq"),
+    ...matchAddress(family, "source", match.source, "eq"),
+    ...matchAddress(family, "source", match.notSource, "neq"),
+    ...matchAddress(family, "destination", match.destination, "eq"),
+    ...matchAddress(family, "destination", match.notDestination, "neq"),
     ...matchLocal(nft.NFTA_FIB_F_SADDR, match.sourceLocal),
     ...matchLocal(nft.NFTA_FIB_F_DADDR, match.destinationLocal),
     ...(match.mark ? matchMark("meta", match.mark.value, match.mark.mask ?? ALL_BITS) : []),
     ...(match.connectionMark ? matchMark("ct", match.connectionMark.value, match.connectionMark.mask ?? ALL_BITS) : []),
     ...matchState(match.connectionState),
     ...(match.protocol ? matchProtocol(match.protocol) : []),
+    ...matchIcmp6(match.icmp6),
   ];
   if (match.sourcePort !== undefined) expressions.push(loadPort(0), compare("eq", portBytes(match.sourcePort)));
   if (!match.destinationPorts) return { expressions };
@@ -89,16 +92,36 @@ function matchMac(mac: string | undefined): Expression[] {
   ];
 }
 
-function matchAddress(offset: number, text: string | undefined, operator: "eq" | "neq"): Expression[] {
-  const prefix = text === undefined ? undefined : parsePrefix(text);
+function matchAddress(
+  family: "ip" | "ip6",
+  side: "source" | "destination",
+  text: string | undefined,
+  operator: "eq" | "neq",
+): Expression[] {
+  const prefix = text === undefined ? undefined : parsePrefix(text, family);
   if (!prefix || prefix.length === 0) return [];
   const { address, length } = prefix;
-  const wholeBytes = length % 8 === 0 ? length / 8 : 4;
+  const offset = ADDRESS_OFFSETS[family][side];
+  const wholeBytes = length % 8 === 0 ? length / 8 : address.length;
   const load: Expression = { kind: "payload", base: "network", offset, length: wholeBytes, destination: REGISTER };
   if (length % 8 === 0) return [load, compare(operator, address.subarray(0, wholeBytes))];
-  const mask = Buffer.alloc(4);
-  mask.writeUInt32BE(prefixMask(length));
-  return [load, bitwise(mask, Buffer.alloc(4)), compare(operator, address)];
+  return [load, bitwise(maskOf(prefix), Buffer.alloc(address.length)), compare(operator, address)];
+}
+
+function matchIcmp6(icmp6: PacketMatch["icmp6"]): Expression[] {
+  if (icmp6 === undefined) return [];
+  const any: Expression[] = [
+    { kind: "meta", key: "l4proto", destination: REGISTER },
+    compare("eq", Buffer.from([nft.IPPROTO_ICMPV6])),
+  ];
+  if (icmp6 === "any") return any;
+  const [first, last] = NEIGHBOUR_DISCOVERY_TYPES;
+  return [
+    ...any,
+    { kind: "payload", base: "transport", offset: 0, length: 1, destination: REGISTER },
+    compare("gte", Buffer.from([first])),
+    compare("lte", Buffer.from([last])),
+  ];
 }
 
 function matchLocal(flags: number, wanted: boolean | undefined): Expression[] {
@@ -136,12 +159,12 @@ function loadPort(offset: number): Expression {
   return { kind: "payload", base: "transport", offset, length: 2, destination: REGISTER };
 }
 
-function compare(operator: "eq" | "neq", value: Uint8Array): Expression {
+function compare(operator: "eq" | "neq" | "gte" | "lte", value: Uint8Array): Expression {
   return { kind: "cmp", source: REGISTER, operator, value };
 }
 
 export function bitwise(mask: Uint8Array, xor: Uint8Array): Expression {
-  return { kind: "bitwise", source: REGISTER, destination: REGISTER, length: 4, mask, xor };
+  return { kind: "bitwise", source: REGISTER, destination: REGISTER, length: mask.length, mask, xor };
 }
 
 /** Encodes the key of an element, with each part padded to 4 bytes. */

@@ -3,11 +3,22 @@
  * Both write only to tables or chains of their own, and leave all other rules of the machine alone.
  */
 
+/** The ICMPv6 types of a neighbour solicitation and a neighbour advertisement (RFC 4861). */
+export const NEIGHBOUR_DISCOVERY_TYPES = [135, 136] as const;
+
 export type TransportProtocol = "tcp" | "udp" | "sctp";
 
-/** The conditions that a packet must meet; all given fields must match. Addresses are IPv4, with or without a prefix length. */
+/**
+ * The conditions that a packet must meet; all given fields must match. Addresses are of the rule's family, with or without a
+ * prefix length.
+ */
 export interface PacketMatch {
   readonly protocol?: TransportProtocol;
+  /**
+   * Matches ICMPv6: every message, or only neighbour solicitations and advertisements, which do the work of ARP but pass the
+   * packet filter. Only for the family ip6, and without `protocol`.
+   */
+  readonly icmp6?: "any" | "neighbour-discovery";
   readonly source?: string;
   readonly destination?: string;
   readonly notSource?: string;
@@ -70,7 +81,7 @@ export type PacketAction =
 export interface PacketRule {
   /** Identifies the rule: unique in its namespace and stable over restarts; at most 96 characters of [a-z0-9_.:/-]. */
   readonly key: string;
-  /** The address family, `ip` by default. `ip6` allows only matches without addresses and the actions reject, drop and accept. */
+  /** The address family, `ip` by default. A namespace has tables or chains only for the families of its rules. */
   readonly family?: "ip" | "ip6";
   readonly hook: PacketHook;
   readonly match: PacketMatch;

@@ -1,4 +1,3 @@
-import { isIPv4 } from "node:net";
 import { containsPrefix, parsePrefix } from "./address-prefix.js";
 import {
   type PacketAction,
@@ -32,7 +31,9 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
 };
 const INCOMING: readonly PacketHook[] = ["prerouting", "input", "forward"];
 const OUTGOING: readonly PacketHook[] = ["forward", "output", "postrouting"];
-const IP6_ACTIONS: ReadonlySet<string> = new Set(["reject", "drop", "accept"]);
+const ICMP6_MATCHES: ReadonlySet<string> = new Set(["any", "neighbour-discovery"]);
+const FAMILY_NAMES = { ip: "IPv4", ip6: "IPv6" } as const;
+type Family = keyof typeof FAMILY_NAMES;
 
 /**
  * Checks that every rule works at its hook and in both back-ends.
@@ -54,24 +55,25 @@ export function isInterfaceName(name: string): boolean {
 }
 
 function* faultsOf(rule: PacketRule): Generator<string> {
-  const { action, hook, match } = rule;
+  const { action, hook, match, family = "ip" } = rule;
   const hooks = HOOKS_OF[action.kind];
   if (!hooks) yield `unknown action ${String((action as { kind: unknown }).kind)}`;
   else if (!hooks.includes(hook)) yield `${action.kind} does not work in ${hook}, only in ${hooks.join(", ")}`;
-  yield* actionFaults(action, match);
-  yield* matchFaults(match, hook);
-  if (rule.family === "ip6") {
-    if (!IP6_ACTIONS.has(action.kind)) yield `${action.kind} is not supported for ip6`;
-    for (const field of ["source", "destination", "notSource", "notDestination"] as const) {
-      if (match[field] !== undefined) yield `${field} is not supported for ip6`;
-    }
-  } else if (rule.family !== undefined && rule.family !== "ip") yield `unknown family ${String(rule.family)}`;
+  if (!Object.hasOwn(FAMILY_NAMES, family)) yield `unknown family ${String(family)}`;
+  yield* actionFaults(action, match, family);
+  yield* matchFaults(match, hook, family);
 }
 
-function* actionFaults(action: PacketAction, match: PacketMatch): Generator<string> {
+function* addressFaults(what: string, address: string, family: Family): Generator<string> {
+  if (address.includes("/") || !parsePrefix(address, family)) {
+    yield `${what} to ${address}: not an ${FAMILY_NAMES[family]} address`;
+  }
+}
+
+function* actionFaults(action: PacketAction, match: PacketMatch, family: Family): Generator<string> {
   switch (action.kind) {
     case "dnat":
-      if (!isIPv4(action.address)) yield `dnat to ${action.address}: not an IPv4 address`;
+      yield* addressFaults("dnat", action.address, family);
       if (action.port !== undefined) {
         if (!isPort(action.port, 1)) yield `dnat to invalid port ${action.port}`;
         if (!match.protocol) yield "dnat to a port needs a protocol to match";
@@ -82,7 +84,7 @@ function* actionFaults(action: PacketAction, match: PacketMatch): Generator<stri
       if (!match.protocol) yield "redirect needs a protocol to match";
       return;
     case "snat":
-      if (!isIPv4(action.address)) yield `snat to ${action.address}: not an IPv4 address`;
+      yield* addressFaults("snat", action.address, family);
       return;
     case "mark":
     case "connection-mark":
@@ -93,16 +95,20 @@ function* actionFaults(action: PacketAction, match: PacketMatch): Generator<stri
   }
 }
 
-function* matchFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
+function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Generator<string> {
+  if (match.icmp6 !== undefined) {
+    if (!ICMP6_MATCHES.has(match.icmp6)) yield `unknown icmp6 ${match.icmp6}`;
+    if (family !== "ip6" || match.protocol) yield "icmp6 needs the family ip6, and no protocol";
+  }
   if (match.protocol !== undefined && !PROTOCOLS.has(match.protocol)) yield `unknown protocol ${match.protocol}`;
   for (const field of ["source", "destination", "notSource", "notDestination"] as const) {
     const text = match[field];
     if (text === undefined) continue;
-    const prefix = parsePrefix(text);
-    if (!prefix) yield `${field} ${text}: not an IPv4 address or prefix`;
+    const prefix = parsePrefix(text, family);
+    if (!prefix) yield `${field} ${text}: not an ${FAMILY_NAMES[family]} address or prefix`;
     else if (prefix.length === 0 && field.startsWith("not")) yield `${field} ${text} matches nothing`;
   }
-  yield* contradictions(match);
+  yield* contradictions(match, family);
   if (match.destinationPorts) {
     if (!match.protocol) yield "destinationPorts need a protocol";
     if (match.destinationPorts.length === 0) yield "destinationPorts is empty: it matches nothing";
@@ -130,13 +136,13 @@ function* matchFaults(match: PacketMatch, hook: PacketHook): Generator<string> {
 }
 
 /** Finds pairs of a positive and a negative condition that together match nothing. */
-function* contradictions(match: PacketMatch): Generator<string> {
+function* contradictions(match: PacketMatch, family: Family): Generator<string> {
   for (const [field, notField] of [
     ["source", "notSource"],
     ["destination", "notDestination"],
   ] as const) {
-    const inside = match[field] === undefined ? undefined : parsePrefix(match[field]);
-    const outside = match[notField] === undefined ? undefined : parsePrefix(match[notField]);
+    const inside = match[field] === undefined ? undefined : parsePrefix(match[field], family);
+    const outside = match[notField] === undefined ? undefined : parsePrefix(match[notField], family);
     if (inside && outside && containsPrefix(outside, inside))
       yield `${field} lies within ${notField}: it matches nothing`;
   }

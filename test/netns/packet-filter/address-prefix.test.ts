@@ -1,12 +1,11 @@
 import test from "ava";
 import fc from "fast-check";
 import {
+  type AddressPrefix,
   containsPrefix,
   formatPrefix,
-  type Ipv4Prefix,
   parsePrefix,
   prefixesWithout,
-  prefixMask,
 } from "../../../netns/packet-filter/address-prefix.js";
 import { forAll } from "../../for-all.js";
 
@@ -34,6 +33,17 @@ test("prefixes are cut to their length, and print canonically", (t) => {
   }
 });
 
+test("IPv6 prefixes are cut, printed and split in the same way", (t) => {
+  const six = (text: string) => parsePrefix(text, "ip6")!;
+  t.is(formatPrefix(six("FD00:0:0:ffff::1/51")), "fd00:0:0:e000::/51");
+  t.is(formatPrefix(six("::1")), "::1/128");
+  t.deepEqual(prefixesWithout(six("fd00::/63"), six("fd00::/65")).map(formatPrefix), [
+    "fd00:0:0:1::/64",
+    "fd00::8000:0:0:0/65",
+  ]);
+  for (const text of ["10.0.0.1", "::1/129", "fe80::1%eth0"]) t.is(parsePrefix(text, "ip6"), undefined, text);
+});
+
 test("a prefix without another holds exactly the rest of its addresses", (t) => {
   forAll(t, [anyPrefix, anyPrefix, anyAddress, fc.boolean()], { numRuns: 20_000 }, (whole, part, random, near) => {
     const address = near ? (whole.address.readUInt32BE(0) | (random & ~prefixMask(whole.length))) >>> 0 : random;
@@ -51,8 +61,12 @@ test("containsPrefix agrees with a check of the individual addresses", (t) => {
   });
 });
 
-function holds(prefix: Ipv4Prefix, address: number): boolean {
+function holds(prefix: AddressPrefix, address: number): boolean {
   return (address & prefixMask(prefix.length)) >>> 0 === prefix.address.readUInt32BE(0);
+}
+
+function prefixMask(length: number): number {
+  return length === 0 ? 0 : (0xffff_ffff << (32 - length)) >>> 0;
 }
 
 function dotted(address: number): string {

@@ -7,6 +7,7 @@ import { kernelTest } from "../../kernel/kernel-test.js";
 import { missingProbe, type ProbeName } from "../../kernel/probes.js";
 import type { Bed, Declare, DeclareTest } from "./bed.js";
 import { declareActionTests } from "./compliance-actions.js";
+import { declareIpv6Tests } from "./compliance-ipv6.js";
 import { declareMatchTests } from "./compliance-matches.js";
 import { declareUpkeepTests } from "./compliance-upkeep.js";
 import { makeNetwork, type Network } from "./network.js";
@@ -54,6 +55,7 @@ export function packetFilterCompliance(name: PacketFilterName): void {
   const declare: Declare = Object.assign(needing(name), { withIpv6: needing(name, "ipv6") });
   declareActionTests(declare);
   declareMatchTests(declare);
+  declareIpv6Tests(declare.withIpv6);
   declareUpkeepTests(declare);
 }
 

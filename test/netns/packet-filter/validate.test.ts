@@ -51,8 +51,10 @@ const BAD: readonly [rule: Partial<PacketRule>, reason: RegExp][] = [
   [match({ connectionMark: { value: -1 } }), /must be an unsigned 32-bit/],
   [match({ connectionState: [] }), /matches nothing/],
   [match({ connectionState: ["untracked"] }), /unknown connectionState untracked/],
-  [{ family: "ip6", hook: "output", action: { kind: "mark", value: 1 } }, /mark is not supported for ip6/],
-  [{ family: "ip6", match: { source: "10.0.0.1" } }, /source is not supported for ip6/],
+  [{ family: "ip6", ...dnat({}) }, /dnat to 10.0.0.1: not an IPv6 address/],
+  [match({ icmp6: "any" }), /icmp6 needs the family ip6/],
+  [{ family: "ip6", match: { icmp6: "any", protocol: "tcp" } }, /and no protocol/],
+  [{ family: "ip6", match: { source: "10.0.0.1" } }, /source 10.0.0.1: not an IPv6 address or prefix/],
   [{ family: "inet" } as unknown as Partial<PacketRule>, /unknown family inet/],
 ];
 
