@@ -22,7 +22,14 @@ export function parsePrefix(text: string, family: "ip" | "ip6" = "ip"): AddressP
 
 /** The network mask of a prefix. */
 export function maskOf({ address, length }: AddressPrefix): Buffer {
-  return Buffer.from(address.map((_, index) => 0xff00 >> Math.min(8, Math.max(0, length - index * 8))));
+  const mask = Buffer.alloc(address.length);
+  for (let bit = 0; bit < length; bit += 32) mask.writeUInt32BE(prefixMask(Math.min(32, length - bit)), bit / 8);
+  return mask;
+}
+
+/** The network mask of a length of at most 32 bits, as an unsigned number. */
+export function prefixMask(length: number): number {
+  return length === 0 ? 0 : (0xffff_ffff << (32 - length)) >>> 0;
 }
 
 function cutTo(address: Buffer, length: number): AddressPrefix {

@@ -6,6 +6,7 @@ import {
   formatPrefix,
   parsePrefix,
   prefixesWithout,
+  prefixMask,
 } from "../../../netns/packet-filter/address-prefix.js";
 import { forAll } from "../../for-all.js";
 
@@ -63,10 +64,6 @@ test("containsPrefix agrees with a check of the individual addresses", (t) => {
 
 function holds(prefix: AddressPrefix, address: number): boolean {
   return (address & prefixMask(prefix.length)) >>> 0 === prefix.address.readUInt32BE(0);
-}
-
-function prefixMask(length: number): number {
-  return length === 0 ? 0 : (0xffff_ffff << (32 - length)) >>> 0;
 }
 
 function dotted(address: number): string {
