@@ -4,6 +4,8 @@
  */
 import type { ActualNamespace } from "./actual-state.js";
 import { type ExpectedNamespace, MAIN_TABLE } from "./expected-objects.js";
+import { isIpv6 } from "./ipv6.js";
+import { ipv6MarkOf } from "./ipv6-settings.js";
 import type { RouteObject, RuleObject, SysctlObject } from "./kernel-objects.js";
 import { isSharedSandbox } from "./names.js";
 
@@ -35,7 +37,11 @@ export function keptSettings({ isAdministered, sysctls, links }: ExpectedNamespa
 export function ownParts(wanted: ExpectedNamespace, found: ActualNamespace): [ExpectedNamespace, ActualNamespace] {
   const priority = Math.max(FIRST_RULE_PRIORITY, Math.min(LAST_RULE_PRIORITY, (found.firstOtherRule ?? Infinity) - 1));
   const isReplaced = (route: RouteObject) => found.routes.some((other) => isSameDestination(route, other));
-  const isKept = (route: RouteObject) => route.table !== MAIN_TABLE || (route.connected && !isReplaced(route));
+  // The IPv6 default route is written once, when its link gains IPv6.
+  const isNew = ({ destination, link }: RouteObject) =>
+    isIpv6(destination) && found.sysctls.some(({ path, value }) => path === ipv6MarkOf(link) && value === "0");
+  const isKept = (route: RouteObject) =>
+    route.table !== MAIN_TABLE || ((route.connected || isNew(route)) && !isReplaced(route));
   const kept: ExpectedNamespace = {
     ...wanted,
     routes: wanted.routes.filter(isKept),

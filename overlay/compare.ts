@@ -164,7 +164,9 @@ function compareNamespace(
       found.neighbours,
       ({ mac }) => mac !== "",
     ),
-    sysctls: compare(coverage.sysctls ? wanted.sysctls : [], found.sysctls, () => false),
+    sysctls: compare(coverage.sysctls ? wanted.sysctls : [], found.sysctls, ({ leftOn }) =>
+      wanted.links.some(({ name }) => name === leftOn && ownLink(name)),
+    ),
   };
 }
 

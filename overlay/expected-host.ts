@@ -7,8 +7,10 @@ import {
   type ExpectedLink,
   type ExpectedNamespace,
   exact,
+  linkLocalAddress,
   optional,
 } from "./expected-objects.js";
+import { ipv6SettingsOf } from "./ipv6-settings.js";
 import { HOST, type PortAttributes, type SysctlObject } from "./kernel-objects.js";
 import { gatewayPortName, sandboxNamespace } from "./names.js";
 import type { GatewayBridge, NodeWanted, Sandbox } from "./wanted.js";
@@ -42,22 +44,29 @@ export function expectedHost(wanted: NodeWanted, nodeId: string): ExpectedNamesp
   const ports = sandboxes
     .filter((sandbox) => sandbox.gateway)
     .map((sandbox) => gatewayPort(sandbox, gatewayBridge, nodeId));
+  const { name, addressPrefix, addressPrefix6 } = gatewayBridge;
+  const ipv6 = addressPrefix6 !== undefined;
+  const prefixes = ipv6 ? [addressPrefix, addressPrefix6] : [addressPrefix];
   return {
     place: HOST,
     role: "host",
     id: "",
-    ipv6: false,
-    links: [bridgeLink(gatewayBridge.name, gatewayBridge.addressPrefix, gatewayBridge.mtu), ...ports],
-    addresses: [address(gatewayBridge.name, gatewayBridge.addressPrefix)],
-    routes: [connectedRoute(gatewayBridge.name, gatewayBridge.addressPrefix)],
+    ipv6,
+    links: [bridgeLink(name, addressPrefix, gatewayBridge.mtu), ...ports],
+    addresses: [
+      ...prefixes.map((prefix) => address(name, prefix)),
+      ...(ipv6 ? [linkLocalAddress(name, addressPrefix)] : []),
+    ],
+    routes: prefixes.map((prefix) => connectedRoute(name, prefix)),
     rules: [],
     fdb: [],
     neighbours: [],
     sysctls: [
       exact("net/ipv4/ip_forward", "1"),
       ...NEIGHBOUR_LIMITS,
-      ...(networks.some(({ gatewayPrefix6 }) => gatewayPrefix6 !== undefined) ? NEIGHBOUR_LIMITS_IPV6 : []),
-      exact(`net/ipv4/conf/${gatewayBridge.name}/route_localnet`, "1"),
+      ...(ipv6 || networks.some(({ gatewayPrefix6 }) => gatewayPrefix6 !== undefined) ? NEIGHBOUR_LIMITS_IPV6 : []),
+      exact(`net/ipv4/conf/${name}/route_localnet`, "1"),
+      ...(ipv6 ? ipv6SettingsOf(name).map(([path, value]) => exact(path, value)) : []),
       ...CONNTRACK_TCP_SETTINGS,
       ...(trackedConnections === undefined
         ? []

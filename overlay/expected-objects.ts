@@ -1,4 +1,6 @@
 /** Types and constructors for the expected objects of any namespace. All functions are pure. */
+
+import { bytesToIp, ipToBytes } from "../native-bindings/address-text.js";
 import type { NamespaceRole } from "./actual-state.js";
 import { parsePrefix } from "./ipv4.js";
 import { isIpv6, parsePrefix6 } from "./ipv6.js";
@@ -55,6 +57,8 @@ export interface ExpectedNamespace {
 export const MAIN_TABLE = 254;
 /** The metric that the kernel gives to an IPv6 subnet's route: IP6_RT_PRIO_ADDRCONF of include/net/ip6_route.h. */
 const IPV6_SUBNET_METRIC = 256;
+/** The metric that the kernel gives to an IPv6 route that is added without one: IP6_RT_PRIO_USER. */
+const IPV6_ROUTE_METRIC = 1024;
 
 const PLAIN_BRIDGE = { stp: false, vlanFiltering: false, multicastSnooping: false };
 
@@ -82,6 +86,18 @@ export function address(link: string, prefix: string): AddressObject {
   return { kind: "address", link, prefix };
 }
 
+/**
+ * Describes the link-local address of a link that sends IPv6 packets with another source than its own. Without one, the kernel sends no neighbour
+ * solicitation for them (ndisc_send_ns of net/ipv6/ndisc.c). As a /128 it brings no route to other link-local addresses, so only neighbour discovery, which
+ * needs none, works between two of them.
+ * @param prefix the link's IPv4 address, from which it follows
+ */
+export function linkLocalAddress(link: string, prefix: string): AddressObject {
+  const bytes = ipToBytes("fe80::");
+  bytes.set(ipToBytes(parsePrefix(prefix)!.address), 12);
+  return address(link, `${bytesToIp(bytes)}/128`);
+}
+
 /** The subnet's route that the kernel adds together with an address. For IPv6 it has no source and a metric of its own. */
 export function connectedRoute(link: string, prefix: string): RouteObject {
   if (isIpv6(prefix)) {
@@ -94,7 +110,8 @@ export function connectedRoute(link: string, prefix: string): RouteObject {
 }
 
 export function defaultRoute(table: number, link: string, via: string, source: string): RouteObject {
-  return { ...routeBase(table, link), destination: "0.0.0.0/0", via, source, connected: false };
+  const route = { ...routeBase(table, link), destination: "0.0.0.0/0", via, source, connected: false };
+  return isIpv6(via) ? { ...route, destination: "::/0", metric: IPV6_ROUTE_METRIC } : route;
 }
 
 function routeBase(table: number, link: string) {

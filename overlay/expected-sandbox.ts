@@ -9,10 +9,12 @@ import {
   exact,
   LOOPBACK_ADDRESS,
   LOOPBACK_LINK,
+  linkLocalAddress,
   MAIN_TABLE,
 } from "./expected-objects.js";
 import { parsePrefix } from "./ipv4.js";
-import { IPV6_OFF_FOR_NEW_LINKS, ipv6SettingsOf } from "./ipv6-settings.js";
+import { isIpv6, parsePrefix6 } from "./ipv6.js";
+import { IPV6_FORWARDING, IPV6_OFF_FOR_NEW_LINKS, ipv6SettingsOf } from "./ipv6-settings.js";
 import { type AddressObject, HOST, type RouteObject, type SysctlObject } from "./kernel-objects.js";
 import { macFromAddress } from "./mac-address.js";
 import { gatewayPortName, isSharedSandbox, networkNamespace, portName, sandboxNamespace } from "./names.js";
@@ -40,10 +42,11 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
     linksOfIpv6.push(name);
     addresses.push(address(name, addressPrefix6));
     routes.push(connectedRoute(name, addressPrefix6));
+    if (sandbox.sysctls[IPV6_FORWARDING] === "1") addresses.push(linkLocalAddress(name, addressPrefix));
   }
   const { gateway } = sandbox;
   if (gateway) {
-    const { name, addressPrefix } = gateway;
+    const { name, addressPrefix, addressPrefix6 } = gateway;
     const peer = { place: HOST, link: gatewayPortName(nodeId, place) };
     const { mtu } = wanted.gatewayBridge;
     // The MAC address follows from the IP address, so that the host's neighbour entry stays valid for the next sandbox with this
@@ -54,6 +57,15 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
     routes.push(connectedRoute(name, addressPrefix));
     const via = parsePrefix(wanted.gatewayBridge.addressPrefix)!.address;
     routes.push(defaultRoute(MAIN_TABLE, name, via, gateway.sourceAddress ?? ""));
+    if (addressPrefix6 !== undefined) {
+      linksOfIpv6.push(name);
+      addresses.push(address(name, addressPrefix6), linkLocalAddress(name, addressPrefix));
+      const via6 = parsePrefix6(wanted.gatewayBridge.addressPrefix6!)!.address;
+      routes.push(
+        connectedRoute(name, addressPrefix6),
+        defaultRoute(MAIN_TABLE, name, via6, gateway.sourceAddress6 ?? ""),
+      );
+    }
   }
   for (const { table, interfaceName, via } of sandbox.returnRoutes)
     routes.push(defaultRoute(table, interfaceName, via, ""));
@@ -67,12 +79,13 @@ export function expectedSandbox(sandbox: Sandbox, wanted: NodeWanted, nodeId: st
     links,
     addresses,
     routes,
-    rules: sandbox.returnRoutes.map(({ mark, mask, table }) => ({
+    rules: sandbox.returnRoutes.map(({ mark, mask, table, via }) => ({
       kind: "rule",
       priority: RETURN_RULE_PRIORITY,
       mark,
       mask,
       table,
+      ...(isIpv6(via) && { isIpv6: true }),
     })),
     fdb: [],
     neighbours: [],

@@ -1,6 +1,6 @@
 /**
- * Sysctls that limit the kernel's IPv6 to what the overlays need. IPv6 is enabled only on links that have an address of a
- * network's IPv6 subnet, and without autoconfiguration, router advertisements or redirects.
+ * Sysctls that limit the kernel's IPv6 to what the overlays need. IPv6 is enabled only on links that have a wanted IPv6
+ * address, and without autoconfiguration, router advertisements or redirects.
  */
 
 /**
@@ -11,12 +11,15 @@ export const IPV6_OFF_FOR_NEW_LINKS: Readonly<Record<string, string>> = {
   "net/ipv6/conf/default/disable_ipv6": "1",
 };
 
+/** The setting by which a namespace forwards IPv6. */
+export const IPV6_FORWARDING = "net/ipv6/conf/all/forwarding";
+
 /**
  * Settings of a link with an IPv6 address, in the order in which they are written: IPv6 is enabled last, when everything else is
  * set. expectedNode adds them, so callers do not have to.
  */
 const LINK_SETTINGS: readonly (readonly [name: string, value: string])[] = [
-  // The link gets no link-local address, because no table of the cluster would know it.
+  // The link makes up no link-local address, because no table of the cluster would know it.
   ["addr_gen_mode", "1"],
   ["accept_ra", "0"],
   ["autoconf", "0"],
@@ -34,4 +37,19 @@ const LINK_SETTINGS: readonly (readonly [name: string, value: string])[] = [
  */
 export function ipv6SettingsOf(link: string): readonly (readonly [path: string, value: string])[] {
   return LINK_SETTINGS.map(([name, value]) => [`net/ipv6/conf/${link}/${name}`, value]);
+}
+
+/** Returns whether a link has all of these settings, which proves that IPv6 was enabled on it by this layer. */
+export function hasOwnIpv6(found: Readonly<Record<string, number | undefined>> | undefined): boolean {
+  return found !== undefined && LINK_SETTINGS.every(([name, value]) => String(found[name]) === value);
+}
+
+/** Returns the path of the setting that disables IPv6 on a link, which then loses its IPv6 addresses, routes and neighbour entries. */
+export function ipv6SwitchOf(link: string): string {
+  return `net/ipv6/conf/${link}/disable_ipv6`;
+}
+
+/** Returns the path of the setting that is "1" for as long as IPv6 is wanted on a link, even if a task disables it there. */
+export function ipv6MarkOf(link: string): string {
+  return `net/ipv6/conf/${link}/addr_gen_mode`;
 }

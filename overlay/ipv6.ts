@@ -55,6 +55,11 @@ export function parsePrefix6(text: string): Ipv6Prefix | undefined {
   return { address, length, subnet: `${bytesToIp(bytes)}/${length}` };
 }
 
+/** Returns whether an address lies in a subnet such as "fd00:1::/64". */
+export function inSubnet6(address: string, subnet: string): boolean {
+  return parsePrefix6(address + subnet.slice(subnet.indexOf("/")))?.subnet === subnet;
+}
+
 /** The eight groups of the address that {@link readGroups} parsed last. */
 const groups = new Uint16Array(8);
 const COLON = 58;

@@ -96,6 +96,7 @@ export interface RuleObject {
   readonly mark: number;
   readonly mask: number;
   readonly table: number;
+  readonly isIpv6?: boolean;
 }
 
 /** An FDB entry of a VXLAN device (which leads to a tunnel address) or of a bridge (which leads to a port). */
@@ -129,6 +130,8 @@ export interface SysctlObject {
   readonly atLeast?: boolean;
   /** For a wanted setting: it does not count as missing when the kernel has no such setting. */
   readonly optional?: boolean;
+  /** For a found setting: name of the link on which it keeps IPv6 enabled, although that is no longer wanted. */
+  readonly leftOn?: string;
 }
 
 export type KernelObject =
@@ -152,7 +155,7 @@ export function keyOf(object: KernelObject): string {
     case "route":
       return `${object.destination} table ${object.table}${object.metric === 0 ? "" : ` metric ${object.metric}`}`;
     case "rule":
-      return `${object.priority}: fwmark 0x${object.mark.toString(16)}/0x${object.mask.toString(16)} lookup ${object.table}`;
+      return `${object.priority}: fwmark 0x${object.mark.toString(16)}/0x${object.mask.toString(16)} lookup ${object.table}${object.isIpv6 ? " for IPv6" : ""}`;
     case "fdb":
       return object.table === "self" && isGroupMac(object.mac)
         ? `${object.mac} dev ${object.link} dst ${object.tunnel}`

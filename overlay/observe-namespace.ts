@@ -4,6 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { AF_INET, AF_INET6 } from "../native-bindings/libc.js";
+import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import {
   type FdbEntry,
   type Link,
@@ -11,6 +12,7 @@ import {
   type PortRange,
   type Route,
   type RouteSocket,
+  type Rule,
   rt,
 } from "../native-bindings/route/index.js";
 import { sysctlFile } from "../netns/sysctl.js";
@@ -18,6 +20,7 @@ import type { ActualLink, ActualNamespace } from "./actual-state.js";
 import { isReturnRule } from "./administered.js";
 import { droppedReceived } from "./cleartext-drop.js";
 import { MAIN_TABLE, normalSysctl, RETURN_RULE_PRIORITY } from "./expected-state.js";
+import { hasOwnIpv6, ipv6SwitchOf } from "./ipv6-settings.js";
 import {
   type AddressObject,
   type FdbObject,
@@ -42,7 +45,7 @@ export interface NamespaceView {
   readonly underlay?: { readonly name: NamespaceKey; readonly fd: number };
   /** Paths below /proc/sys of the settings to read. */
   readonly settings: readonly string[];
-  /** Whether to read IPv6 objects. This is set only where some are wanted, because each address family costs further dumps. */
+  /** Whether IPv6 objects are wanted. Elsewhere they are read only if some are left over, because each address family costs further dumps. */
   readonly ipv6: boolean;
 }
 
@@ -74,7 +77,8 @@ export function observeNamespace(socket: RouteSocket, target: ObservationTarget,
     links.set(VXLAN_SENDER, { ...sender, vxlan: { ...sender.vxlan, dropsReceived }, ...(port && { port }) });
   }
   const devices = raw.filter(({ kind, name }) => kind === "vxlan" && covers(coverage.entries, name));
-  const families = view.ipv6 ? BOTH_FAMILIES : IPV4_ALONE;
+  const leftOn = coverage.sysctls ? findIpv6LeftOn(view.settings, raw) : [];
+  const families = view.ipv6 || leftOn.length > 0 ? BOTH_FAMILIES : IPV4_ALONE;
   const routed = place === HOST ? raw.filter(({ name }) => name === view.gatewayBridge) : raw;
   const routes = coverage.routing
     ? families.flatMap((family) => findRoutes(socket, routed, place === HOST, family))
@@ -86,10 +90,10 @@ export function observeNamespace(socket: RouteSocket, target: ObservationTarget,
     links,
     addresses: coverage.routing ? families.flatMap((family) => findAddresses(socket, routed, family)) : [],
     routes: isShared ? routes.filter(({ link }) => link !== LOOPBACK && links.has(link)) : routes,
-    ...(coverage.routing && place !== HOST ? findRules(socket) : { rules: [] }),
+    ...(coverage.routing && place !== HOST ? findRules(socket, families) : { rules: [] }),
     fdb: role === "network" ? findFdb(socket, raw, target) : [],
     neighbours: role === "network" ? devices.flatMap((device) => findNeighbours(socket, device, families)) : [],
-    sysctls: coverage.sysctls ? findSettings(view.settings, raw) : [],
+    sysctls: coverage.sysctls ? [...findSettings(view.settings, raw), ...leftOn] : [],
   };
 }
 
@@ -103,7 +107,7 @@ function covers(names: "all" | ReadonlySet<string>, name: string): boolean {
 function findLinks(socket: RouteSocket, { place, coverage }: ObservationTarget, view: NamespaceView): readonly Link[] {
   const { links } = coverage;
   if (links !== "all") return [...links].flatMap((name) => socket.link({ name }) ?? []);
-  const all = socket.links({ ipv6: view.ipv6 });
+  const all = socket.links({ ipv6: true });
   if (place !== HOST) return all;
   return all.filter(({ name }) => name === view.gatewayBridge || isGatewayPort(view.nodeId, name));
 }
@@ -214,19 +218,33 @@ function toRoute(route: Route, nameOf: ReadonlyMap<number, string>): RouteObject
  * Finds the rules that select by mark alone, and have our priority or lead to a return table. Of the kernel's rules and those of other programs, only the
  * place of the first counts.
  */
-function findRules(socket: RouteSocket): Pick<ActualNamespace, "rules" | "firstOtherRule"> {
+function findRules(
+  socket: RouteSocket,
+  families: readonly number[],
+): Pick<ActualNamespace, "rules" | "firstOtherRule"> {
   const rules: RuleObject[] = [];
   let firstOtherRule = Number.POSITIVE_INFINITY;
-  for (const rule of socket.rules()) {
+  for (const rule of families.flatMap((family) => rulesOf(socket, family))) {
     const { priority = 0, mark, mask, table, source, destination, incomingLink, outgoingLink } = rule;
     const byMark = [source, destination, incomingLink, outgoingLink].every((selector) => selector === undefined);
     const isReturn = byMark && isReturnRule(rule);
     if (priority > 0 && !isReturn) firstOtherRule = Math.min(firstOtherRule, priority);
     if (mark !== undefined && (isReturn || (byMark && priority === RETURN_RULE_PRIORITY))) {
-      rules.push({ kind: "rule", priority, mark, mask: mask ?? 0xffffffff, table: table ?? 0 });
+      const family = rule.family === AF_INET6 && { isIpv6: true };
+      rules.push({ kind: "rule", priority, mark, mask: mask ?? 0xffffffff, table: table ?? 0, ...family });
     }
   }
   return { rules, firstOtherRule };
+}
+
+function rulesOf(socket: RouteSocket, family: number): readonly Rule[] {
+  try {
+    return socket.rules(family);
+  } catch (error) {
+    // A kernel can have IPv6 without CONFIG_IPV6_MULTIPLE_TABLES.
+    if (family === AF_INET6 && error instanceof NetlinkError && error.code === "EAFNOSUPPORT") return [];
+    throw error;
+  }
 }
 
 function findFdb(socket: RouteSocket, links: readonly Link[], { coverage }: ObservationTarget): readonly FdbObject[] {
@@ -283,6 +301,13 @@ function findSettings(paths: readonly string[], links: readonly Link[]): readonl
     const value = reported.get(path);
     return value === undefined ? readSetting(path) : { kind: "sysctl", path, value: String(value) };
   });
+}
+
+/** Finds the links on which IPv6 was enabled for an earlier wanted state. */
+function findIpv6LeftOn(wantedPaths: readonly string[], links: readonly Link[]): readonly SysctlObject[] {
+  return links
+    .filter(({ name, ipv6 }) => hasOwnIpv6(ipv6) && name !== LOOPBACK && !wantedPaths.includes(ipv6SwitchOf(name)))
+    .map(({ name }) => ({ kind: "sysctl", path: ipv6SwitchOf(name), value: "0", leftOn: name }));
 }
 
 /** Reads a setting of the thread's namespace. */

@@ -1,4 +1,5 @@
 /** Translates steps into netlink operations. A step for a link, an address or an entry becomes one to four operations. */
+import { AF_INET6 } from "../native-bindings/libc.js";
 import {
   type Address,
   addRule,
@@ -11,6 +12,7 @@ import {
   type Route,
   type RouteOperation,
   type RouteType,
+  type Rule,
   replaceAddress,
   replaceFdbEntry,
   replaceNeighbour,
@@ -27,6 +29,7 @@ import {
   isGroupMac,
   type NeighbourObject,
   type RouteObject,
+  type RuleObject,
 } from "./kernel-objects.js";
 import { LOOPBACK } from "./names.js";
 import type { Step } from "./steps.js";
@@ -65,11 +68,9 @@ export function operationsOf(step: SocketStep, indexOf: (link: string) => number
     case "remove-route":
       return [deleteRoute(anyRouteLike(step.object, indexOf))];
     case "add-rule":
-      return [addRule(step.object)];
-    case "remove-rule": {
-      const { priority, mark, mask, table } = step.object;
-      return [deleteRule({ priority, mark, mask, table })];
-    }
+      return [addRule(ruleOf(step.object))];
+    case "remove-rule":
+      return [deleteRule(ruleOf(step.object))];
     case "replace-fdb":
       return [replaceFdbEntry({ ...fdbOf(step.object, indexOf), ...tunnelEnd(step.object) })];
     case "remove-fdb":
@@ -142,6 +143,10 @@ function anyRouteLike(
     ...(via === "" || via === "several" ? {} : { gateway: via }),
     ...(metric === 0 ? {} : { priority: metric }),
   };
+}
+
+function ruleOf({ priority, mark, mask, table, isIpv6 }: RuleObject): Rule {
+  return { priority, mark, mask, table, ...(isIpv6 && { family: AF_INET6 }) };
 }
 
 function fdbOf({ mac, link, table }: FdbObject, indexOf: (link: string) => number) {

@@ -67,15 +67,16 @@ function losesIpv6({ sysctls }: NamespaceComparison): boolean {
 }
 
 /**
- * Marks everything that is lost with IPv6 as missing: the links' own settings, addresses (their routes follow) and neighbour
+ * Marks everything that is lost with IPv6 as missing: the links' own settings, addresses, routes and neighbour
  * entries.
  */
 function afterIpv6Loss(comparison: NamespaceComparison): NamespaceComparison {
-  const { sysctls, addresses, neighbours } = comparison;
+  const { sysctls, addresses, routes, neighbours } = comparison;
   return {
     ...comparison,
     sysctls: lost(sysctls, ({ path }) => path.startsWith("net/ipv6/conf/") && path !== ALL_LINKS_OFF),
     addresses: lost(addresses, ({ prefix }) => isIpv6(prefix)),
+    routes: lost(routes, ({ destination }) => isIpv6(destination)),
     neighbours: lost(neighbours, ({ address }) => isIpv6(address)),
   };
 }
@@ -127,8 +128,13 @@ class BringUp {
     const bridge = this.#expected.gatewayBridge;
     const [ofBridge, general] = settingsOf([bridge], settingsDue(sysctls, diff));
     this.#settings(place, general);
-    this.#bridge(place, bridge, diff);
-    this.#settings(place, ofBridge);
+    // The settings of IPv6 come before a new bridge is set up, when it would make up an address.
+    const ofIpv6 = ofBridge.filter(({ path }) => path.startsWith("net/ipv6/"));
+    this.#bridge(place, bridge, diff, ofIpv6);
+    this.#settings(
+      place,
+      ofBridge.filter((one) => !ofIpv6.includes(one)),
+    );
     this.#changedPorts(place, links, diff);
   }
 
@@ -240,12 +246,13 @@ class BringUp {
       const { mac, mtu, index } = created;
       const step = { kind: "create-bridge", place, link: name, mac: mac! } as const;
       this.steps.push(index === undefined ? step : { ...step, index });
+      this.#settings(place, settings);
       // A bridge that is created with an MTU would still follow the MTU of its ports; an MTU that is set afterwards stays.
       this.#setLink(place, name, { mtu, up: true }, ["new"]);
     } else {
       this.#changeLink(place, name, diff);
+      this.#settings(place, settings);
     }
-    this.#settings(place, settings);
     this.#replace("replace-address", place, diff.addresses, ({ link }) => link === name);
     this.#replace(
       "replace-route",
@@ -312,7 +319,8 @@ class BringUp {
   #isAddedByKernel(route: RouteObject, { addresses, differentLinks }: IndexedComparison): boolean {
     if (!route.connected) return false;
     const newAddress = addresses.missing.some(
-      ({ link, prefix }) => link === route.link && isIpv6(prefix) === isIpv6(route.destination),
+      ({ link, prefix }) =>
+        link === route.link && !prefix.startsWith("fe80:") && isIpv6(prefix) === isIpv6(route.destination),
     );
     return newAddress || (differentLinks.get(route.link)?.attributes.includes("up") ?? false);
   }

@@ -1,11 +1,13 @@
 /**
  * Plans the first half of a reconciliation: it removes what is not wanted, and what has to be created again because it cannot be
  * changed in place. Users are removed before what they use: sandboxes before networks; and in a namespace first rules, then
- * routes, addresses, neighbour entries, FDB entries and links.
+ * routes, addresses, neighbour entries, FDB entries, a link's IPv6, and links.
  */
 import type { ActualLink, ActualNamespace } from "./actual-state.js";
 import { type NamespaceComparison, PEER } from "./compare.js";
+import { exact } from "./expected-objects.js";
 import type { ExpectedNamespace, ExpectedNode } from "./expected-state.js";
+import { ipv6MarkOf } from "./ipv6-settings.js";
 import { HOST, type KernelObject, type NamespaceKey } from "./kernel-objects.js";
 import type { RemainingState, RemovableKind } from "./remaining-state.js";
 import { type Step, VXLAN_LOCAL } from "./steps.js";
@@ -90,6 +92,11 @@ function removeExtras(
   removeAll("remove-address", "addresses");
   removeAll("remove-neighbour", "neighbours");
   removeAll("remove-fdb", "fdb");
+  for (const { path, leftOn } of comparison.sysctls.extra.filter(shouldRemove)) {
+    if (!remaining.link(place, leftOn!)) continue;
+    for (const object of [exact(path, "1"), exact(ipv6MarkOf(leftOn!), "0")])
+      steps.push({ kind: "set-sysctl", place, object });
+  }
   const links = wrongLinks(comparison, place).filter(
     ({ because }) => part === "all" || because.length > 0 === (part === "extend"),
   );

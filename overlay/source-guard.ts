@@ -6,7 +6,8 @@
  * table netdev tswarm-sources {
  *   chain PORT { type filter hook ingress device PORT priority 0; policy drop
  *                ether saddr MAC ip saddr ADDRESS accept
- *                ether saddr MAC arp saddr ether MAC arp saddr ip ADDRESS accept }
+ *                ether saddr MAC arp saddr ether MAC arp saddr ip ADDRESS accept
+ *                ether saddr MAC ip6 saddr ADDRESS6 { TCP | UDP | hop limit below 255 | solicitation | advertisement of ADDRESS6 } accept }
  * }
  * ```
  */
@@ -22,9 +23,17 @@ import type { NodeWanted, OverlayInterface } from "./wanted.js";
 
 const TABLE: TableId = { family: "netdev", table: "tswarm-sources" };
 const IPV4 = Buffer.of(0x08, 0x00);
+const IPV6 = Buffer.of(0x86, 0xdd);
 const ARP = Buffer.of(0x08, 0x06);
 /** Where the source is in an Ethernet header, followed by the type; in an IPv4 header; and in ARP, as a MAC and then an IP address. */
 const OFFSETS = { ethernet: 6, ipv4: 12, arp: 8 } as const;
+/** Where the fields of an IPv6 header are, and those of a neighbour discovery message that follows it at once (RFC 4861). */
+const OFFSETS6 = { nextHeader: 6, hopLimit: 7, source: 8, type: 40, target: 48 } as const;
+const NEXT_HEADERS = { tcp: 6, udp: 17, icmp: 58 } as const;
+const NEIGHBOUR = { solicitation: 135, advertisement: 136 } as const;
+/** A receiver ignores neighbour discovery with any other hop limit, whichever extension headers hide it. */
+const DISCOVERY_HOP_LIMIT = 255;
+const ACCEPT: Expression = { kind: "verdict", verdict: { kind: "accept" } };
 /** What a kernel answers whose nf_tables lacks the family netdev. */
 const UNSUPPORTED: readonly string[] = ["EOPNOTSUPP", "EAFNOSUPPORT"];
 
@@ -100,23 +109,46 @@ function guardPorts(ports: ReadonlyMap<string, OverlayInterface>): number {
 }
 
 /** Returns the rules of a port by their comments. */
-function rulesOf({ mac, addressPrefix }: OverlayInterface): ReadonlyMap<string, readonly Expression[]> {
+function rulesOf({ mac, addressPrefix, addressPrefix6 }: OverlayInterface): ReadonlyMap<string, readonly Expression[]> {
   const address = addressPrefix.slice(0, addressPrefix.indexOf("/"));
   const [ownMac, ownAddress] = [macToBytes(mac), ipToBytes(address)];
   const rule = (type: Buffer, offset: number, ...source: readonly Buffer[]): readonly Expression[] => [
     ...bytesAt("link", OFFSETS.ethernet, Buffer.concat([ownMac, type])),
     ...bytesAt("network", offset, Buffer.concat(source)),
-    { kind: "verdict", verdict: { kind: "accept" } },
+    ACCEPT,
   ];
   return new Map([
     [`IPv4 from ${address}`, rule(IPV4, OFFSETS.ipv4, ownAddress)],
     [`ARP from ${address}`, rule(ARP, OFFSETS.arp, ownMac, ownAddress)],
+    ...(addressPrefix6 === undefined ? [] : ipv6RulesOf(ownMac, addressPrefix6.slice(0, addressPrefix6.indexOf("/")))),
   ]);
 }
 
-function bytesAt(base: "link" | "network", offset: number, value: Buffer): readonly Expression[] {
+function ipv6RulesOf(mac: Buffer, address: string): readonly (readonly [string, readonly Expression[]])[] {
+  const own = ipToBytes(address);
+  const byteAt = (offset: number, value: number) => bytesAt("network", offset, Buffer.of(value));
+  const icmp = (type: number) => [...byteAt(OFFSETS6.nextHeader, NEXT_HEADERS.icmp), ...byteAt(OFFSETS6.type, type)];
+  const source = [
+    ...bytesAt("link", OFFSETS.ethernet, Buffer.concat([mac, IPV6])),
+    ...bytesAt("network", OFFSETS6.source, own),
+  ];
+  return Object.entries({
+    IPv6: bytesAt("network", OFFSETS6.hopLimit, Buffer.of(DISCOVERY_HOP_LIMIT), "neq"),
+    TCP: byteAt(OFFSETS6.nextHeader, NEXT_HEADERS.tcp),
+    UDP: byteAt(OFFSETS6.nextHeader, NEXT_HEADERS.udp),
+    solicitation: icmp(NEIGHBOUR.solicitation),
+    advertisement: [...icmp(NEIGHBOUR.advertisement), ...bytesAt("network", OFFSETS6.target, own)],
+  }).map(([name, matches]) => [`${name} from ${address}`, [...source, ...matches, ACCEPT]]);
+}
+
+function bytesAt(
+  base: "link" | "network",
+  offset: number,
+  value: Buffer,
+  operator: "eq" | "neq" = "eq",
+): readonly Expression[] {
   return [
     { kind: "payload", base, offset, length: value.length, destination: slot(0) },
-    { kind: "cmp", source: slot(0), operator: "eq", value },
+    { kind: "cmp", source: slot(0), operator, value },
   ];
 }

@@ -1,10 +1,10 @@
 /** Rejects a wanted state that contradicts itself, before anything is written. */
 import { InvalidWantedError, type WantedProblem } from "./errors.js";
 import { type Ipv4Prefix, inSubnet, parsePrefix, readIpv4 } from "./ipv4.js";
-import { IPV6_MTU_MIN, type Ipv6Prefix, isIpv6, isSubnetAddress6, parsePrefix6 } from "./ipv6.js";
+import { IPV6_MTU_MIN, type Ipv6Prefix, inSubnet6, isIpv6, isSubnetAddress6, parsePrefix6 } from "./ipv6.js";
 import { isUnicastMac } from "./mac-address.js";
 import { gatewayPortName, isLinkName, LOOPBACK, networkNamespace, portName, sandboxNamespace } from "./names.js";
-import type { NodeWanted, OverlayNetwork, Sandbox } from "./wanted.js";
+import type { GatewayBridge, NodeWanted, OverlayNetwork, Sandbox } from "./wanted.js";
 
 /** The range of usable VXLAN network identifiers, which have 24 bits (RFC 7348). */
 export const VNI_LOWEST = 1;
@@ -26,10 +26,17 @@ export function wantedProblems(wanted: NodeWanted, nodeId: string): readonly Wan
   check.linkName("gateway bridge: name", gatewayBridge.name);
   const gatewayPrefix = check.prefix("gateway bridge: address", gatewayBridge.addressPrefix);
   if (gatewayPrefix) check.unique("gateway", "the gateway bridge", "address", gatewayPrefix.address);
-  check.number("gateway bridge: MTU", gatewayBridge.mtu, 68, 65535);
+  const { addressPrefix6 } = gatewayBridge;
+  const prefix6 =
+    addressPrefix6 === undefined ? undefined : check.prefix6("gateway bridge: IPv6 address", addressPrefix6);
+  if (prefix6) check.unique("gateway", "the gateway bridge", "address", prefix6.address);
+  check.number("gateway bridge: MTU", gatewayBridge.mtu, prefix6 ? IPV6_MTU_MIN : 68, 65535);
   for (const network of wanted.networks) checkNetwork(check, network, nodeId);
   const networks = new Map(wanted.networks.map((network) => [network.id, network]));
-  for (const sandbox of wanted.sandboxes) checkSandbox(check, sandbox, networks, gatewayPrefix, nodeId);
+  for (const sandbox of wanted.sandboxes) {
+    checkSandbox(check, sandbox, networks, gatewayPrefix, nodeId);
+    checkGatewayIpv6(check, sandbox, gatewayBridge);
+  }
   return check.problems;
 }
 
@@ -39,7 +46,7 @@ function checkNetwork(check: Checker, network: OverlayNetwork, nodeId: string): 
   check.number(`${what}: VNI`, network.vni, VNI_LOWEST, VNI_HIGHEST);
   check.unique("vni", what, "VNI", String(network.vni));
   check.number(`${what}: VXLAN port`, network.vxlanPort, 1, 65535);
-  if (network.tunnelSource !== undefined) check.tunnelAddress(`${what}: tunnel source`, network.tunnelSource);
+  if (network.tunnelSource !== undefined) check.anyAddress(`${what}: tunnel source`, network.tunnelSource);
   if (network.tunnelSourcePort !== undefined) {
     check.number(`${what}: source port`, network.tunnelSourcePort, 1, 65534);
   }
@@ -58,7 +65,7 @@ function checkNetwork(check: Checker, network: OverlayNetwork, nodeId: string): 
     const endpoint = `${what}: remote endpoint ${remote.address}`;
     check.address(`${endpoint}: address`, remote.address);
     check.mac(`${endpoint}: MAC address`, remote.mac);
-    check.tunnelAddress(`${endpoint}: tunnel address`, remote.tunnelAddress);
+    check.anyAddress(`${endpoint}: tunnel address`, remote.tunnelAddress);
     check.unique(taken, endpoint, "address", remote.address);
     check.unique(taken, endpoint, "MAC address", remote.mac);
     if (remote.address6 === undefined) continue;
@@ -134,6 +141,23 @@ function checkSandbox(
   }
 }
 
+function checkGatewayIpv6(check: Checker, { id, gateway, interfaces }: Sandbox, bridge: GatewayBridge): void {
+  if (gateway?.addressPrefix6 === undefined) return;
+  const { name, addressPrefix6, sourceAddress6: value } = gateway;
+  const link = `sandbox ${id}: ${name}`;
+  check.hasIpv6(link, addressPrefix6, { id: bridge.name, gatewayPrefix6: bridge.addressPrefix6 });
+  const prefix = check.prefix6(`${link}: IPv6 address`, addressPrefix6);
+  if (!prefix) return;
+  check.unique("gateway", link, "address", prefix.address);
+  check.unique(`interface/${id}`, link, "subnet", prefix.subnet);
+  const via = parsePrefix6(bridge.addressPrefix6 ?? "")?.address;
+  if (via !== undefined) check.reachable(`${link}: the gateway bridge`, via, prefix.subnet);
+  if (value === undefined || [gateway, ...interfaces].some((one) => one.addressPrefix6?.startsWith(`${value}/`)))
+    return;
+  const what = `${link}: preferred IPv6 source`;
+  check.problems.push({ code: "unreachable", what, value, subnet: "the sandbox's addresses" });
+}
+
 function checkReturnRoutes(check: Checker, sandbox: Sandbox, interfaceNames: ReadonlySet<string>): void {
   for (const { mark, mask, table, via, interfaceName } of sandbox.returnRoutes) {
     const what = `sandbox ${sandbox.id}: return route of mark ${mark}`;
@@ -143,12 +167,15 @@ function checkReturnRoutes(check: Checker, sandbox: Sandbox, interfaceNames: Rea
     if (table >= 253 && table <= 255) {
       check.problems.push({ code: "duplicate", what, value: `table ${table}`, other: "the kernel" });
     }
-    check.address(`${what}: gateway`, via);
-    check.unique(`return/${sandbox.id}`, what, "mark", `${mark}/${mask}`);
-    check.unique(`return/${sandbox.id}`, what, "table", String(table));
+    check.anyAddress(`${what}: gateway`, via);
+    const scope = `${isIpv6(via) ? "return6" : "return"}/${sandbox.id}`;
+    check.unique(scope, what, "mark", `${mark}/${mask}`);
+    check.unique(scope, what, "table", String(table));
     if (!interfaceNames.has(interfaceName)) check.problems.push({ code: "bad-name", what, value: interfaceName });
     const link = sandbox.interfaces.find(({ name }) => name === interfaceName);
-    const subnet = link && parsePrefix(link.addressPrefix)?.subnet;
+    if (link && isIpv6(via)) check.hasIpv6(what, via, { id: link.networkId, gatewayPrefix6: link.addressPrefix6 });
+    const subnet =
+      link && (isIpv6(via) ? parsePrefix6(link.addressPrefix6 ?? "") : parsePrefix(link.addressPrefix))?.subnet;
     if (subnet !== undefined) check.reachable(`${what}: gateway`, via, subnet);
   }
 }
@@ -177,7 +204,7 @@ class Checker {
     return prefix;
   }
 
-  hasIpv6(what: string, value: string, { id, gatewayPrefix6 }: OverlayNetwork): void {
+  hasIpv6(what: string, value: string, { id, gatewayPrefix6 }: Pick<OverlayNetwork, "id" | "gatewayPrefix6">): void {
     if (gatewayPrefix6 === undefined) this.problems.push({ code: "no-ipv6", what, value, network: id });
   }
 
@@ -185,8 +212,8 @@ class Checker {
     if (readIpv4(value) === undefined) this.problems.push({ code: "bad-address", what, value, family: "IPv4" });
   }
 
-  /** Checks a tunnel address, which can be of either address family. */
-  tunnelAddress(what: string, value: string): void {
+  /** Checks an address that can be of either address family. */
+  anyAddress(what: string, value: string): void {
     if (isIpv6(value)) this.address6(what, value);
     else this.address(what, value);
   }
@@ -206,7 +233,8 @@ class Checker {
   }
 
   reachable(what: string, value: string, subnet: string): void {
-    if (!inSubnet(value, subnet)) this.problems.push({ code: "unreachable", what, value, subnet });
+    if (!(isIpv6(subnet) ? inSubnet6 : inSubnet)(value, subnet))
+      this.problems.push({ code: "unreachable", what, value, subnet });
   }
 
   unique(scope: string, owner: string, attribute: string, value: string): void {

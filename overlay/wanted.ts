@@ -65,7 +65,7 @@ export interface OverlayInterface {
   /** The interface's IPv6 address, only on a network with {@link OverlayNetwork.gatewayPrefix6}. */
   readonly addressPrefix6?: string;
   readonly mac: string;
-  /** Whether the network takes only IPv4 and ARP from the interface, with its own addresses as their source; see source-guard.ts. */
+  /** Whether the network takes only packets with the interface's own addresses as their source; see source-guard.ts. */
   readonly isGuarded?: boolean;
 }
 
@@ -75,6 +75,10 @@ export interface GatewayInterface {
   readonly addressPrefix: string;
   /** Preferred source address of the default route; the interface's own address when absent. */
   readonly sourceAddress?: string;
+  /** The interface's IPv6 address, only with {@link GatewayBridge.addressPrefix6}. With it, the sandbox has an IPv6 default route too. */
+  readonly addressPrefix6?: string;
+  /** Preferred source address of the IPv6 default route. */
+  readonly sourceAddress6?: string;
 }
 
 /** Routes the answers to marked connections back through the gateway that the connections came from. */
@@ -82,6 +86,7 @@ export interface ReturnRoute {
   readonly mark: number;
   readonly mask: number;
   readonly table: number;
+  /** The gateway. Its family is that of the route and of its rule; each family has its own marks and tables. */
   readonly via: string;
   readonly interfaceName: string;
 }
@@ -109,6 +114,8 @@ export interface Sandbox {
 export interface GatewayBridge {
   readonly name: string;
   readonly addressPrefix: string;
+  /** The bridge's IPv6 address. With it, the MTU is at least 1280. */
+  readonly addressPrefix6?: string;
   readonly mtu: number;
   /**
    * Whether the bridge itself isolates sandboxes from each other; true when absent. It must be false where the packet filter sees
