@@ -202,6 +202,7 @@ test | promises | soak | engines)
   [ "$mode" != engines ] || install "$packages_of_engines"
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
   bash scripts/setup/fetch-package.sh prometheus usr/bin/prometheus 9>&-
+  bash scripts/setup/fetch-package.sh radvd usr/sbin/radvd 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
   ;;
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;

@@ -13,7 +13,7 @@ import {
 } from "../packet-filter/iptables-command.js";
 import { nftablesGeneration, readIptables, tableNames } from "../packet-filter/iptables-read.js";
 import type { SavedTable } from "../packet-filter/iptables-save.js";
-import { PacketFilterError, type RuleDrift } from "../packet-filter/rules.js";
+import { PacketFilterError, type RuleDrift, type RuleFamily } from "../packet-filter/rules.js";
 import {
   ACCEPT_CHAIN,
   type BridgeTraffic,
@@ -29,10 +29,12 @@ const TRIES = 3;
 
 export class DockerUserRules {
   readonly #bridge: string;
+  readonly #family: RuleFamily;
   /** State of nf_tables and the bridges when everything was last as wanted. As long as it is the same, no program is started. */
   #settled = "";
 
-  constructor(bridge: string) {
+  constructor(bridge: string, family: RuleFamily = "ip") {
+    this.#family = family;
     this.#bridge = bridge;
   }
 
@@ -43,8 +45,8 @@ export class DockerUserRules {
   apply(): void {
     const traffic = this.#traffic();
     const state = `${nftablesGeneration()} ${traffic.otherBridges}`;
-    if (state !== this.#settled && !change("nft", traffic)) this.#settled = state;
-    change("legacy", traffic);
+    if (state !== this.#settled && !change("nft", this.#family, traffic)) this.#settled = state;
+    change("legacy", this.#family, traffic);
   }
 
   /**
@@ -54,7 +56,7 @@ export class DockerUserRules {
   observe(): readonly RuleDrift[] {
     const traffic = this.#traffic();
     return FLAVOURS.flatMap((flavour) => {
-      const table = filterTable(flavour);
+      const table = filterTable(flavour, this.#family);
       return table ? compareDockerUser(table, wantedIn(table, traffic)) : [];
     });
   }
@@ -64,11 +66,12 @@ export class DockerUserRules {
    * @throws PacketFilterError
    */
   clear(): void {
-    for (const flavour of FLAVOURS) change(flavour, undefined);
+    this.#settled = "";
+    for (const flavour of FLAVOURS) change(flavour, this.#family, undefined);
   }
 
   #traffic(): BridgeTraffic {
-    return { bridge: this.#bridge, otherBridges: otherBridges(this.#bridge) };
+    return { bridge: this.#bridge, otherBridges: otherBridges(this.#bridge, this.#family) };
   }
 }
 
@@ -76,13 +79,13 @@ export class DockerUserRules {
  * Brings the rules of one flavour to the wanted state.
  * @returns whether anything was written
  */
-function change(flavour: IptablesFlavour, traffic: BridgeTraffic | undefined): boolean {
+function change(flavour: IptablesFlavour, family: RuleFamily, traffic: BridgeTraffic | undefined): boolean {
   for (let attempt = 1; ; attempt++) {
-    const table = filterTable(flavour);
+    const table = filterTable(flavour, family);
     const wanted = table && wantedIn(table, traffic);
     if (!table || compareDockerUser(table, wanted).every(({ state }) => state === "present")) return false;
     try {
-      restoreTables(commandsOf(flavour), "ip", dockerUserInput(table, wanted));
+      restoreTables(commandsOf(flavour), family, dockerUserInput(table, wanted));
       return true;
     } catch (error) {
       if (attempt === TRIES) throw error;
@@ -96,16 +99,16 @@ function wantedIn(table: SavedTable, traffic: BridgeTraffic | undefined): Bridge
 }
 
 /** Reads the table `filter`; undefined where neither the engine's chain nor ours can exist. */
-function filterTable(flavour: IptablesFlavour): SavedTable | undefined {
-  const mayHaveChains = flavour === "nft" ? nftHasChains() : tableNames(flavour, "ip").has("filter");
-  return mayHaveChains ? readIptables(commandsOf(flavour), "ip", ["filter"]).get("filter") : undefined;
+function filterTable(flavour: IptablesFlavour, family: RuleFamily): SavedTable | undefined {
+  const mayHaveChains = flavour === "nft" ? nftHasChains(family) : tableNames(flavour, family).has("filter");
+  return mayHaveChains ? readIptables(commandsOf(flavour), family, ["filter"]).get("filter") : undefined;
 }
 
-function nftHasChains(): boolean {
+function nftHasChains(family: RuleFamily): boolean {
   if (nftablesGeneration() === undefined) return false;
   using socket = NftSocket.open();
   return socket
-    .chains("ip")
+    .chains(family)
     .some(({ table, name }) => table === "filter" && (name === DOCKER_USER || name === ACCEPT_CHAIN));
 }
 

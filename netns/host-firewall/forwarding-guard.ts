@@ -3,21 +3,25 @@
  * it on is left alone.
  *
  * A Docker Engine that writes iptables rules sets the policy of FORWARD to DROP, but only if it finds forwarding off. Beside such an engine the
- * guard sets that policy, so the host is the same whichever of the two starts first. Elsewhere it has rules of its own.
+ * guard sets that policy, so the host is the same whichever of the two starts first. Elsewhere it has rules of its own. For IPv6 it always has them: an
+ * engine without IPv6 networks sets no policy, and one would cut off the IPv6 of bridged virtual machines.
  */
 import { existsSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
-import type { PacketFilter, PacketRules, RuleDrift } from "../packet-filter/rules.js";
+import type { PacketFilter, PacketRules, RuleDrift, RuleFamily } from "../packet-filter/rules.js";
 import { dropBesideEngine, hasEngineChains } from "./engine-policy.js";
 import { forwardingRules } from "./forwarding-rules.js";
 import { configuredForwarding, isForwarding, setForwarding } from "./forwarding-setting.js";
-import { hostLinks, otherBridges } from "./other-bridges.js";
+import { hasIpv6Guests, hostLinks, otherBridges } from "./other-bridges.js";
 
 /** The names of the guard's table, or of its chains with iptables. */
 export const GUARD_NAMES = { table: "tswarm-forwarding", chainPrefix: "TSWARM-FW" } as const;
+export const GUARD_NAMES_IPV6 = { table: "tswarm-forwarding6", chainPrefix: "TSWARM-F6" } as const;
 
 export interface ForwardingGuardOptions {
   readonly bridge: string;
-  /** A filter with {@link GUARD_NAMES}. */
+  /** Default: "ip". */
+  readonly family?: RuleFamily;
+  /** A filter with {@link GUARD_NAMES}, or with {@link GUARD_NAMES_IPV6}. */
   readonly filter: PacketFilter;
   /** The file that remembers that the guard has turned forwarding on. */
   readonly recordFile: string;
@@ -47,10 +51,10 @@ export class ForwardingGuard {
    * @throws PacketFilterError, or an Error of the file system
    */
   turnOn(): void {
-    if (isForwarding()) return;
+    if (isForwarding(this.#options.family)) return;
     this.#hasTurnedOn = true;
     this.apply();
-    setForwarding(true);
+    setForwarding(true, this.#options.family);
   }
 
   /**
@@ -59,7 +63,7 @@ export class ForwardingGuard {
    */
   apply(): void {
     const { filter, recordFile } = this.#options;
-    const rules = this.#isWanted() && !dropBesideEngine() ? this.#rules() : [];
+    const rules = this.#isWanted() && !this.#leavesToEngine(dropBesideEngine) ? this.#rules() : [];
     if (rules.length > 0 || this.#mayHaveRules) {
       this.#mayHaveRules = true;
       filter.apply(rules);
@@ -72,7 +76,9 @@ export class ForwardingGuard {
 
   /** Compares the rules with the wanted ones without writing anything. @throws PacketFilterError */
   observe(): readonly RuleDrift[] {
-    return this.#options.filter.observe(this.#isWanted() && !hasEngineChains() ? this.#rules() : []);
+    return this.#options.filter.observe(
+      this.#isWanted() && !this.#leavesToEngine(hasEngineChains) ? this.#rules() : [],
+    );
   }
 
   /**
@@ -81,22 +87,38 @@ export class ForwardingGuard {
    * @throws as {@link turnOn}
    */
   clear(): void {
-    const { bridge, filter, recordFile } = this.#options;
-    const isNeeded = this.#isWanted() && (dropBesideEngine() || otherBridges(bridge).length > 0);
-    if (!isNeeded) {
-      if (this.#isWanted()) setForwarding(false);
-      rmSync(recordFile, { force: true });
-      this.#hasTurnedOn = false;
-      this.#isRecorded = false;
+    this.turnOff();
+    this.#options.filter.clear();
+  }
+
+  /**
+   * Does the same, but leaves the rules to {@link apply}.
+   * @returns false when forwarding stays on for the guests of others, and so needs its limits
+   * @throws as {@link turnOn}
+   */
+  turnOff(): boolean {
+    const { bridge, family, recordFile } = this.#options;
+    if (this.#isWanted()) {
+      if (family === "ip6" ? hasIpv6Guests(bridge) : dropBesideEngine() || otherBridges(bridge).length > 0)
+        return false;
+      setForwarding(false, family);
     }
-    filter.clear();
+    rmSync(recordFile, { force: true });
+    this.#hasTurnedOn = false;
+    this.#isRecorded = false;
+    return true;
+  }
+
+  #leavesToEngine(hasEngine: () => boolean): boolean {
+    return this.#options.family !== "ip6" && hasEngine();
   }
 
   #isWanted(): boolean {
-    return this.#hasTurnedOn && configuredForwarding(this.#options.root) === undefined;
+    return this.#hasTurnedOn && configuredForwarding(this.#options.root, this.#options.family) === undefined;
   }
 
   #rules(): PacketRules {
-    return forwardingRules(hostLinks(this.#options.bridge));
+    const { bridge, family } = this.#options;
+    return forwardingRules(hostLinks(bridge, family), family);
   }
 }

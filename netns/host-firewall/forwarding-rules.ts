@@ -1,5 +1,5 @@
 /** Plans the rules that keep a host with forwarding from being a router. The function is pure. */
-import type { PacketMatch, PacketRule, PacketRules } from "../packet-filter/rules.js";
+import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../packet-filter/rules.js";
 import { isInterfaceName } from "../packet-filter/validate.js";
 
 export interface HostLinks {
@@ -14,7 +14,7 @@ const ENGINE_BRIDGE = "docker0";
 const ENGINE_PREFIX = "br-";
 
 /** Drops every forwarded packet that neither comes from a guest nor goes to one. */
-export function forwardingRules({ guestBridges, others }: HostLinks): PacketRules {
+export function forwardingRules({ guestBridges, others }: HostLinks, family: RuleFamily = "ip"): PacketRules {
   const named = others.filter(({ name }) => isInterfaceName(name));
   const awaited = named.some(({ name }) => name === ENGINE_BRIDGE) ? [] : [ENGINE_BRIDGE];
   const guests = [...new Set([...guestBridges.filter(isInterfaceName), ...awaited])].sort();
@@ -24,13 +24,14 @@ export function forwardingRules({ guestBridges, others }: HostLinks): PacketRule
     .filter(({ isBridge }) => isBridge)
     .map(({ name }) => ({ inInterface: name, outInterface: name }));
   const namesakes = named.filter(({ name }) => name.startsWith(ENGINE_PREFIX)).flatMap(({ name }) => bothWays(name));
-  return [
+  const all = [
     ...rules("guests", "accept", guests.flatMap(bothWays)),
     ...rules("switched", "accept", switched),
     ...rules("not-engine", "drop", namesakes),
     ...rules("engine", "accept", bothWays(`${ENGINE_PREFIX}*`)),
     ...rules("others", "drop", [{}]),
   ];
+  return family === "ip" ? all : all.map((rule) => ({ ...rule, key: `${rule.key}/${family}`, family }));
 }
 
 function rules(name: string, kind: "accept" | "drop", matches: readonly PacketMatch[]): PacketRule[] {

@@ -1,28 +1,45 @@
-import { RouteSocket } from "../../native-bindings/route/index.js";
+import { AF_INET6 } from "../../native-bindings/libc.js";
+import { RouteSocket, rt } from "../../native-bindings/route/index.js";
 import type { Link } from "../../native-bindings/route/link.js";
 import type { Route } from "../../native-bindings/route/route.js";
+import type { RuleFamily } from "../packet-filter/rules.js";
 import type { HostLinks } from "./forwarding-rules.js";
 
 /** Kinds of links that connect containers and virtual machines to a bridge, and do not lead out of the host. */
 const INNER_KINDS: ReadonlySet<string> = new Set(["veth", "tun"]);
 
 /** Finds the bridges in the calling thread's namespace that connect only guests of this host, such as `docker0` and `virbr0`. */
-export function otherBridges(bridge: string): string[] {
+export function otherBridges(bridge: string, family: RuleFamily = "ip"): string[] {
   using socket = RouteSocket.open();
   // Our own bridge has a port for each task, and none of them is read.
   const bridges = socket.links({ kind: "bridge" }).filter(({ name }) => name !== bridge);
   if (bridges.length === 0) return [];
   return guestBridges(
     [...bridges, ...bridges.flatMap(({ index }) => socket.links({ master: index }))],
-    socket.routes(),
+    routesOf(socket, family),
   );
 }
 
+/** Returns whether one of those bridges has an IPv6 subnet, so that its guests may need IPv6 forwarding. */
+export function hasIpv6Guests(bridge: string): boolean {
+  using socket = RouteSocket.open();
+  return otherBridges(bridge, "ip6").some((name) => {
+    const linkIndex = socket.link({ name })?.index;
+    if (linkIndex === undefined) return false;
+    return socket.addresses({ family: AF_INET6, linkIndex }).some(({ scope }) => scope === rt.RT_SCOPE_UNIVERSE);
+  });
+}
+
+/** A bridge that leads out by IPv4 does so for IPv6 too. */
+function routesOf(socket: RouteSocket, family: RuleFamily): readonly Route[] {
+  return [...socket.routes(), ...(family === "ip6" ? socket.routes({ family: AF_INET6 }) : [])];
+}
+
 /** Lists the links of the calling thread's namespace that can have addresses. Our bridge is among them even before it exists. */
-export function hostLinks(bridge: string): HostLinks {
+export function hostLinks(bridge: string, family: RuleFamily = "ip"): HostLinks {
   using socket = RouteSocket.open();
   const links = socket.links();
-  const guests = [bridge, ...guestBridges(links, socket.routes())];
+  const guests = [bridge, ...guestBridges(links, routesOf(socket, family))];
   const others = links.filter(({ name, master }) => !guests.includes(name) && !master);
   return { guestBridges: guests, others: others.map(({ name, kind }) => ({ name, isBridge: kind === "bridge" })) };
 }

@@ -7,6 +7,7 @@
 export const NEIGHBOUR_DISCOVERY_TYPES = [135, 136] as const;
 
 export type TransportProtocol = "tcp" | "udp" | "sctp";
+export type RuleFamily = NonNullable<PacketRule["family"]>;
 
 /**
  * The conditions that a packet must meet; all given fields must match. Addresses are of the rule's family, with or without a

@@ -332,8 +332,9 @@ export class DataPlane {
     const problems: DataPlaneProblem[] = [...this.#attempt("gateway addresses", () => this.wanted.saveAddresses())];
     problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
     const { hostFirewall, inside } = this.#kernel;
+    const hasIpv6 = wanted.gatewayBridge.addressPrefix6 !== undefined;
     // Before the overlay, which would turn forwarding on without any limit.
-    problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.())));
+    problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));

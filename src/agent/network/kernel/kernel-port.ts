@@ -46,8 +46,8 @@ export interface OverlayPort {
  * The rules that let this node's traffic pass the firewalls of others in the host's namespace. The thread must be in that namespace.
  */
 export interface HostFirewallPort {
-  /** Turns forwarding on if it is off, for the traffic of tasks and containers only. */
-  turnOnForwarding?(): void;
+  /** Turns forwarding on if it is off, for the traffic of tasks and containers only. @param hasIpv6 whether for IPv6 too; if not, {@link apply} undoes that */
+  turnOnForwarding?(hasIpv6?: boolean): void;
   /** Creates and repairs the rules that the host's firewall lets tswarm add, and nothing else. */
   apply(): void;
   /** Compares the wanted rules with the kernel's, without writing. */

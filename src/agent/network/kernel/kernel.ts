@@ -1,32 +1,23 @@
 /** Implements {@link KernelPort} with the node's namespaces, overlay, packet filter and load balancer. */
 
-import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { guardDrift, IpsecTunnels, type IpsecWanted, markFrames } from "../../../../ipsec/index.js";
 import { ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
-import { DockerUserRules } from "../../../../netns/host-firewall/docker-user.js";
-import { ForwardingGuard, GUARD_NAMES } from "../../../../netns/host-firewall/forwarding-guard.js";
-import { checkTrafficPaths } from "../../../../netns/host-firewall/traffic-paths.js";
 import { inNamespace, namespaceExists, openNamespace } from "../../../../netns/index.js";
-import {
-  anotherPacketFilter,
-  choosePacketFilter,
-  type PacketFilterChoice,
-  type PacketFilterName,
-} from "../../../../netns/packet-filter/choose.js";
+import { choosePacketFilter, type PacketFilterChoice } from "../../../../netns/packet-filter/choose.js";
 import { kernelHasIpv6 } from "../../../../netns/packet-filter/kernel-families.js";
 import { PacketFilterError } from "../../../../netns/packet-filter/rules.js";
 import { droppedReceived } from "../../../../overlay/cleartext-drop.js";
 import { networkNamespace, sandboxNamespace, VXLAN_SENDER } from "../../../../overlay/names.js";
 import { bridgedFramesAreFiltered, hostRoutes } from "../../../../overlay/underlay.js";
-import { encryptedTraffic } from "../../../model/data-path.js";
 import type { BalancerFacts, DataPlaneFacts, DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import { encryptionSupport } from "../encryption/encryption-support.js";
 import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
 import { DriftWatch } from "./drift-watch.js";
-import type { HostFirewallPort, IpsecPort, KernelPort } from "./kernel-port.js";
+import { hostFirewallPort } from "./host-firewall-port.js";
+import type { IpsecPort, KernelPort } from "./kernel-port.js";
 import { loopbackPrograms } from "./loopback-programs.js";
 import { NodeBalancer } from "./node-balancer.js";
 import { OpenNamespaces } from "./open-namespaces.js";
@@ -74,36 +65,6 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       place === "host" ? work() : namespaces.get(sandboxNamespace(nodeId, place.sandboxId)).inside(work),
     forgetUdpFlows,
     close: () => watch.close(),
-  };
-}
-
-/** The file in the state folder that says that tswarm has turned forwarding on. It describes the host, so it outlives a membership. */
-const FORWARDING_RECORD = "forwarding";
-
-function hostFirewallPort(options: DataPlaneOptions, filterName: PacketFilterName | undefined): HostFirewallPort {
-  const { bridgeName, vxlanPort, stateDir } = options;
-  const rules = new DockerUserRules(bridgeName);
-  const guard =
-    filterName &&
-    new ForwardingGuard({
-      bridge: bridgeName,
-      filter: anotherPacketFilter(filterName, GUARD_NAMES),
-      recordFile: join(stateDir, FORWARDING_RECORD),
-    });
-  return {
-    turnOnForwarding: () => guard?.turnOn(),
-    apply: () => {
-      // In this order, because the guard may set a policy that only these rules let our packets pass.
-      rules.apply();
-      guard?.apply();
-    },
-    observe: () => [...rules.observe(), ...(guard?.observe() ?? [])],
-    trafficPaths: (encryptions, nodes) =>
-      checkTrafficPaths({ bridge: bridgeName, vxlanPort, nodes, ...encryptedTraffic(encryptions, vxlanPort) }),
-    clear: () => {
-      rules.clear();
-      guard?.clear();
-    },
   };
 }
 
