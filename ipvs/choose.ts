@@ -82,7 +82,7 @@ const PROBE_IPV6: readonly VirtualService[] = [
     id: "probe/callable",
     mark: MARK_MIN,
     virtual: { address: "fd00::1", sourceAddress: "::1" },
-    published: [],
+    published: [{ protocol: "udp", port: 1 }],
     destinations: [
       { address: "fd00::2", weight: 1 },
       { address: "fd00::3", weight: 2 },
@@ -92,7 +92,7 @@ const PROBE_IPV6: readonly VirtualService[] = [
     id: "probe/empty",
     mark: MARK_MIN + 1,
     virtual: { address: "fd00::4", sourceAddress: "::1" },
-    published: [],
+    published: [{ protocol: "tcp", port: 1 }],
     destinations: [],
   },
 ];

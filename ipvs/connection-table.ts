@@ -59,7 +59,6 @@ export function listFlows(families: Iterable<Family>, kernel: { readonly connect
   return [...families].flatMap((family) => kernel.connections.entries({ family: AF[family] }));
 }
 
-/** A query without a destination address is for a published port, and ports are published for IPv4 only. */
-function familyOfQuery({ original }: FlowQuery): Family {
-  return original?.destination === undefined ? "ip" : familyOfAddress(original.destination);
+function familyOfQuery({ original, isIpv6 }: FlowQuery): Family {
+  return isIpv6 ? "ip6" : familyOfAddress(original?.destination ?? "");
 }

@@ -3,7 +3,7 @@
  * services. All functions are pure.
  */
 
-import { type Frontends, hasActiveDestination, portKey } from "./frontends.js";
+import { type Frontends, hasActiveDestination, portKeysOf } from "./frontends.js";
 import type { DestinationDrift, VirtualService } from "./load-balancer.js";
 import type { Sysctl } from "./sysctl.js";
 import type { VirtualRoutes } from "./virtual-routes.js";
@@ -24,7 +24,7 @@ export function routePart(virtual: NonNullable<VirtualService["virtual"]>, route
  * connections, are refused.
  */
 export function markPart(service: VirtualService, frontends: Frontends): DriftPart {
-  const { mark, virtual, published } = service;
+  const { mark, virtual } = service;
   const callable = hasActiveDestination(service);
   const problems: string[] = [];
   const check = (key: string, leadsTo: number | undefined, listed: boolean, shouldList: boolean) => {
@@ -35,8 +35,7 @@ export function markPart(service: VirtualService, frontends: Frontends): DriftPa
     const { address } = virtual;
     check(address, frontends.virtualServices.get(address), frontends.virtualAddresses.has(address), true);
   }
-  for (const entry of published) {
-    const port = portKey(entry);
+  for (const port of portKeysOf(service)) {
     check(port, frontends.publishedServices.get(port), frontends.refusedPorts.has(port), !callable);
   }
   if (problems.length === 0) return { part: "mark", state: "present" };
@@ -54,7 +53,7 @@ export function extraFrontends(
   routes: VirtualRoutes,
 ): DestinationDrift[] {
   const addresses = new Set(wanted.flatMap(({ virtual }) => (virtual ? [virtual.address] : [])));
-  const ports = new Set(wanted.flatMap(({ published }) => published.map(portKey)));
+  const ports = new Set(wanted.flatMap(portKeysOf));
   const drifts: DestinationDrift[] = [];
   const extra = (mark: number, part: string, found: string) =>
     drifts.push({ serviceId: "", mark, part, state: "extra", found });

@@ -10,7 +10,6 @@ export interface WantedServiceProblems {
   "other-family": { readonly id: string; readonly field: string; readonly address: string };
   "no-ipv6": { readonly id: string; readonly address: string };
   "no-algorithm": { readonly id: string; readonly algorithm: string; readonly available: readonly string[] };
-  "published-ipv6": { readonly id: string; readonly address: string };
   "bad-weight": { readonly id: string; readonly address: string; readonly weight: number };
   "bad-port": { readonly id: string; readonly port: string };
   "too-many-destinations": { readonly id: string; readonly count: number; readonly limit: number };

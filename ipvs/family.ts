@@ -9,8 +9,8 @@ export function familyOfAddress(address: string): Family {
   return address.includes(":") ? "ip6" : "ip";
 }
 
-export function familyOfService({ virtual }: VirtualService): Family {
-  return virtual ? familyOfAddress(virtual.address) : "ip";
+export function familyOfService({ virtual, family = "ip" }: VirtualService): Family {
+  return virtual ? familyOfAddress(virtual.address) : family;
 }
 
 export const FAMILIES: readonly Family[] = ["ip", "ip6"];

@@ -17,7 +17,8 @@
  */
 
 import { IPS_SEEN_REPLY } from "../native-bindings/conntrack/constants.js";
-import { hasActiveDestination, PROTOCOL_NUMBERS, portKey, portOfKey } from "./frontends.js";
+import { type Family, familyOfAddress } from "./family.js";
+import { familyOfPortKey, hasActiveDestination, PROTOCOL_NUMBERS, portKeysOf, portOfKey } from "./frontends.js";
 import type { Destination, VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
@@ -60,12 +61,14 @@ interface AllowedFlows {
  */
 export interface FlowRules {
   readonly virtual: ReadonlyMap<string, AllowedFlows | undefined>;
-  /** Published ports by protocol number and port: `6/80`. */
+  /** Published ports by protocol number and port: `6/80`, or `6/80/ip6`. */
   readonly published: ReadonlyMap<string, AllowedFlows | undefined>;
 }
 
 /** Selects the connections to list. All given fields must match. */
 export interface FlowQuery {
+  /** Set for a published port of IPv6, whose query need not have an address. */
+  readonly isIpv6?: true;
   readonly original?: {
     readonly protocol?: number;
     readonly destination?: string;
@@ -119,10 +122,11 @@ export function flowQueries({ virtual, published }: FlowRules): FlowQuery[] {
   for (const [key, allowed] of published) {
     const [protocol, destinationPort] = key.split("/").map(Number);
     const original = { protocol, destinationPort };
-    if (!allowed?.lost || allowed.awoken) queries.push({ original });
+    const family = key.endsWith(IPV6_SUFFIX) && ({ isIpv6: true } as const);
+    if (!allowed?.lost || allowed.awoken) queries.push({ ...family, original });
     else {
       const lost = allowed.lost.filter((source) => protocol === PROTOCOL_NUMBERS.udp || !losesOnlyUdp(allowed, source));
-      for (const source of lost) queries.push({ original, reply: { source } });
+      for (const source of lost) queries.push({ ...family, original, reply: { source } });
     }
   }
   return queries;
@@ -190,10 +194,10 @@ class RuleBuilder implements FlowRules {
   readonly published = new Map<string, AllowedFlows | undefined>();
 
   /** Records the virtual address and the published ports of a service as removed. */
-  gone({ virtual, published }: VirtualService): void {
+  gone(service: VirtualService): void {
+    const { virtual } = service;
     if (virtual && !this.virtual.has(virtual.address)) this.virtual.set(virtual.address, undefined);
-    for (const port of published) {
-      const key = numericKey(portKey(port));
+    for (const key of numericKeysOf(service)) {
       if (!this.published.has(key)) this.published.set(key, undefined);
     }
   }
@@ -206,17 +210,17 @@ class RuleBuilder implements FlowRules {
       ...(lost ? { lost } : {}),
     };
     if (service.virtual) this.virtual.set(service.virtual.address, allowed);
-    for (const port of service.published) this.published.set(numericKey(portKey(port)), allowed);
+    for (const key of numericKeysOf(service)) this.published.set(key, allowed);
   }
 
   /**
    * Skips a service whose connections are as they should be, unless another service left connections behind at its address or
    * port.
    */
-  unchanged({ virtual, published }: VirtualService): void {
+  unchanged(service: VirtualService): void {
+    const { virtual } = service;
     if (virtual && this.virtual.get(virtual.address) === undefined) this.virtual.delete(virtual.address);
-    for (const port of published) {
-      const key = numericKey(portKey(port));
+    for (const key of numericKeysOf(service)) {
       if (this.published.get(key) === undefined) this.published.delete(key);
     }
   }
@@ -254,11 +258,23 @@ function lostDestinations(before: VirtualService, after: VirtualService): string
 /** Converts `tcp/80` to the form with the protocol's number, which tracked connections carry. */
 function numericKey(key: string): string {
   const { protocol, port } = portOfKey(key);
-  return `${PROTOCOL_NUMBERS[protocol]}/${port}`;
+  return flowKey(PROTOCOL_NUMBERS[protocol], port, familyOfPortKey(key));
+}
+
+function numericKeysOf(service: VirtualService): string[] {
+  return portKeysOf(service).map(numericKey);
+}
+
+const IPV6_SUFFIX = "/ip6";
+
+function flowKey(protocol: number, port: number | undefined, family: Family): string {
+  return `${protocol}/${port}${family === "ip6" ? IPV6_SUFFIX : ""}`;
 }
 
 const PROTOCOLS_WITH_PORTS: ReadonlySet<number> = new Set(Object.values(PROTOCOL_NUMBERS));
 
-function publishedKey({ original: { protocol, destinationPort } }: Flow): string | undefined {
-  return PROTOCOLS_WITH_PORTS.has(protocol) ? `${protocol}/${destinationPort}` : undefined;
+function publishedKey({ original: { protocol, destination, destinationPort } }: Flow): string | undefined {
+  return PROTOCOLS_WITH_PORTS.has(protocol)
+    ? flowKey(protocol, destinationPort, familyOfAddress(destination))
+    : undefined;
 }

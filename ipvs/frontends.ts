@@ -4,6 +4,7 @@
  */
 
 import type { TransportProtocol } from "../netns/packet-filter/rules.js";
+import { type Family, familyOfService } from "./family.js";
 import type { VirtualService } from "./load-balancer.js";
 
 /**
@@ -25,10 +26,24 @@ export function portKey({ protocol, port }: PublishedPort): string {
   return `${protocol}/${port}`;
 }
 
-/** The inverse of {@link portKey}. */
+/** Keeps the keys of the two families apart, in the way of netstat: for IPv6, `tcp/8080` becomes `tcp6/8080`. Other keys stay as they are. */
+export function keyInFamily(key: string, family: Family): string {
+  return family === "ip6" ? key.replace("/", "6/") : key;
+}
+
+export function familyOfPortKey(key: string): Family {
+  return /^[a-z]+6\//.test(key) ? "ip6" : "ip";
+}
+
+/** Returns the keys of a service's published ports, in its family. */
+export function portKeysOf(service: VirtualService): string[] {
+  return service.published.map((port) => keyInFamily(portKey(port), familyOfService(service)));
+}
+
+/** The inverse of {@link portKey}, for keys of either family. */
 export function portOfKey(key: string): PublishedPort {
-  const slash = key.indexOf("/");
-  return { protocol: key.slice(0, slash) as TransportProtocol, port: Number(key.slice(slash + 1)) };
+  const [protocol, port] = key.split(/6?\//);
+  return { protocol: protocol as TransportProtocol, port: Number(port) };
 }
 
 /** The IP protocol numbers: IPPROTO_* of include/uapi/linux/in.h. */
@@ -62,15 +77,15 @@ export function wantedFrontends(services: readonly VirtualService[]): Frontends 
   const virtualAddresses = new Set<string>();
   const refusedPorts = new Set<string>();
   for (const service of services) {
-    const { mark, virtual, published } = service;
+    const { mark, virtual } = service;
     const callable = hasActiveDestination(service);
     if (virtual) {
       virtualAddresses.add(virtual.address);
       if (callable) virtualServices.set(virtual.address, mark);
     }
-    for (const port of published) {
-      if (callable) publishedServices.set(portKey(port), mark);
-      else refusedPorts.add(portKey(port));
+    for (const port of portKeysOf(service)) {
+      if (callable) publishedServices.set(port, mark);
+      else refusedPorts.add(port);
     }
   }
   return { virtualServices, publishedServices, virtualAddresses, refusedPorts };

@@ -36,8 +36,8 @@ export const ALGORITHMS: readonly Algorithm[] = ["round-robin", "source-hash", "
 /**
  * A service with the backends that its connections are balanced over.
  *
- * A service has one address family, that of its virtual address, or IPv4 when it has none; its source address and destinations
- * are of the same family. Addresses are IPv4, or IPv6 as RFC 5952 writes it. A service with a virtual address of each family is
+ * A service has one address family, that of its virtual address, or {@link family} when it has none; its source address and destinations
+ * are of the same family. Addresses are IPv4, or IPv6 as RFC 5952 writes it. A service of both families is
  * passed as two services, with ids and marks of their own.
  */
 export interface VirtualService {
@@ -53,9 +53,9 @@ export interface VirtualService {
    * source, and is never assigned to an interface. Absent for a service that is only published.
    */
   readonly virtual?: { readonly address: string; readonly sourceAddress: string };
-  /**
-   * Published ports, for which packets arrive from outside at any local address (ingress sandbox only). They exist for IPv4 only.
-   */
+  /** The address family of a service without a virtual address; IPv4 when absent. */
+  readonly family?: "ip" | "ip6";
+  /** Published ports, for which packets arrive from outside at any local address of the service's family (ingress sandbox only). */
   readonly published: readonly { readonly protocol: TransportProtocol; readonly port: number }[];
   /**
    * The backends. The destination port of a packet is never changed here. Without any destination, every connection is refused at

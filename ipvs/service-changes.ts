@@ -65,6 +65,7 @@ export function sidesOf({ removed, added, changed }: ServiceChanges) {
 export function sameFrontends(one: VirtualService, other: VirtualService): boolean {
   return (
     one.virtual?.address === other.virtual?.address &&
+    one.family === other.family &&
     sameList(one.published, other.published, (a, b) => a.port === b.port && a.protocol === b.protocol)
   );
 }

@@ -3,7 +3,7 @@ import { isIPv4, isIPv6 } from "node:net";
 import { bytesToIp, ipToBytes } from "../native-bindings/address-text.js";
 import { WantedServiceError } from "./errors.js";
 import { type Family, familyOfAddress, familyOfService } from "./family.js";
-import { portKey } from "./frontends.js";
+import { portKeysOf } from "./frontends.js";
 import { algorithmOf, type DriverFeatures, MARK_MAX, MARK_MIN, type VirtualService } from "./load-balancer.js";
 import { type ServiceChanges, sameFrontends } from "./service-changes.js";
 
@@ -41,10 +41,10 @@ export function validateService(service: VirtualService, driver: DriverFeatures)
   const available = driver.algorithms ?? ["round-robin"];
   if (!available.includes(algorithm)) throw new WantedServiceError("no-algorithm", { id, algorithm, available });
   if (virtual) {
-    const { address } = virtual;
     for (const field of ["address", "sourceAddress"] as const) validateAddress(id, field, virtual[field], family);
-    if (family === "ip6" && !driver.balancesIpv6) throw new WantedServiceError("no-ipv6", { id, address });
-    if (family === "ip6" && published.length > 0) throw new WantedServiceError("published-ipv6", { id, address });
+  }
+  if (family === "ip6" && !driver.balancesIpv6) {
+    throw new WantedServiceError("no-ipv6", { id, address: virtual?.address ?? "::" });
   }
   for (const { protocol, port } of published) {
     if (!Number.isInteger(port) || port < 1 || port > 65535) {
@@ -63,7 +63,8 @@ export function validateTogether(services: readonly VirtualService[]): void {
   const marks = new Map<number, string>();
   const addresses = new Map<string, string>();
   const ports = new Map<string, string>();
-  for (const { id, mark, virtual, published } of services) {
+  for (const service of services) {
+    const { id, mark, virtual } = service;
     if (ids.has(id)) throw new WantedServiceError("duplicate-id", { id });
     ids.add(id);
     const sameMark = claim(marks, mark, id);
@@ -71,8 +72,7 @@ export function validateTogether(services: readonly VirtualService[]): void {
     const address = virtual?.address;
     const sameAddress = address && claim(addresses, address, id);
     if (sameAddress) throw new WantedServiceError("duplicate-virtual-address", { address, ids: [sameAddress, id] });
-    for (const entry of published) {
-      const port = portKey(entry);
+    for (const port of portKeysOf(service)) {
       const samePort = claim(ports, port, id);
       if (samePort) throw new WantedServiceError("duplicate-published-port", { port, ids: [samePort, id] });
     }

@@ -59,7 +59,7 @@ function joinRows(row: DestinationDrift, udp: DestinationDrift): DestinationDrif
 /** Selects what the kernel has for UDP, or for the other protocols. */
 function sideOf(found: FwmarkObservation, isUdp: boolean): FwmarkObservation {
   const { ipvs, ways } = found;
-  const isOwnPort = (port: string) => port.startsWith("udp/") === isUdp;
+  const isOwnPort = (port: string) => port.startsWith("udp") === isUdp;
   return {
     ...found,
     ipvs: { ...ipvs, services: new Map([...ipvs.services].filter(([, { key }]) => isUdpMark(key.mark) === isUdp)) },

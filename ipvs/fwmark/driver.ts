@@ -245,7 +245,7 @@ export class FwmarkLoadBalancer implements LoadBalancer {
 }
 
 function publishedPorts({ rules, sets }: ObservedState): string[] {
-  return [observedFrontends(rules), sets.ip.frontends].flatMap(({ publishedServices }) => [
+  return [observedFrontends(rules), sets.ip.frontends, sets.ip6.frontends].flatMap(({ publishedServices }) => [
     ...publishedServices.keys(),
   ]);
 }

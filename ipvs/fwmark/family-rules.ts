@@ -73,5 +73,5 @@ export function rulesAreAsWanted(
 
 /** Reads from the kernel's rules which virtual addresses and ports lead to which services. */
 export function observedFrontends(found: RulesByFamily): MarkedFrontends {
-  return mergeMarked(frontendsOfRules(found.ip.chains), frontendsOfRules(found.ip6.chains));
+  return mergeMarked(frontendsOfRules(found.ip.chains), frontendsOfRules(found.ip6.chains, "ip6"));
 }

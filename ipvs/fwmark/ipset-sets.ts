@@ -12,7 +12,7 @@
 import type { IpsetDefinition, IpsetEntry, IpsetOperation } from "../../native-bindings/ipset/codec.js";
 import { LoadBalancerWriteError } from "../errors.js";
 import { AF, type Family } from "../family.js";
-import { PROTOCOL_NUMBERS, portKeyOfNumbers, portOfKey } from "../frontends.js";
+import { familyOfPortKey, keyInFamily, PROTOCOL_NUMBERS, portKeyOfNumbers, portOfKey } from "../frontends.js";
 import {
   FORWARDED_MARK_CHAIN,
   FORWARDED_RULES,
@@ -26,14 +26,15 @@ import {
 import { frontendsOfSets, MARK_SETS, type MarkSet, type SetChange, type SetStore } from "./mark-sets.js";
 
 /** No type of set has protocol and port alone for a key, and a prefix cannot be /0. So a port has an entry for each half of all addresses. */
-const HALVES = ["0.0.0.0", "128.0.0.0"] as const;
+const HALVES: Readonly<Record<Family, readonly string[]>> = { ip: ["0.0.0.0", "128.0.0.0"], ip6: ["::", "8000::"] };
 
 export const IPSET_SETS: SetStore = {
   read(kernel, family) {
     const sets = MARK_SETS[family];
     const listed = kernel.ipset.entries(sets.map(({ name }) => nameOf(name, family)));
     const listOf = ({ name }: MarkSet) => listed.get(nameOf(name, family)) ?? [];
-    const marksOf = (set: MarkSet) => new Map(listOf(set).map((entry) => [keyOf(entry), entry.mark ?? 0]));
+    const marksOf = (set: MarkSet) =>
+      new Map(listOf(set).map((entry) => [keyInFamily(keyOf(entry), family), entry.mark ?? 0]));
     const isWhole = (set: MarkSet) => {
       const written = [...marksOf(set)].flatMap(([key, mark]) => entriesFor(set, key, mark));
       return describeEntries(written) === describeEntries(listOf(set));
@@ -59,13 +60,12 @@ export function ipsetRules(family: Family): ReadonlyMap<OwnChain, readonly strin
   const mark = (set: MarkSet["name"], key: string) => `-j SET --map-set ${nameOf(set, family)} ${key} --map-mark`;
   const refuse = (set: MarkSet["name"], key: string) =>
     `-m set --match-set ${nameOf(set, family)} ${key} -j ${REJECT_CHAIN.name}`;
-  const refusedPorts = family === "ip" ? [refuse("refused-ports", "dst,dst")] : [];
   return new Map([
     [OUTPUT_MARK_CHAIN, [`! -p udp ${mark("virtual-marks", "dst")}`, `-p udp ${mark("virtual-udp-marks", "dst")}`]],
     [FORWARDED_MARK_CHAIN, FORWARDED_RULES],
     [PREROUTING_MARK_CHAIN, [mark("published-marks", "dst,dst")]],
     [REJECT_CHAIN, REJECT_RULES[family]],
-    [INPUT_FILTER_CHAIN, [refuse("virtual-addresses", "dst"), ...refusedPorts]],
+    [INPUT_FILTER_CHAIN, [refuse("virtual-addresses", "dst"), refuse("refused-ports", "dst,dst")]],
   ]);
 }
 
@@ -101,7 +101,7 @@ function entriesFor(set: MarkSet, key: string, mark: number | undefined): IpsetE
   if (set.key === "address") return [{ address: key, ...value }];
   const { protocol, port: number } = portOfKey(key);
   const port = { prefixLength: 1, protocol: PROTOCOL_NUMBERS[protocol], number };
-  return HALVES.map((address) => ({ address, port, ...value }));
+  return HALVES[familyOfPortKey(key)].map((address) => ({ address, port, ...value }));
 }
 
 function keyOf({ address, port }: IpsetEntry): string {

@@ -21,7 +21,7 @@
  * -A TSWARM-LB-NOW -j REJECT --reject-with icmp-port-unreachable
  * ```
  *
- * The rules of `ip6tables-save` are the same for IPv6, without those for published ports.
+ * The rules of `ip6tables-save` are the same for IPv6.
  *
  * A virtual address is a local route of the namespace: a packet that IPVS did not take comes back over `lo` and is refused in the
  * INPUT chain, before it reaches the task's own listener on 0.0.0.0. IPVS takes the packets of clients behind the namespace only after
@@ -39,7 +39,14 @@
  * connections pass the refusing rules. So rules for each service are written only where the kernel has no sets: see mark-sets.ts.
  */
 import type { Family } from "../family.js";
-import { NEIGHBOUR_LINKS, type PublishedPort, portKey, portOfKey, SHARED_NEIGHBOUR_LINKS } from "../frontends.js";
+import {
+  keyInFamily,
+  NEIGHBOUR_LINKS,
+  type PublishedPort,
+  portKey,
+  portOfKey,
+  SHARED_NEIGHBOUR_LINKS,
+} from "../frontends.js";
 import type { MarkedFrontends } from "./udp-services.js";
 
 export type TableName = "mangle" | "filter";
@@ -82,11 +89,10 @@ export const INPUT_FILTER_CHAIN: OwnChain = {
   jump: { from: "INPUT", words: "-m conntrack --ctstate INVALID,NEW" },
 };
 
+const CHAINS = [OUTPUT_MARK_CHAIN, FORWARDED_MARK_CHAIN, PREROUTING_MARK_CHAIN, REJECT_CHAIN, INPUT_FILTER_CHAIN];
+
 /** Our chains, in the order in which they are created. */
-export const OWN_CHAINS: Readonly<Record<Family, readonly OwnChain[]>> = {
-  ip: [OUTPUT_MARK_CHAIN, FORWARDED_MARK_CHAIN, PREROUTING_MARK_CHAIN, REJECT_CHAIN, INPUT_FILTER_CHAIN],
-  ip6: [OUTPUT_MARK_CHAIN, FORWARDED_MARK_CHAIN, REJECT_CHAIN, INPUT_FILTER_CHAIN],
-};
+export const OWN_CHAINS: Readonly<Record<Family, readonly OwnChain[]>> = { ip: CHAINS, ip6: CHAINS };
 
 /** Rules of the chain that refuses packets; they never change. */
 export const REJECT_RULES: Readonly<Record<Family, readonly string[]>> = {
@@ -136,7 +142,10 @@ export function chainRules(frontends: MarkedFrontends, family: Family): Readonly
  * The inverse of {@link chainRules}. Rules of another form are left out, so the wanted ones count as missing and their chain as
  * damaged.
  */
-export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>): MarkedFrontends {
+export function frontendsOfRules(
+  rules: ReadonlyMap<OwnChain, readonly string[]>,
+  family: Family = "ip",
+): MarkedFrontends {
   const virtualServices = new Map<string, number>();
   const udpServices = new Map<string, number>();
   const publishedServices = new Map<string, number>();
@@ -153,13 +162,13 @@ export function frontendsOfRules(rules: ReadonlyMap<OwnChain, readonly string[]>
   for (const rule of rules.get(PREROUTING_MARK_CHAIN) ?? []) {
     const port = matchedPort(rule);
     const mark = / -j MARK --set-xmark 0x([0-9a-f]+)\/0xffffffff$/.exec(rule)?.[1];
-    if (port && mark) publishedServices.set(port, Number.parseInt(mark, 16));
+    if (port && mark) publishedServices.set(keyInFamily(port, family), Number.parseInt(mark, 16));
   }
   for (const rule of rules.get(INPUT_FILTER_CHAIN) ?? []) {
     const address = /^-d ([\d.]+(?=\/32)|[\da-f:]+(?=\/128))\/\d+ -j /.exec(rule)?.[1];
     const port = matchedPort(rule);
     if (address) virtualAddresses.add(address);
-    else if (port) refusedPorts.add(port);
+    else if (port) refusedPorts.add(keyInFamily(port, family));
   }
   return {
     virtualServices,

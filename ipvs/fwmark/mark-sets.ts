@@ -27,10 +27,10 @@ const SETS: readonly MarkSet[] = [
   { name: "refused-ports", key: "port", hasMarks: false, field: "refusedPorts" },
 ];
 
-/** The sets of each address family. Ports are published for IPv4 only. */
+/** The sets of each address family. */
 export const MARK_SETS: Readonly<Record<Family, readonly MarkSet[]>> = {
   ip: SETS,
-  ip6: SETS.filter(({ key }) => key === "address"),
+  ip6: SETS,
 };
 
 /** The marks of a set by address or by port (`tcp/80`); all are 0 in a set without marks. */

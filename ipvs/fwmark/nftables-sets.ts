@@ -62,7 +62,7 @@ export const NFTABLES_SETS: SetStore = {
     const plainChains = chainsOf(family);
     const rules = rulesByChain(socket.rules(table));
     const intact = chains.length === plainChains.length && chainsIntact({ plainChains }, chains, rules);
-    const read = ({ name }: MarkSet) => new Map(socket.elements({ ...table, name }).map(entryOf));
+    const read = ({ name }: MarkSet) => new Map(socket.elements({ ...table, name }).map((one) => entryOf(one, family)));
     return { exists: true, intact, frontends: frontendsOfSets(family, read) };
   },
 
@@ -102,8 +102,8 @@ function elementOf(key: string, mark?: number): SetElement {
   return mark === undefined ? { key: bytes } : { key: bytes, value: littleEndian(mark) };
 }
 
-function entryOf({ key, value }: SetElement): [string, number] {
-  return [keyText(key), value?.length === 4 ? Buffer.from(value).readUInt32LE() : 0];
+function entryOf({ key, value }: SetElement, family: Family): [string, number] {
+  return [keyText(key, family), value?.length === 4 ? Buffer.from(value).readUInt32LE() : 0];
 }
 
 function tableOf(family: Family): TableId {
@@ -138,7 +138,7 @@ function chainsOf(family: Family): StaticChain[] {
     ...refusingChains(table, family, [MARKED_FROM_BEHIND]),
     chain("call", "output", ...marking),
     chain("pass", "prerouting", ...marking.map((rule) => [...FROM_BEHIND, ...rule])),
-    ...(family === "ip" ? [chain("arrive", "prerouting", [...LOCAL_PORT, ...markBy("published-marks")])] : []),
+    chain("arrive", "prerouting", [...LOCAL_PORT, ...markBy("published-marks")]),
   ];
 }
 

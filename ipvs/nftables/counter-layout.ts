@@ -11,8 +11,7 @@
  * }
  * ```
  *
- * `ip6 tswarm-count-virtual` is the same for IPv6. `ip tswarm-count-published` has all three rules in the forward hook, and its keys are
- * protocol, port and backend.
+ * `tswarm-count-published` has all three rules in the forward hook, and its keys are protocol, port and backend. Both tables exist for IPv6 too.
  *
  * Packets create the elements. So a packet costs one hash lookup however many services there are, a change of services writes nothing
  * here, and a reading costs nothing for backends that the namespace has not called. The tables are apart from `tswarm-lb`, which earlier
@@ -23,7 +22,7 @@ import type { NftBatch } from "../../native-bindings/nftables/batch.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { type Expression, slot } from "../../native-bindings/nftables/expression.js";
 import { concatenatedType, type Hook, type TableId } from "../../native-bindings/nftables/objects.js";
-import { familyOfService } from "../family.js";
+import { FAMILIES, type Family, familyOfService } from "../family.js";
 import { portKey, portKeyOfNumbers } from "../frontends.js";
 import type { TrafficCounts, VirtualService } from "../load-balancer.js";
 import { littleEndian } from "./layout.js";
@@ -49,16 +48,20 @@ export interface CounterTable {
   parseKey(key: Uint8Array): { readonly frontend: string; readonly backend: string };
 }
 
-function virtualTable(family: "ip" | "ip6"): CounterTable {
-  const isIpv4 = family === "ip";
-  const [type, bytes] = isIpv4 ? [nft.KEY_TYPE_IPV4_ADDRESS, 4] : [nft.KEY_TYPE_IPV6_ADDRESS, 16];
+const ADDRESSES = {
+  ip: { type: nft.KEY_TYPE_IPV4_ADDRESS, bytes: 4, source: "sourceIp", destination: "destinationIp" },
+  ip6: { type: nft.KEY_TYPE_IPV6_ADDRESS, bytes: 16, source: "sourceIp6", destination: "destinationIp6" },
+} as const;
+
+function virtualTable(family: Family): CounterTable {
+  const { type, bytes, source, destination } = ADDRESSES[family];
   return {
     id: { family, table: "tswarm-count-virtual" },
     keyType: concatenatedType(type, type),
     keyLength: 2 * bytes,
     key: [
-      { kind: "ct", key: isIpv4 ? "destinationIp" : "destinationIp6", direction: ORIGINAL, destination: slot(0) },
-      { kind: "ct", key: isIpv4 ? "sourceIp" : "sourceIp6", direction: REPLY, destination: slot(bytes / 4) },
+      { kind: "ct", key: destination, direction: ORIGINAL, destination: slot(0) },
+      { kind: "ct", key: source, direction: REPLY, destination: slot(bytes / 4) },
     ],
     // A task that calls itself sends each packet through both hooks, so each hook counts one direction.
     hooks: { requests: "output", responses: "input" },
@@ -67,24 +70,27 @@ function virtualTable(family: "ip" | "ip6"): CounterTable {
   };
 }
 
-const PUBLISHED: CounterTable = {
-  id: { family: "ip", table: "tswarm-count-published" },
-  keyType: concatenatedType(nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE, nft.KEY_TYPE_IPV4_ADDRESS),
-  keyLength: 12,
-  key: [
-    { kind: "meta", key: "l4proto", destination: slot(0) },
-    { kind: "ct", key: "destinationPort", direction: ORIGINAL, destination: slot(1) },
-    { kind: "ct", key: "sourceIp", direction: REPLY, destination: slot(2) },
-  ],
-  hooks: { requests: "forward", responses: "forward" },
-  frontends: ({ published }) => published.map(portKey),
-  parseKey: (key) => ({
-    frontend: portKeyOfNumbers(key[0]!, (key[4]! << 8) | key[5]!),
-    backend: bytesToIp(key.subarray(8)),
-  }),
-};
+function publishedTable(family: Family): CounterTable {
+  const { type, bytes, source } = ADDRESSES[family];
+  return {
+    id: { family, table: "tswarm-count-published" },
+    keyType: concatenatedType(nft.KEY_TYPE_INET_PROTOCOL, nft.KEY_TYPE_INET_SERVICE, type),
+    keyLength: 8 + bytes,
+    key: [
+      { kind: "meta", key: "l4proto", destination: slot(0) },
+      { kind: "ct", key: "destinationPort", direction: ORIGINAL, destination: slot(1) },
+      { kind: "ct", key: source, direction: REPLY, destination: slot(2) },
+    ],
+    hooks: { requests: "forward", responses: "forward" },
+    frontends: (service) => (familyOfService(service) === family ? service.published.map(portKey) : []),
+    parseKey: (key) => ({
+      frontend: portKeyOfNumbers(key[0]!, (key[4]! << 8) | key[5]!),
+      backend: bytesToIp(key.subarray(8)),
+    }),
+  };
+}
 
-export const COUNTER_TABLES: readonly CounterTable[] = [virtualTable("ip"), virtualTable("ip6"), PUBLISHED];
+export const COUNTER_TABLES: readonly CounterTable[] = [...FAMILIES.map(virtualTable), ...FAMILIES.map(publishedTable)];
 
 export interface CounterSet {
   readonly name: string;

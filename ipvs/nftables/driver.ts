@@ -96,7 +96,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const found = readTables(kernel.nft);
     const routes = readRoutes(kernel.route);
     const removal = { remove: [...routes.keys()], write: [] };
-    const flows = flowRulesOfResync([], routes.keys(), found.ip.state.publishedServices.keys());
+    const flows = flowRulesOfResync([], routes.keys(), publishedPorts(found));
     this.#execute(kernel, orderedSteps(removal, planClear(found), flows));
     this.counter.clear(kernel.nft);
   }
@@ -137,7 +137,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
     const found = readTables(kernel.nft);
     const routes = readRoutes(kernel.route);
     const tables = planResync(found, wanted);
-    const flows = flowRulesOfResync(wanted, routes.keys(), found.ip.state.publishedServices.keys());
+    const flows = flowRulesOfResync(wanted, routes.keys(), publishedPorts(found));
     const changed = this.#execute(kernel, orderedSteps(planRoutes(routes, wantedRoutes(wanted)), tables, flows));
     const shards = { ip: found.ip.shards, ip6: found.ip6.shards };
     this.#remember({ services: wanted, generation, shards, rows: new Map() }, tables);
@@ -175,4 +175,8 @@ export class NftablesLoadBalancer implements LoadBalancer {
 
 function readTables(nft: NftSocket): KernelTables {
   return { ip: readTable(nft, LAYOUTS.ip), ip6: readTable(nft, LAYOUTS.ip6) };
+}
+
+function publishedPorts(found: KernelTables): string[] {
+  return Object.values(found).flatMap(({ state }) => [...state.publishedServices.keys()]);
 }

@@ -5,7 +5,8 @@ import { decodeComment } from "../../native-bindings/nftables/comment.js";
 import type { Expression } from "../../native-bindings/nftables/expression.js";
 import type { Chain, Rule, SetDefinition, SetElement } from "../../native-bindings/nftables/objects.js";
 import type { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { portKeyOfNumbers } from "../frontends.js";
+import type { Family } from "../family.js";
+import { keyInFamily, portKeyOfNumbers } from "../frontends.js";
 import { type Layout, markOfChain, type StaticSet, shardName, shardOfName, slotOfKey } from "./layout.js";
 import { EMPTY_TABLE, type ServiceState, type TableState } from "./table-state.js";
 
@@ -39,19 +40,20 @@ export function readTable(socket: NftSocket, layout: Layout): KernelTable {
     if (shard !== undefined) shards.add(shard);
   }
   if (!setsIntact(layout, sets)) return { exists: true, intact: false, shards, state: EMPTY_TABLE };
-  const plain = new Set(layout.plainSets.map((set) => set.name));
   const elements = (set: string) => socket.elements({ ...layout.table, name: set });
-  const plainElements = (set: StaticSet) => (plain.has(set) ? elements(set) : []);
+  const textOf = ({ key }: SetElement) => keyText(key, layout.family);
+  const verdicts = (set: StaticSet) => new Map(elements(set).map((one) => [textOf(one), targetMark(one)]));
+  const keys = (set: StaticSet) => new Set(elements(set).map(textOf));
   return {
     exists: true,
     intact: chainsIntact(layout, chains, rules),
     shards,
     state: {
       services: readServices(layout, chains, rules, shards, elements),
-      virtualServices: verdicts(plainElements("virtual-services")),
-      publishedServices: verdicts(plainElements("published-services")),
-      virtualAddresses: keys(plainElements("virtual-addresses")),
-      refusedPorts: keys(plainElements("refused-ports")),
+      virtualServices: verdicts("virtual-services"),
+      publishedServices: verdicts("published-services"),
+      virtualAddresses: keys("virtual-addresses"),
+      refusedPorts: keys("refused-ports"),
     },
   };
 }
@@ -84,14 +86,6 @@ function readServices(
   return services;
 }
 
-function verdicts(elements: readonly SetElement[]): Map<string, number> {
-  return new Map(elements.map((element) => [keyText(element.key), targetMark(element)]));
-}
-
-function keys(elements: readonly SetElement[]): Set<string> {
-  return new Set(elements.map(({ key }) => keyText(key)));
-}
-
 /**
  * Reads the rule of a service's chain. Unless the chain has exactly one rule, and it is ours, the modulus is 0, which no service
  * wants.
@@ -116,10 +110,10 @@ function targetMark({ verdict }: SetElement): number {
 }
 
 /** Converts an element's key to text; the inverse of encodeKey in transaction.ts. */
-export function keyText(key: Uint8Array | undefined): string {
+export function keyText(key: Uint8Array | undefined, family: Family = "ip"): string {
   if (key?.length === 4 || key?.length === 16) return bytesToIp(key);
   if (key?.length !== 8) return "";
-  return portKeyOfNumbers(key[0]!, (key[4]! << 8) | key[5]!);
+  return keyInFamily(portKeyOfNumbers(key[0]!, (key[4]! << 8) | key[5]!), family);
 }
 
 export function rulesByChain(rules: readonly Rule[]): Map<string, Rule[]> {

@@ -27,8 +27,7 @@
  * The price is small. A rule that looks up a map makes the kernel walk that map and its other rules once, to check for loops.
  * With one map for all services 5,000 of them took 1.3 s to load; with 64 maps it is 0.1 s.
  *
- * IPv6 services are in a table of the same name and form, `ip6 tswarm-lb`, without the parts for published ports; in the place of
- * the last rule of `refuse` it has a bare `ct state new`. It exists only while there are such services.
+ * IPv6 services are in a table of the same name and form, `ip6 tswarm-lb`. It exists only while there are such services.
  *
  * A virtual address is a local route of the namespace: a packet that no rule translated comes back over `lo` and would reach the
  * task's own listener on 0.0.0.0. The input hook refuses it, and also packets that neighbours send to a virtual address. It
@@ -153,12 +152,8 @@ function makeLayout(family: Family): Layout {
   return {
     family,
     table,
-    plainSets: [...addressSets(table, family), ...(family === "ip" ? portSets(table) : [])],
-    plainChains: [
-      ...refusingChains(table, family),
-      ...virtualChains(table, family),
-      ...(family === "ip" ? [preroutingChain(table)] : []),
-    ],
+    plainSets: [...addressSets(table, family), ...portSets(table)],
+    plainChains: [...refusingChains(table, family), ...virtualChains(table, family), preroutingChain(table)],
     shardSet: (shard) => ({
       ...table,
       name: shardName(shard),
@@ -274,7 +269,7 @@ function virtualChains(table: TableId, family: Family): StaticChain[] {
 }
 
 /**
- * The chains that refuse packets by the table's sets `virtual-addresses` and, for IPv4, `refused-ports`.
+ * The chains that refuse packets by the table's sets `virtual-addresses` and `refused-ports`.
  * @param spared matches for packets that pass all the same
  */
 export function refusingChains(
@@ -299,7 +294,7 @@ export function refusingChains(
       chain: { ...table, name: "refuse", base: { type: "filter", hook: "input", priority: nft.PRIORITY_FILTER } },
       rules: [
         [destinationAddressOf(family), { kind: "lookup", set: "virtual-addresses", source: first }, goto("refuse-now")],
-        family === "ip" ? REFUSED_PORTS : KEEP_TRACKING,
+        REFUSED_PORTS,
       ],
     },
   ];
@@ -318,6 +313,10 @@ const NEW_CONNECTION: readonly Expression[] = [
   { kind: "cmp", source: first, operator: "neq", value: littleEndian(0) },
 ];
 
+/**
+ * This rule also keeps connection tracking on, which the kernel does for an address family in a namespace only while some rule needs it.
+ * Connections would otherwise break when the last service loses its chain, although their backend is only draining.
+ */
 const REFUSED_PORTS: readonly Expression[] = [
   ...NEW_CONNECTION,
   PROTOCOL,
@@ -325,13 +324,6 @@ const REFUSED_PORTS: readonly Expression[] = [
   { kind: "lookup", set: "refused-ports", source: first },
   goto("refuse-now"),
 ];
-
-/**
- * A rule that matches new connections and does nothing. The kernel tracks the connections of an address family in a namespace
- * only while some rule uses connection tracking or translates addresses. Without this rule, connections would break when the last
- * service loses its chain, although their backend is only draining.
- */
-const KEEP_TRACKING = NEW_CONNECTION;
 
 function preroutingChain(table: TableId): StaticChain {
   return {

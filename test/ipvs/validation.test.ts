@@ -47,7 +47,10 @@ const refused: Readonly<Record<string, readonly [code: string, wanted: VirtualSe
     "other-family",
     web(300, { [A6]: 1 }, { virtual: undefined, published: TCP80 }),
   ],
-  "ports published by IPv6": ["published-ipv6", web6(300, { [A6]: 1 }, { published: TCP80 })],
+  "an IPv4 backend of a port of IPv6": [
+    "other-family",
+    web(300, { "10.0.1.3": 1 }, { virtual: undefined, family: "ip6", published: TCP80 }),
+  ],
   capitals: ["bad-address", web6(300, { "FD00::1": 1 })],
   "zeroes written out": ["bad-address", web6(300, { "fd00:0::1": 1 })],
   "a zone": ["bad-address", web6(300, { "fe80::1%eth0": 1 })],

@@ -69,6 +69,22 @@ export function familyTests(declare: Declare, driver: DriverUnderTest): void {
     );
   });
 
+  check("a port of both families is two frontends, and each keeps its connections", async (t, client) => {
+    const balancer = driver.create();
+    const apply = (...wanted: readonly VirtualService[]) => client.inside(() => balancer.apply(wanted).changed);
+    const both = [four, six].map((service) => ({ ...service, published: [{ protocol: "tcp", port: 80 }] as const }));
+    apply(...both);
+    t.deepEqual(drifted(client.inside(() => driver.create().observe(both))), []);
+    t.is(apply(...both), 0);
+    const conversation = await Conversation.open(client, ip.VIP, 80);
+    apply(both[0]!, six);
+    t.is(await conversation.say("one"), "web-4: one");
+    conversation.close();
+    const missing = client.inside(() => driver.create().observe(both)).filter(({ state }) => state !== "present");
+    t.like(missing, [{ serviceId: six.id, found: "tcp6/80 maps to nothing" }]);
+    t.is(missing.length, 1);
+  });
+
   check("a driver that starts anew takes away what is left of IPv6", async (t, client) => {
     const before = client.inside(() => {
       driver.create().apply([four]);

@@ -27,7 +27,7 @@ export interface FamilyFixture {
     destinations: readonly string[] | Readonly<Record<string, number>>,
     over?: Partial<VirtualService>,
   ): VirtualService;
-  /** The ports to publish in addition to a virtual address. IPv6 has none. */
+  /** The ports to publish in addition to a virtual address. */
   readonly PUBLISHED: VirtualService["published"];
 }
 
@@ -61,7 +61,7 @@ const IP6: Addresses = {
   VIP: "fd00:99::1",
   OTHER_VIP: "fd00:99::2",
   NEAR_VIPS: ["fd00:77::200", "fd00:77::201"],
-  PUBLISHED: [],
+  PUBLISHED: [{ protocol: "tcp", port: 8080 }],
   web: (last) => `fd00:77::${last}`,
   virtual: (index) => ({ address: `fd00:100::${(index + 1).toString(16)}`, sourceAddress: "fd00:77::10" }),
 };

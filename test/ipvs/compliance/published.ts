@@ -6,13 +6,13 @@ import { ask, Conversation, codeOf, outcome, spread, UdpCaller } from "./clients
 import { Meter, threeDatagrams } from "./counters.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import { repeatedSyns, untilSynIsTracked } from "./failover.js";
-import { FAMILY_FIXTURES } from "./family-fixture.js";
+import type { FamilyFixture } from "./family-fixture.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
-const { service } = FAMILY_FIXTURES.ip;
-const INGRESS = "10.77.0.2";
-const WEB = ["10.77.0.11", "10.77.0.12"] as const;
-const OUTSIDE = "10.88.0.9";
+const ADDRESSES = {
+  ip: { INGRESS: "10.77.0.2", OUTSIDE: "10.88.0.9", hostBits: 32 },
+  ip6: { INGRESS: "fd00:77::2", OUTSIDE: "2001:db8::9", hostBits: 128 },
+} as const;
 
 interface Mesh extends AsyncDisposable {
   readonly ingress: TestHost;
@@ -21,18 +21,21 @@ interface Mesh extends AsyncDisposable {
 }
 
 /** Creates a client in another subnet that can reach only the ingress, and backends that reply through the ingress. */
-async function openMesh(driver: DriverUnderTest): Promise<Mesh> {
+async function openMesh(driver: DriverUnderTest, { family, prefixLength, WEB }: FamilyFixture): Promise<Mesh> {
+  const { INGRESS, OUTSIDE, hostBits } = ADDRESSES[family];
   const network = new TestNetwork();
-  const ingress = network.host("ingress", `${INGRESS}/24`);
-  writeSysctl(ingress.namespace, "net/ipv4/ip_forward", 1);
+  const ingress = network.host("ingress", `${INGRESS}/${prefixLength}`);
+  writeSysctl(ingress.namespace, family === "ip" ? "net/ipv4/ip_forward" : "net/ipv6/conf/all/forwarding", 1);
+  // When it forwards, it asks for neighbours from a link-local address.
+  if (family === "ip6") ingress.carry("fe80::2/64");
   // Client and backends share a link here, so the ingress must not send ICMP redirects that would let them bypass it.
   writeSysctl(ingress.namespace, "net/ipv4/conf/all/send_redirects", 0);
   writeSysctl(ingress.namespace, "net/ipv4/conf/eth0/send_redirects", 0);
-  ingress.route(`${OUTSIDE}/32`);
-  const client = network.host("client", `${OUTSIDE}/32`);
-  client.route(`${INGRESS}/32`);
-  for (const [index, address] of WEB.entries()) {
-    const web = network.host(`web-${index + 1}`, `${address}/24`, { [`${OUTSIDE}/32`]: INGRESS });
+  ingress.route(`${OUTSIDE}/${hostBits}`);
+  const client = network.host("client", `${OUTSIDE}/${hostBits}`);
+  client.route(`${INGRESS}/${hostBits}`);
+  for (const [index, address] of WEB.slice(0, 2).entries()) {
+    const web = network.host(`web-${index + 1}`, `${address}/${prefixLength}`, { [`${OUTSIDE}/${hostBits}`]: INGRESS });
     await (await web.serveTcp(8080)).serveUdp(5353);
   }
   const balancer: LoadBalancer = driver.create();
@@ -46,21 +49,20 @@ async function openMesh(driver: DriverUnderTest): Promise<Mesh> {
   };
 }
 
-function published(destinations: Parameters<typeof service>[0], over: Partial<VirtualService> = {}): VirtualService {
-  return service(destinations, {
-    virtual: undefined,
-    published: [
-      { protocol: "tcp", port: 8080 },
-      { protocol: "udp", port: 5353 },
-    ],
-    ...over,
-  });
-}
+const PORTS: VirtualService["published"] = [
+  { protocol: "tcp", port: 8080 },
+  { protocol: "udp", port: 5353 },
+];
 
-export function publishedTests(declare: Declare, driver: DriverUnderTest): void {
+export function publishedTests(declare: Declare, driver: DriverUnderTest, cast: FamilyFixture): void {
+  const { family } = cast;
+  const { INGRESS, OUTSIDE } = ADDRESSES[family];
+  const WEB = [cast.WEB[0], cast.WEB[1]] as const;
+  const published: FamilyFixture["service"] = (destinations, over = {}) =>
+    cast.service(destinations, { virtual: undefined, family, published: PORTS, ...over });
   const check = (title: string, run: (t: ExecutionContext, mesh: Mesh) => Promise<void>) =>
     declare(`published: ${title}`, async (t) => {
-      await using mesh = await openMesh(driver);
+      await using mesh = await openMesh(driver, cast);
       await run(t, mesh);
     });
 
@@ -115,7 +117,7 @@ export function publishedTests(declare: Declare, driver: DriverUnderTest): void 
       mesh.apply(published([WEB[0]]));
       mesh.ingress.cutOff(WEB[0]);
       const pending = outcome(mesh.client, INGRESS, 8080);
-      await untilSynIsTracked(mesh.ingress, "ip");
+      await untilSynIsTracked(mesh.ingress, family);
       const destinations = [
         { address: WEB[0], weight: 0, isUnreachable: true },
         { address: WEB[1], weight: 1 },

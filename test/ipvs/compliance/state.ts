@@ -6,7 +6,7 @@ import { inNamespace } from "../../../netns/index.js";
 import { forAll } from "../../for-all.js";
 import { outcome, spread } from "./clients.js";
 import { type Declare, type DriverUnderTest, drifted, TAMPERED } from "./driver.js";
-import { FAMILY_FIXTURES, type FamilyFixture } from "./family-fixture.js";
+import type { FamilyFixture } from "./family-fixture.js";
 import { wantedLists } from "./random-services.js";
 import { TestNetwork } from "./test-network.js";
 import { openTrafficBed } from "./traffic.js";
@@ -151,9 +151,7 @@ export function stateTests(declare: Declare, driver: DriverUnderTest, cast: Fami
       "mark-out-of-range": [service(WEB, { mark: 255 })],
       "bad-address": [service(["10.77.0"])],
       "bad-weight": [service({ [WEB[0]]: 65536 })],
-      ...(cast.family === "ip"
-        ? badPorts
-        : { "published-ipv6": [service(WEB, { published: FAMILY_FIXTURES.ip.PUBLISHED })] }),
+      ...badPorts,
     };
     for (const [code, wanted] of Object.entries(bad)) {
       const error = t.throws(() => inside(() => balancer.apply(wanted)), { name: "WantedServiceError" });

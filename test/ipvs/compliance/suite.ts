@@ -23,7 +23,7 @@ export function complianceSuite(kernelTest: typeof KernelTest, driver: DriverUnd
     trafficTests(declare, driver, cast);
     failoverTests(declare, driver, cast);
     algorithmTests(declare, driver, cast);
-    if (cast.family === "ip") publishedTests(declare, driver);
+    publishedTests(declare, driver, cast);
     counterTests(declare, driver, cast);
     stateTests(declare, driver, cast);
   }

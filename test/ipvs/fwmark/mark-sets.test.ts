@@ -61,7 +61,7 @@ for (const cast of Object.values(FAMILY_FIXTURES)) {
       t.deepEqual(seen?.sort(), [
         "tcp . 80 . 0x00000000",
         "tcp . 80 . 0x0000012c",
-        `tcp . 8080 . 0x00000${family === "ip" ? "12c" : "000"}`,
+        "tcp . 8080 . 0x0000012c",
         "udp . 80 . 0x05f5e22c",
       ]);
 

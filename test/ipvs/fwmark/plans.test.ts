@@ -235,12 +235,14 @@ COMMIT
 *mangle
 :TSWARM-LB-CALL - [0:0]
 :TSWARM-LB-PASS - [0:0]
+:TSWARM-LB-ARRIVE - [0:0]
 -A TSWARM-LB-CALL -d fd00:99::2/128 ! -p udp -j MARK --set-xmark 0x12d/0xffffffff
 -A TSWARM-LB-CALL -d fd00:99::2/128 -p udp -j MARK --set-xmark 0x5f5e22d/0xffffffff
 -I OUTPUT -j TSWARM-LB-CALL
 -A TSWARM-LB-PASS -i ov+ -j RETURN
 -A TSWARM-LB-PASS -j TSWARM-LB-CALL
 -I PREROUTING ! -i eth+ -j TSWARM-LB-PASS
+-I PREROUTING -m addrtype --dst-type LOCAL -j TSWARM-LB-ARRIVE
 COMMIT
 `;
 const [ONE, SIX, SEVEN] = [web(300, { [A]: 1 }), web6(301, { [A6]: 1 }), web6(302, {})];
@@ -279,9 +281,9 @@ test("rules of IPv6 that nobody wants are seen, and taken away", (t) => {
 test("frontends can be read back from their iptables rules", (t) => {
   const ways = wantedFrontends(services);
   t.deepEqual(frontendsOfRules(chainRules(ways, "ip")), ways);
-  const ways6 = wantedFrontends([web6(300, { [A6]: 1 }), web6(301, {})]);
+  const ways6 = wantedFrontends([web6(300, { [A6]: 1 }, { published: [{ protocol: "tcp", port: 80 }] }), web6(301, {})]);
   t.is(ways6.virtualServices.size, 1);
-  t.deepEqual(frontendsOfRules(chainRules(ways6, "ip6")), ways6);
+  t.deepEqual(frontendsOfRules(chainRules(ways6, "ip6"), "ip6"), ways6);
   t.deepEqual(frontendsOfRules(new Map()), NO_FRONTENDS);
   const marked = markedFrontends([...services, web(302, { [A]: 1 }, { published: [{ protocol: "udp", port: 69 }] })]);
   t.is(marked.publishedServices.get("udp/69"), 100_000_302);
