@@ -160,6 +160,7 @@ const MANAGER: readonly Folder[] = [
     "lan-networks",
     "load-balancing",
     "local-view",
+    "native-ipv6",
     "publish-addresses",
     "schedules",
     "secret-variables",
@@ -183,7 +184,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images lan-networks load-balancing local-view publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
+      "feature.ts default-encryption history holds cluster-images images lan-networks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
     reason: "one list names the features",
   },
   {

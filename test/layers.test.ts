@@ -49,7 +49,7 @@ const LAYERS: readonly Layer[] = [
   { folder: "src/security", imports: [...BASE], reason: "agent, manager and clients all use certificates" },
   {
     folder: "src/model",
-    imports: [...BASE, ...PACKET_SIZES],
+    imports: [...BASE, ...PACKET_SIZES, "overlay/paired-ipv6.ts"],
     reason: "clients, managers and agents must read a specification in the same way",
   },
   {

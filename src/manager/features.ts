@@ -13,6 +13,7 @@ import { ROUTE_RULES } from "./ingress/rules-feature.js";
 import { LAN_NETWORKS } from "./lan-networks/feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { LOCAL_VIEW } from "./local-view/feature.js";
+import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
 import { NOTIFICATIONS } from "./notifications/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
@@ -33,6 +34,7 @@ export const FEATURES: Features = combineFeatures([
   DEFAULT_ENCRYPTION,
   LAN_NETWORKS,
   PUBLISH_ADDRESSES,
+  NATIVE_IPV6,
   INGRESS,
   ROUTE_RULES,
   HOST_DIRECTORIES,

@@ -21,6 +21,7 @@ import {
 } from "./labels/spec-labels.js";
 import { hasOwnSettings, isLanNetwork } from "./lan-networks.js";
 import { driverChoiceOf } from "./load-balancing.js";
+import { NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { encryptionOf } from "./network-encryption.js";
 import { PUBLISH_LABEL } from "./publish-label.js";
 import { hasSecretVariables } from "./secret-variables.js";
@@ -65,6 +66,7 @@ export const SECRET_VARIABLE = harmful("node", "a variable from a secret", "Dock
 export const CLUSTER_IMAGE = harmful("node", "an image that the cluster keeps", "Docker's nodes cannot pull it");
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
+export const NATIVE_PORTS = harmful("node", `the label ${NATIVE_IPV6_LABEL}`, "Docker gives tasks no IPv6 on ports");
 
 /** Lists the limits of a service itself, but for those that the manager's features declare. Its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
@@ -110,9 +112,11 @@ export function whyNotOnDocker(
   networks: readonly (Network | undefined)[],
   isRouted = false,
   isRestricted = false,
+  isNative = false,
 ): DockerLimit | undefined {
   if (isRouted) return HTTP_ROUTES;
   if (isRestricted) return RESTRICTED_PORTS;
+  if (isNative) return NATIVE_PORTS;
   const limits = [...ofTask(task), ...networks.flatMap((network) => (network ? networkLimits(network) : []))];
   return limits.find(({ isHarmless }) => !isHarmless);
 }

@@ -15,6 +15,9 @@ export interface PortNote {
   readonly loopback: readonly string[];
 }
 
+/** Ends the name of a silent port on which programs listen over IPv4 only: "80/tcp6". */
+export const IPV6_MARK = "6";
+
 /** The limit on the ports of each list, which keeps the status small for a service that publishes a range. */
 const MAX_PORTS = 8;
 const BEGINNING = "; nothing listens on ";

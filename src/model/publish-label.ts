@@ -9,6 +9,7 @@ import { type PortConfig, PortConfig_Protocol as Protocol } from "../api/generat
 import { getOrAdd } from "../async/get-or-add.js";
 import { bracketed, combineAddresses, parseHostAddress } from "./host-address.js";
 import { type Label, serviceLabel } from "./labels/label.js";
+import { hasNativeIpv6 } from "./native-ipv6.js";
 import { MAX_PORT, PROTOCOLS, rangeEnds } from "./ports.js";
 
 export const PUBLISH_LABEL = "tswarm.publish-on";
@@ -88,8 +89,9 @@ export function namedPorts(spec: PublishingSpec): ReadonlySet<string> {
   return new Set(ports.map(portKey));
 }
 
-/** Whether tasks of `known` publish their ports where `wanted` asks. A label that cannot be read asks for nothing, so that an upgrade replaces no task. */
+/** Whether tasks of `known` publish their ports where and how `wanted` asks. A label that cannot be read asks for nothing, so that an upgrade replaces no task. */
 export function publishesAlike(known: PublishingSpec | undefined, wanted: PublishingSpec | undefined): boolean {
+  if (hasNativeIpv6(known) !== hasNativeIpv6(wanted)) return false;
   if (known?.annotations?.labels[PUBLISH_LABEL] === wanted?.annotations?.labels[PUBLISH_LABEL]) return true;
   const [before, after] = [restrictionOf(known), restrictionOf(wanted)];
   const isSame = (port: PortNumbers) => before.addressesOf(port)?.join() === after.addressesOf(port)?.join();

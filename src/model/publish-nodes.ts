@@ -12,6 +12,16 @@ export function formatAddresses(addresses: readonly InterfaceAddress[]): string 
   return texts.sort().slice(0, MAX_ADDRESSES).join(",");
 }
 
+/** Returns an IPv6 address at which the kernel of a node takes clients of a native port; a public one, if there is any. */
+export function nativeAddress(
+  node: Pick<Node, "description">,
+  addresses: readonly string[] = ["::/0"],
+): string | undefined {
+  const own = openAddresses(node, addresses)?.map(({ address }) => address);
+  // Public addresses begin with 2 or 3, unique local ones with f.
+  return own?.filter((address) => address.includes(":") && address !== "::1").sort()[0];
+}
+
 /**
  * Returns the node's own addresses at which a port is open; none for a node that cannot restrict ports.
  * @returns undefined when that is not known, because the node has more addresses than it reports

@@ -9,6 +9,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { RestrictedPort, ServicePort, ServiceRow } from "../api/generated/tswarm/v1/link.js";
+import { hasNativeMeshPort } from "./native-ipv6.js";
 import { PUBLISH_LABEL, portKey, publishingOf, restrictionOf } from "./publish-label.js";
 
 /** A port of the routing mesh. */
@@ -21,7 +22,7 @@ export interface RowPort extends ServicePort {
 export function meshPortFields({
   spec,
   endpoint,
-}: Pick<Service, "spec" | "endpoint">): Pick<ServiceRow, "ports" | "restricted"> {
+}: Pick<Service, "spec" | "endpoint">): Pick<ServiceRow, "ports" | "restricted" | "hasNativeIpv6"> {
   const { addressesOf } = restrictionOf(spec);
   // The allocator follows the specification in a later write. A port that was removed with its label must not be open until then.
   const [wanted, allocated] = [spec?.endpoint, endpoint?.spec].map((one) => new Set(one?.ports.map(portKey)));
@@ -38,7 +39,11 @@ export function meshPortFields({
     if (!addresses) ports.push(port);
     else if (addresses.length > 0) restricted.push({ ...port, addresses });
   }
-  return { ports, ...(restricted.length > 0 && { restricted: { ports: restricted } }) };
+  return {
+    ports,
+    ...(restricted.length > 0 && { restricted: { ports: restricted } }),
+    ...(hasNativeMeshPort(spec) && { hasNativeIpv6: true }),
+  };
 }
 
 /** Returns all ports of a row, open or restricted. */

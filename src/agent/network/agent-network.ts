@@ -235,7 +235,9 @@ export class AgentNetwork implements TaskNetwork {
       throw new TaskError(`this node has no working load balancer: ${facts.loadBalancerReasons.join("; ")}`, true);
     }
     for (const network of networks) {
-      const blocker = network.subnet6 && ipv6Blocker(network, facts);
+      const blocker =
+        local.attachments.some(({ networkId, addressPrefix6 }) => networkId === network.id && addressPrefix6) &&
+        ipv6Blocker(network, facts);
       if (blocker) throw new TaskError(`this node does not support IPv6 on network ${network.name}: ${blocker}`, true);
       const problem = encryptionBlocker(network, facts);
       if (problem) throw new TaskError(`this node cannot encrypt network ${network.name} with ${problem}`, true);

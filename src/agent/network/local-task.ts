@@ -12,6 +12,7 @@ import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
+import { hasNativeIpv6, meshAddress6 } from "../../model/native-ipv6.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { assignedPorts } from "../../model/publish-rows.js";
@@ -30,13 +31,15 @@ export interface PublishedPort {
   readonly addresses?: readonly string[];
   /** The task's IPv4 address at which a TCP port has to be reachable; any but the loopback's when absent. */
   readonly taskAddress?: string;
+  /** Whether a program has to listen there on IPv6. */
+  readonly isIpv6?: boolean;
 }
 
 export interface LocalAttachment {
   readonly networkId: string;
   /** The IPv4 address, such as "10.0.1.4/24". */
   readonly addressPrefix: string;
-  /** The IPv6 address, such as "fd00:1::4/64", on a network of both families. */
+  /** The IPv6 address, such as "fd00:1::4/64", on a network of both families, and on the ingress network for native ports. */
   readonly addressPrefix6?: string;
   /** Further names of a task without a service; those of a service are in its row. */
   readonly aliases?: readonly string[];
@@ -87,6 +90,8 @@ export interface LocalTask {
   readonly attachments: readonly LocalAttachment[];
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
+  /** Whether IPv6 clients reach these ports through the kernel. */
+  readonly hasNativePorts?: boolean;
   /** Where the proxies reach the task, with the id of the ingress network. */
   readonly http?: HttpTarget & { readonly networkId: string };
   /** The routed ports that the task's row leaves out; see route-admission.ts. */
@@ -122,10 +127,14 @@ export function readTask(
       throw new TaskError(`task ${task.id} has no IPv6 address on network ${facts.name} yet`, false);
     }
     networks.push(facts);
+    const addressPrefix = withPrefixLength(four, facts.subnet);
+    const addressPrefix6 = facts.ingress
+      ? meshAddress6(task, addressPrefix)
+      : six && canonicalPrefix(withPrefixLength(six, facts.subnet6!));
     attachments.push({
       networkId: facts.id,
-      addressPrefix: withPrefixLength(four, facts.subnet),
-      ...(six && { addressPrefix6: canonicalPrefix(withPrefixLength(six, facts.subnet6!)) }),
+      addressPrefix,
+      ...(addressPrefix6 && { addressPrefix6 }),
       ...(task.serviceId === "" && attachment.aliases.length > 0 && { aliases: attachment.aliases }),
     });
   }
@@ -166,6 +175,7 @@ export function readTask(
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),
+      ...(hasNativeIpv6(publishingOf(task)) && { hasNativePorts: true }),
       ...(http && { http: { ...http, networkId: attachments[0]!.networkId } }),
     },
   };
@@ -173,7 +183,9 @@ export function readTask(
 
 /** Returns the ports of a task to which the cluster sends clients from outside. The routed ones come first, because a note names only a few. */
 export function servingPorts(task: LocalTask): readonly PublishedPort[] {
-  return [...routedPorts(task), ...task.ingressPorts, ...task.hostPorts];
+  const published = [...task.ingressPorts, ...task.hostPorts];
+  const native = task.hasNativePorts ? published.map((port) => ({ ...port, isIpv6: true })) : [];
+  return [...routedPorts(task), ...published, ...native];
 }
 
 export function routedPorts({ http, attachments }: LocalTask): readonly PublishedPort[] {

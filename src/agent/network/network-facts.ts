@@ -37,7 +37,7 @@ export function readNetwork(network: Network): NetworkFacts {
   const configs = network.ipam?.configs ?? [];
   const config = configs.find((candidate) => !isOfIpv6(candidate));
   const ingress = network.spec?.ingress ?? false;
-  // Published ports are served over IPv4 only.
+  // The IPv6 addresses of the ingress network follow from its IPv4 ones.
   const wantsSix = !ingress && (network.spec?.ipv6Enabled ?? false);
   const six = wantsSix ? configs.find(isOfIpv6) : undefined;
   const vni = Number(network.driverState?.options[VNI_OPTION]?.split(",")[0] ?? Number.NaN);

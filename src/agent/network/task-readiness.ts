@@ -3,7 +3,7 @@
  * sandbox.
  */
 import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
-import { portNoteText } from "../../model/port-notes.js";
+import { IPV6_MARK, portNoteText } from "../../model/port-notes.js";
 import { type Clock, systemClock } from "../clock.js";
 import type { ActivateOptions, DrainOptions } from "../worker/sandbox-lifecycle.js";
 import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from "./local-task.js";
@@ -144,7 +144,9 @@ function portList(ports: ListeningPorts): readonly PublishedPort[] {
 }
 
 function portNames(ports: readonly PublishedPort[]): readonly string[] {
-  return [...new Set(ports.map(({ targetPort, protocol }) => `${targetPort}/${protocol}`))];
+  return [
+    ...new Set(ports.map(({ targetPort, protocol, isIpv6 }) => `${targetPort}/${protocol}${isIpv6 ? IPV6_MARK : ""}`)),
+  ];
 }
 
 function seconds(ms: number): string {

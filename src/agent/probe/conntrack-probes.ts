@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { AF, kernelFamilies } from "../../../ipvs/family.js";
 import { type ConntrackEntry, ConntrackSocket, type Tuple } from "../../../native-bindings/index.js";
 import { connectOver, connectTcp, inNamespace, listenTcp, portOf, tcpDescriptor } from "../../../netns/index.js";
 import { sendLateSegment } from "../../../netns/late-segment.js";
@@ -119,7 +120,8 @@ export function clientAddresses(namespace: number, sourcePort: number, targetPor
 function entriesOf(namespace: number, original: Partial<Tuple>): readonly ConntrackEntry[] {
   const entries = inNamespace(namespace, () => {
     using socket = ConntrackSocket.open();
-    return socket.entries({ original });
+    const families = original.source === undefined ? kernelFamilies() : ["ip" as const];
+    return families.flatMap((family) => socket.entries({ family: AF[family], original }));
   });
   // Kernels before 5.8 ignore the filter.
   const fields = Object.keys(original) as (keyof Tuple)[];

@@ -12,9 +12,10 @@ import { httpRoutingOf, routeLabel } from "../../model/http-routes.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
+import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
-import { portNoteOf } from "../../model/port-notes.js";
+import { IPV6_MARK, portNoteOf } from "../../model/port-notes.js";
 import { restrictsPorts } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
@@ -190,6 +191,11 @@ export function stuckCause(the: ServiceCase, task: Task): Cause {
 export function silentPortCause({ service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
   const { silent, listening, loopback } = portNoteOf(task)!;
   const name = serviceName(service);
+  if (silent.every((port) => port.endsWith(IPV6_MARK))) {
+    const targets = silent.map((port) => port.slice(0, -IPV6_MARK.length)).join(", ");
+    const text = `IPv6 clients are refused: its ports are native, but its tasks listen on ${targets} over IPv4 only. Let the program listen on [::] too, or return to the relay`;
+    return { text, command: tsctl(`service update --label-rm ${NATIVE_IPV6_LABEL}`, name), isTotal: false };
+  }
   const ports = (task.endpoint?.ports ?? service.endpoint?.ports ?? []).map((port) => {
     const protocol = formatEnum(Protocol, port.protocol);
     return { ...port, protocol, target: `${port.targetPort}/${protocol}` };

@@ -10,6 +10,7 @@ import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
 import { isSamePort, taskTarget } from "../../model/http-targets.js";
+import { meshAddress6 } from "../../model/native-ipv6.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
@@ -30,12 +31,14 @@ export function nodeScope(read: StoreReader, nodeId: string, ingressId: string |
     ownerId: string,
     { network, addresses }: NetworkAttachment,
     row: Omit<OwnRow, "networkId" | "address" | "address6">,
+    task?: Task,
   ) => {
     if (!network || nodeLocalDriver(network) !== undefined) return;
     networkIds.add(network.id);
     const four = addresses.find((one) => !one.includes(":"));
-    const six = addresses.find((one) => one.includes(":"));
     if (!four) return;
+    const paired = task && network.spec?.ingress ? meshAddress6(task, bare(four)) : undefined;
+    const six = paired ?? addresses.find((one) => one.includes(":"));
     const own = { address: bare(four), address6: six === undefined ? "" : canonicalIp(six) };
     rows.set(`${ownerId}/${network.id}`, { ...row, networkId: network.id, ...own });
   };
@@ -48,7 +51,7 @@ export function nodeScope(read: StoreReader, nodeId: string, ingressId: string |
     const row = { kind: EndpointKind.ENDPOINT_TASK, taskId: task.id, serviceId: task.serviceId };
     for (const attachment of task.networks) {
       const http = attachment.network?.spec?.ingress ? taskTarget(task) : undefined;
-      attach(task.id, attachment, http ? { ...row, http } : row);
+      attach(task.id, attachment, http ? { ...row, http } : row, task);
     }
   }
   return { networkIds, rows };

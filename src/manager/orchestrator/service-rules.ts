@@ -6,6 +6,7 @@ import { type Constraint, nodeMatches, parseConstraints } from "../../model/cons
 import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { restrictsPorts } from "../../model/publish-label.js";
 import { DirtyCheck } from "./dirty.js";
 import { iterationOf, specOf } from "./new-task.js";
@@ -69,6 +70,7 @@ export class ServiceRules implements SlotRules, ProgressRules {
         spec.networks.map(({ target }) => this.#networkOf(target)),
         serviceRouting(this.service.spec)?.target !== undefined,
         restrictsPorts(this.service.spec),
+        hasNativeIpv6(this.service.spec),
       ) !== undefined;
     return !this.#avoidsDocker;
   }

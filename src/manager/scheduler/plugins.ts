@@ -15,6 +15,7 @@ import { taskTarget } from "../../model/http-targets.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networks.js";
+import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
@@ -83,6 +84,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   }
   // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.
   if (restrictsPorts(publishingOf(task))) needed.push({ type: "Feature", name: "publish-address" satisfies Feature });
+  // It would give the task no IPv6 address, and so keep the ports of its service relayed.
+  if (hasNativeIpv6(publishingOf(task))) needed.push({ type: "Feature", name: "native-ipv6" satisfies Feature });
   // It would start the task on a directory that has lost its data, and could not back it up.
   if (task.serviceAnnotations?.labels[PIN_LABEL] !== undefined) needed.push(DIRECTORIES);
   // It would start the task without its passwords.
@@ -137,9 +140,10 @@ function isAmong({ type, name }: NeededPlugin, plugins: readonly PluginDescripti
   return type === "Runtime" && (name === "container" || name === PLUGIN_RUNTIME || plugins.length === 0);
 }
 
-/** Whether one of the task's networks, other than ingress, has IPv6 enabled. */
-export function needsIpv6({ networks }: Task): boolean {
-  return networks.some(({ network }) => network?.spec?.ipv6Enabled && !network.spec.ingress);
+/** Whether one of the task's networks, other than ingress, has IPv6 enabled, or its ports are native. */
+export function needsIpv6(task: Task): boolean {
+  const isOnIpv6 = task.networks.some(({ network }) => network?.spec?.ipv6Enabled && !network.spec.ingress);
+  return isOnIpv6 || hasNativeIpv6(publishingOf(task));
 }
 
 /**

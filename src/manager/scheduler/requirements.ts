@@ -6,6 +6,7 @@ import { type Constraint, ConstraintError, parseConstraints } from "../../model/
 import { whyNotOnDocker } from "../../model/docker-limits.js";
 import { hostAccessOf } from "../../model/host-access.js";
 import { taskTarget } from "../../model/http-targets.js";
+import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
 import { type Demand, demandOf } from "./demand.js";
@@ -57,6 +58,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     task.networks.map(({ network }) => network),
     taskTarget(task) !== undefined,
     restrictsPorts(publishingOf(task)),
+    hasNativeIpv6(publishingOf(task)),
   )?.what;
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);

@@ -77,6 +77,7 @@ export const FEATURES = [
   "restarts",
   "lan-networks",
   "sidecars",
+  "native-ipv6",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -4,6 +4,7 @@ import type { ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js"
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { ask } from "./ask.js";
 import { type MeshHost, withMeshHosts } from "./mesh-hosts.js";
+import { allAnswerNatively, makeNative } from "./native-web.js";
 import { allAnswer, startWeb } from "./web-mesh.js";
 
 const KEYS = [1, 2, 3].map((lamportTime) => ({ lamportTime, key: Buffer.alloc(16, lamportTime) }));
@@ -37,6 +38,9 @@ kernelTest(
         limitMs: REPAIR_MS,
       });
       t.deepEqual(await ask(first.sandbox("probe"), "udp", "10.0.1.12", 80, 1), ["web.2 10.0.1.20"]);
+
+      await makeNative(hosts);
+      await allAnswerNatively(t, hosts);
 
       await first.teardown();
       t.is(xfrm("state") + xfrm("policy"), "");

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { tunnelNamespace } from "../../../wireguard/index.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import { type MeshHost, withMeshHosts } from "./mesh-hosts.js";
+import { allAnswerNatively, makeNative } from "./native-web.js";
 import { allAnswer, startWeb } from "./web-mesh.js";
 
 kernelTest(
@@ -15,6 +16,9 @@ kernelTest(
       const items = await allAnswer(t, hosts);
       const shown = items.filter(({ kind }) => kind === "wireguard");
       t.true(shown.some(({ key }) => key === `peer ${second.facts.wireguardKey}`));
+
+      await makeNative(hosts);
+      await allAnswerNatively(t, hosts);
 
       const place = `/run/netns/${tunnelNamespace(first.nodeId)}`;
       t.true(existsSync(place));

@@ -251,7 +251,11 @@ export class DataPlane {
       else this.#removeTask(taskId);
       this.#refusals.push({ place: taskId, text });
     }
-    if (!this.#rows.isStale) return;
+    if (this.#rows.isStale) this.#settleRows();
+    if (this.wanted.followIpv6()) this.#dirty.everything = true;
+  }
+
+  #settleRows(): void {
     const gatewaysBefore = this.wanted.meshGateways();
     const update = this.#rows.settle(this.wanted.rows, this.wanted.networks);
     const { services } = this.wanted.rows;
@@ -300,6 +304,7 @@ export class DataPlane {
       sources,
       sources6,
       meshNetworkId,
+      balancesNativePorts: () => this.wanted.balancesNativePorts,
       marks: this.#marks,
       shared: this.#shared,
       rows: this.wanted.rows,

@@ -19,17 +19,18 @@ export function packetPaths(plane: DataPlane, request: ObserveRequest, options: 
     );
     const choice = choices(tasks, ({ address }) => address, options.nodeId);
     const vni = plane.wanted.networks.get(row.networkId)?.vni;
+    const choice6 = choices(tasks, ({ address6 }) => address6, options.nodeId);
     for (const port of ports) {
       const on = addressesPrefix(port.addresses) || ":";
-      paths.push(
-        `${on}${port.publishedPort}/${port.protocol.toLowerCase()} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${choice} → :${port.targetPort}`,
-      );
+      const path = (family: string, ends: string) =>
+        `${on}${port.publishedPort}/${port.protocol.toLowerCase()}${family} → ${options.bridgeName} → ingress sandbox → ${row.name} → VXLAN ${vni ?? "?"} → ${ends} → :${port.targetPort}`;
+      paths.push(path("", choice));
+      if (plane.wanted.isNative(row)) paths.push(path(" over IPv6", choice6));
     }
     if (row.virtualAddress !== "" && ports.length === 0) {
       paths.push(`${row.name} → ${row.virtualAddress} → in the caller's sandbox → VXLAN ${vni ?? "?"} → ${choice}`);
     }
     if (plane.isBalanced6(row)) {
-      const choice6 = choices(tasks, ({ address6 }) => address6, options.nodeId);
       paths.push(`${row.name} → ${row.virtualAddress6} → in the caller's sandbox → VXLAN ${vni ?? "?"} → ${choice6}`);
     }
   }

@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { guardDrift, IpsecTunnels, type IpsecWanted, markFrames } from "../../../../ipsec/index.js";
+import { AF, kernelFamilies } from "../../../../ipvs/family.js";
 import { ConntrackSocket } from "../../../../native-bindings/conntrack/index.js";
 import { inNamespace, namespaceExists, openNamespace } from "../../../../netns/index.js";
 import { choosePacketFilter, type PacketFilterChoice } from "../../../../netns/packet-filter/choose.js";
@@ -123,10 +124,13 @@ function pickPacketFilter(options: DataPlaneOptions): { choice?: PacketFilterCho
  */
 export function forgetUdpFlows(destinationPorts: ReadonlySet<number>): void {
   using socket = ConntrackSocket.open();
-  socket.deleteMatching(
-    ({ original }) =>
-      original.protocol === IPPROTO_UDP &&
-      original.destinationPort !== undefined &&
-      destinationPorts.has(original.destinationPort),
-  );
+  for (const family of kernelFamilies()) {
+    socket.deleteMatching(
+      ({ original }) =>
+        original.protocol === IPPROTO_UDP &&
+        original.destinationPort !== undefined &&
+        destinationPorts.has(original.destinationPort),
+      { family: AF[family] },
+    );
+  }
 }

@@ -40,10 +40,14 @@ export function silentPorts(namespaceName: string, ports: readonly PublishedPort
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
     const listening = new Map<string, ReadonlySet<number>>();
-    return ports.filter(({ protocol, targetPort, taskAddress }) => {
+    return ports.filter(({ protocol, targetPort, taskAddress, isIpv6 }) => {
       if (protocol === "sctp") return false;
+      const has = (key: string, read: () => ReadonlySet<number>) => getOrAdd(listening, key, read).has(targetPort);
+      // A port that is silent in both families is named once.
+      if (isIpv6)
+        return has(protocol, () => listeningPorts(protocol)) && !has(`${protocol}6`, () => ipv6Ports(protocol));
       const read = () => (taskAddress === undefined ? listeningPorts(protocol) : tcpPortsAt(taskAddress));
-      return !getOrAdd(listening, taskAddress ?? protocol, read).has(targetPort);
+      return !has(taskAddress ?? protocol, read);
     });
   });
 }
@@ -53,6 +57,13 @@ function tcpPortsAt(address: string): ReadonlySet<number> {
   const reached = new RegExp(`^(?:0{32}|(?:0{20}ffff)?(?:0{8}|${ipToBytes(address).toString("hex")}))$`);
   const found = listeners()?.filter((one) => !one.isIpv6Only && reached.test(one.address.toString("hex")));
   return found ? new Set(found.map(({ port }) => port)) : listeningPorts("tcp");
+}
+
+/** Returns the ports that accept IPv6 clients from outside. Java binds 0.0.0.0 with a socket of IPv6, as ::ffff:0.0.0.0. */
+function ipv6Ports(protocol: "tcp" | "udp"): ReadonlySet<number> {
+  const isReached = (address: Buffer) =>
+    address.length === 16 && !/^(?:0{20}ffff|0{31}1)/.test(address.toString("hex"));
+  return new Set(socketsOf(protocol).flatMap(({ address, port }) => (isReached(address) ? [port] : [])));
 }
 
 /** Returns those of `ports` that a program of a sandbox listens on at a loopback address. */
@@ -98,11 +109,14 @@ export interface LoopbackListener {
 
 /** Returns such sockets of the thread's namespace. */
 export function loopbackListeners(protocol: "tcp" | "udp"): readonly LoopbackListener[] {
-  const sockets = (protocol === "tcp" ? listeners() : undefined) ?? tableListeners(protocol);
-  return sockets.flatMap(({ address, port }) => {
+  return socketsOf(protocol).flatMap(({ address, port }) => {
     const isLoopback = /^(?:0{20}ffff)?7f.{6}$/.test(address.toString("hex"));
     return isLoopback ? { address: bytesToIp(address.subarray(-4)), port } : [];
   });
+}
+
+function socketsOf(protocol: "tcp" | "udp"): readonly Pick<TcpListener, "address" | "port">[] {
+  return (protocol === "tcp" ? listeners() : undefined) ?? tableListeners(protocol);
 }
 
 /** The tables print an address as words of 32 bits in the host's byte order. */

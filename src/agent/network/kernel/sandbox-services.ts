@@ -3,6 +3,7 @@ import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balance
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";
+import { isBalancedNatively } from "../wanted/native-ports.js";
 import type { ServiceMarks } from "../wanted/service-marks.js";
 import {
   clientService,
@@ -20,6 +21,8 @@ export interface SandboxServicesOptions {
   readonly sources6: ReadonlyMap<string, string>;
   /** The ingress network, set only in the ingress sandbox, which serves that network's services by published port. */
   readonly meshNetworkId: string | undefined;
+  /** Whether the ingress sandbox has IPv6 now, and a driver that balances it. */
+  readonly balancesNativePorts?: () => boolean;
   readonly marks: ServiceMarks;
   readonly shared: SharedDestinations;
   readonly rows: RowTable;
@@ -35,7 +38,7 @@ export class SandboxServices {
     this.#options = options;
     this.#services = new NamespaceServices(
       (row) => withAlgorithm(this.#make(row), row, options.balancer?.algorithms),
-      options.sources6.size === 0
+      options.sources6.size === 0 && options.meshNetworkId === undefined
         ? undefined
         : (row) => withAlgorithm(this.#make6(row), row, options.balancer?.algorithms),
     );
@@ -110,12 +113,17 @@ export class SandboxServices {
   }
 
   #make6(row: ServiceRow): VirtualService | undefined {
-    const { sources6, marks, shared } = this.#options;
+    const { sources6, meshNetworkId, balancesNativePorts, marks, shared, rows } = this.#options;
+    const key = serviceKey(row);
+    const id = key6Of(key);
+    if (row.networkId === meshNetworkId) {
+      const service =
+        balancesNativePorts?.() && isBalancedNatively(row, rows) && meshService(row, marks.of(id), shared.of6(key));
+      return service ? { ...service, id, family: "ip6" } : undefined;
+    }
     const sourceAddress = sources6.get(row.networkId);
     // A service without a virtual IPv6 address needs no mark for it either.
     if (sourceAddress === undefined || row.virtualAddress6 === "") return undefined;
-    const key = serviceKey(row);
-    const id = key6Of(key);
     return clientService(id, marks.of(id), { address: row.virtualAddress6, sourceAddress }, shared.of6(key));
   }
 }

@@ -83,7 +83,7 @@ export function ingressEndpoint(
     taskAliases: [],
     state: EndpointState.ENDPOINT_CONNECTED,
     revision,
-    // Published ports are served over IPv4 only.
+    // Each node that needs it derives it from the IPv4 address.
     address6: "",
     pathMtu: owner.pathMtu,
     networkKey: owner.networkKey,

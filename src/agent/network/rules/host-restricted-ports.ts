@@ -2,6 +2,7 @@
  * The host's rules for ports that are published on some addresses only. They name no address that the node has now, so they also hold for addresses and
  * interfaces that appear later.
  */
+import type { Family } from "../../../../ipvs/family.js";
 import type {
   PacketAction,
   PacketMatch,
@@ -15,6 +16,8 @@ import { addressRange, isInterface } from "../../../model/host-address.js";
 /** Where the proxy for IPv6 clients connects to a restricted port, which need not be open on 127.0.0.1. Like that, only the host itself reaches it. */
 export const PROXY_ADDRESS = "127.0.0.6";
 const LOOPBACK = "127.0.0.0/8";
+/** The addresses at which the relay also serves a native port, because the kernel forwards no packet of their clients. */
+export const RELAYED_IPV6 = { loopback: "::1/128", linkLocal: "fe80::/10" } as const;
 
 /** A restricted port, and the sandbox on the gateway bridge that it leads to. */
 export interface RestrictedTarget {
@@ -35,13 +38,13 @@ interface Entrance {
   readonly match: PacketMatch;
 }
 
-export function restrictedPortRules(targets: readonly RestrictedTarget[]): PacketRule[] {
+export function restrictedPortRules(targets: readonly RestrictedTarget[], family: Family = "ip"): PacketRule[] {
   const rules = new Map<string, { readonly rule: PacketRule; readonly ports: Set<number> }>();
   const add = (key: string, hook: PacketRule["hook"], match: PacketMatch, action: PacketAction, port: number) =>
     getOrAdd(rules, key, () => ({ rule: { key, hook, match, action }, ports: new Set<number>() })).ports.add(port);
   const known = new Map<string, readonly Entrance[]>();
   for (const { protocol, publishedPort, addresses, address, targetPort } of targets) {
-    const entrances = addresses.flatMap((one) => getOrAdd(known, one, () => entrancesOf(one)));
+    const entrances = addresses.flatMap((one) => getOrAdd(known, one, () => entrancesOf(one, family)));
     if (entrances.length === 0) continue;
     const to = `${protocol}/${address}`;
     const dnat = { kind: "dnat", address, ...(targetPort !== undefined && { port: targetPort }) } as const;
@@ -64,16 +67,18 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[]): Packe
 const PROXY: Entrance = { name: "proxy", hook: "output", match: { destination: `${PROXY_ADDRESS}/32` } };
 
 /** Returns none for text that this release cannot read, which a row may hold. */
-function entrancesOf(address: string): readonly Entrance[] {
+function entrancesOf(address: string, family: Family): readonly Entrance[] {
+  const proxy = family === "ip" ? [PROXY] : [];
   if (address === "lo") return [{ name: "local/all", hook: "output", match: { destinationLocal: true } }];
   if (isInterface(address)) {
     // Keys have no capital letters.
     const name = `in/${address.replace(/[A-Z]/g, (letter) => `:${letter.toLowerCase()}`)}`;
     const match = { inInterface: address, notDestination: LOOPBACK, destinationLocal: true };
-    return [{ name, hook: "prerouting", match }, PROXY];
+    return [{ name, hook: "prerouting", match }, ...proxy];
   }
   const range = addressRange(address);
-  if (range?.family !== 4) return range ? [PROXY] : [];
+  if (range?.family !== (family === "ip" ? 4 : 6)) return range ? proxy : [];
+  if (Object.values(RELAYED_IPV6).some((relayed) => includes(rangeOf(relayed)!, range))) return [];
   const destination = formatRange(range);
   const match = { destination, destinationLocal: true };
   const local: Entrance = { name: `local/${destination}`, hook: "output", match };

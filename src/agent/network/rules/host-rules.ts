@@ -1,8 +1,10 @@
 /** The packet-filter rules of the host's namespace: they let published ports in and sandboxes out. */
 
+import type { Family } from "../../../../ipvs/family.js";
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import type { PublishedPort } from "../local-task.js";
-import { PROXY_ADDRESS, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
+import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
+import { pairedRules } from "./paired-rules.js";
 
 export interface HostRulesInput {
   readonly bridge: string;
@@ -24,9 +26,18 @@ export interface HostRulesInput {
   readonly loopbackPrograms?: (
     protocol: "tcp" | "udp",
   ) => readonly { readonly address: string; readonly port: number }[];
+  /** Present while the bridge has IPv6. Its addresses are the IPv4 ones too. */
+  readonly ipv6?: Pick<HostRulesInput, "meshPorts" | "hostPorts"> & {
+    /** The sandboxes that have IPv6 only to answer on native ports. */
+    readonly answeringOnly: readonly string[];
+  };
 }
 
 export function hostRules(input: HostRulesInput): PacketRules {
+  return [...ipv4Rules(input), ...ipv6Rules(input)];
+}
+
+function ipv4Rules(input: HostRulesInput): PacketRule[] {
   return [
     ...tunnels(input.vxlanPort),
     // 127/8 is routable on the bridge so that local clients reach published ports; no packet may come from there.
@@ -37,9 +48,35 @@ export function hostRules(input: HostRulesInput): PacketRules {
       action: { kind: "drop" },
     },
     ...loopbackExceptions(input),
+    ...bridgeRules(input, "ip"),
+  ];
+}
+
+function ipv6Rules({ ipv6, ...input }: HostRulesInput): PacketRule[] {
+  if (!ipv6) return [];
+  const noWayOut = ipv6.answeringOnly.map(
+    (source): PacketRule => ({
+      key: `forward/answering-only/${source}`,
+      hook: "forward",
+      match: { inInterface: input.bridge, notOutInterface: input.bridge, source, connectionState: ["new"] },
+      action: { kind: "reject" },
+    }),
+  );
+  const rules = [...tunnels(input.vxlanPort), ...noWayOut, ...bridgeRules({ ...input, ...ipv6 }, "ip6")];
+  return pairedRules(rules.map(sparingRelay));
+}
+
+function sparingRelay(rule: PacketRule): PacketRule {
+  if (rule.action.kind !== "dnat") return rule;
+  const notDestination = rule.hook === "output" ? RELAYED_IPV6.loopback : RELAYED_IPV6.linkLocal;
+  return { ...rule, match: { ...rule.match, notDestination } };
+}
+
+function bridgeRules(input: HostRulesInput, family: Family): PacketRule[] {
+  return [
     ...input.hostPorts.flatMap((port) => (port.addresses ? [] : hostPort(port))),
     ...(input.ingressAddress === undefined ? [] : meshPorts(input, input.ingressAddress)),
-    ...restrictedPortRules(restrictedTargets(input)),
+    ...restrictedPortRules(restrictedTargets(input), family),
     ...forwarding(input),
     {
       key: "bridge/local-clients",

@@ -4,6 +4,7 @@ import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
 import type { PublishedPort } from "../local-task.js";
 import { gatewayMarkRule, HAS_RETURN_MARK, RESTORE_MARK, RETURN_NODES_MAX, returnMarkRules } from "./mesh-return.js";
+import { pairedRules } from "./paired-rules.js";
 
 const RESOLVER = "127.0.0.11/32";
 
@@ -19,13 +20,31 @@ export interface SandboxRulesInput {
   /** The ports of its further routes. */
   readonly otherHttpPorts?: readonly number[];
   readonly gateways: readonly Endpoint[];
+  /** Whether IPv6 clients reach the published ports through the kernel. */
+  readonly hasNativePorts?: boolean;
 }
 
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
 
 export function sandboxRules(input: SandboxRulesInput): PacketRules {
+  return [...resolverRules(), ...portRules(input), ...(input.hasNativePorts ? nativePortRules(input) : [])];
+}
+
+/** The proxies connect over IPv4, so a task has IPv6 on the ingress network only for its ports. */
+function nativePortRules({ ingress, ...input }: SandboxRulesInput): PacketRule[] {
+  if (!ingress || input.ingressPorts.length === 0) return pairedRules(portRules(input));
+  const neighbours: PacketRule = {
+    key: "ingress/neighbours",
+    hook: "input",
+    match: { inInterface: ingress.interfaceName, icmp6: "neighbour-discovery" },
+    action: { kind: "accept" },
+  };
+  return pairedRules([neighbours, ...portRules({ ...input, ingress })]);
+}
+
+function portRules(input: SandboxRulesInput): PacketRule[] {
   const { ingress, gateway } = input;
-  const rules: PacketRule[] = [...resolverRules()];
+  const rules: PacketRule[] = [];
   if (ingress) rules.push(...portTranslation(ingress.interfaceName, ingress.address, input.ingressPorts));
   rules.push(...returnPathRules(input));
   if (!ingress) return rules;

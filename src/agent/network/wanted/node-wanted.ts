@@ -1,9 +1,11 @@
 /** Computes the wanted links, addresses and entries of a node, as a pure function of its tasks and of the rows. */
 
 import { BLACKHOLE_INDEX, decryptedNamespace, ENCRYPTED_SOURCE_PORT } from "../../../../ipsec/index.js";
-import { IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
+import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
+import { IPV6_FORWARDING, IPV6_OFF_FOR_NEW_LINKS } from "../../../../overlay/ipv6-settings.js";
 import { macFromAddress } from "../../../../overlay/mac-address.js";
 import { ETHERNET_MTU } from "../../../../overlay/mtu.js";
+import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type {
   GatewayBridge,
   NodeWanted,
@@ -14,6 +16,7 @@ import type {
   Sandbox,
 } from "../../../../overlay/wanted.js";
 import { tunnelNamespace } from "../../../../wireguard/wanted.js";
+import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
 import { linkMtu } from "../../../model/network-mtu.js";
 import { SANDBOX_SYSCTLS, UNPRIVILEGED_PORT_START } from "../../../model/sandbox-sysctls.js";
@@ -21,6 +24,7 @@ import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
 import { gatewayReturnRoute, ingressGateways, returnRoutes } from "../rules/mesh-return.js";
+import { hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6 } from "./ipv6-support.js";
 
 export const INGRESS_SANDBOX = "ingress";
@@ -34,6 +38,8 @@ export interface NodeNetworkState {
   readonly underlayMtu: number;
   /** Whether the kernel supports IPv6. */
   readonly hasIpv6: boolean;
+  /** Whether the ingress network carries IPv6 on this node, for native ports. */
+  readonly hasMeshIpv6?: boolean;
   readonly networks: ReadonlyMap<string, NetworkFacts>;
   readonly tasks: ReadonlyMap<string, LocalTask>;
   /** This node's ingress sandbox; absent until the manager has given it an address. */
@@ -43,6 +49,7 @@ export interface NodeNetworkState {
 }
 
 const INGRESS_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, "net/ipv4/ip_forward": "1" };
+const INGRESS_IPV6: Readonly<Record<string, string>> = { [IPV6_FORWARDING]: "1" };
 
 /**
  * IPv6 is limited to a sandbox's own loopback and to links with an address of a network's IPv6 subnet: link-local addresses would
@@ -51,7 +58,7 @@ const INGRESS_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, 
 const NO_IPV6 = IPV6_OFF_FOR_NEW_LINKS;
 const IPV6_FOR_NEW_LINKS: Readonly<Record<string, string>> = { "net/ipv6/conf/default/disable_ipv6": "0" };
 /** A sandbox on two networks must not forward packets from one to the other. */
-const OVERLAY_IPV6: Readonly<Record<string, string>> = { "net/ipv6/conf/all/forwarding": "0" };
+const OVERLAY_IPV6: Readonly<Record<string, string>> = { [IPV6_FORWARDING]: "0" };
 
 /** Programs may listen on ports below 1024 inside a sandbox without a privilege. */
 const TASK_SYSCTLS: Readonly<Record<string, string>> = { ...SANDBOX_SYSCTLS, [UNPRIVILEGED_PORT_START]: "0" };
@@ -72,8 +79,9 @@ export function nodeWanted(
   const sandboxes = [...state.tasks.values()].map((task) => unchanged?.get(task.id) ?? taskSandbox(task, state, rows));
   const ingress = ingressSandbox(state);
   if (ingress) sandboxes.push(ingress);
+  const hasIpv6 = sandboxes.some(({ gateway }) => gateway?.addressPrefix6);
   return {
-    gatewayBridge: state.bridge,
+    gatewayBridge: hasIpv6 ? { ...state.bridge, addressPrefix6: pairedIpv6(state.bridge.addressPrefix) } : state.bridge,
     networks: [...used].map((facts) => overlayNetwork(facts, state, rows)),
     sandboxes,
   };
@@ -91,13 +99,20 @@ export function usedNetworks(state: NodeNetworkState): ReadonlySet<NetworkFacts>
   return used;
 }
 
+/** Returns the IPv6 address of a network's bridge; undefined while the network has no IPv6 on this node. */
+function gatewayPrefix6Of(facts: NetworkFacts, state: NodeNetworkState): string | undefined {
+  if (facts.ingress) return state.hasMeshIpv6 ? pairedIpv6(facts.gatewayPrefix) : undefined;
+  return carriesIpv6(facts, state) ? facts.gatewayPrefix6 : undefined;
+}
+
 export function overlayNetwork(facts: NetworkFacts, state: NodeNetworkState, rows: RowTable): OverlayNetwork {
-  const hasIpv6 = carriesIpv6(facts, state);
+  const gatewayPrefix6 = gatewayPrefix6Of(facts, state);
+  const hasIpv6 = gatewayPrefix6 !== undefined;
   return {
     id: facts.id,
     vni: facts.vni,
     gatewayPrefix: facts.gatewayPrefix,
-    ...(hasIpv6 && { gatewayPrefix6: facts.gatewayPrefix6! }),
+    ...(hasIpv6 && { gatewayPrefix6 }),
     mtu: overlayLinkMtu(facts, state, rows, hasIpv6),
     vxlanPort: state.vxlanPort,
     ...(state.tunnelAddress === undefined ? {} : { tunnelSource: state.tunnelAddress }),
@@ -133,7 +148,9 @@ export function remoteEndpoints(
   const remotes: RemoteEndpoint[] = [];
   for (const endpoint of rows.endpointsOf(networkId).values()) {
     if (endpoint.nodeId === nodeId) continue;
-    const { address, address6, mac, tunnelAddress } = endpoint;
+    const { kind, address, mac, tunnelAddress } = endpoint;
+    const address6 =
+      hasIpv6 && kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY ? pairedIpv6(address) : endpoint.address6;
     remotes.push(
       hasIpv6 && address6 !== "" ? { address, address6, mac, tunnelAddress } : { address, mac, tunnelAddress },
     );
@@ -174,6 +191,12 @@ export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string,
   return (own.length === 0 && !task.lan) || own.some((one) => !networks.get(one.networkId)?.internal);
 }
 
+/** Returns whether a task has IPv6 on the gateway bridge: as a way out, or to answer on native ports. */
+export function hasGatewayIpv6(task: LocalTask, state: NodeNetworkState): boolean {
+  if (!state.hasIpv6 || state.bridge.mtu < IPV6_MTU_MIN || !hasExternalAccess(task, state.networks)) return false;
+  return task.hasNativePorts === true || hasIpv6Egress(task, state);
+}
+
 /** Returns the task's attachment to the ingress network, with the network. */
 export function ingressAttachment(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>) {
   for (const attachment of task.attachments) {
@@ -190,14 +213,22 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
   const gateways = ingress ? ingressGateways(rows.endpointsOf(ingress.facts.id).values()) : [];
   const ipv6PrefixOf = ({ networkId, addressPrefix6 }: LocalAttachment) => {
     const facts = state.networks.get(networkId);
-    return facts && carriesIpv6(facts, state) ? addressPrefix6 : undefined;
+    return facts && gatewayPrefix6Of(facts, state) ? addressPrefix6 : undefined;
   };
-  const linksOfIpv4 = [...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)), names.gateway ?? []];
+  const hasGateway6 = hasGatewayIpv6(task, state);
+  const meshPrefix6 = ingress && ipv6PrefixOf(ingress.attachment);
+  const isOnIpv6 = task.attachments.some((one) => one !== ingress?.attachment && ipv6PrefixOf(one));
+  const meshRoutes = ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : [];
+  const hostRoutes = gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : [];
+  const linksOfIpv4 = [
+    ...names.overlays.filter((_, at) => !ipv6PrefixOf(task.attachments[at]!)),
+    (!hasGateway6 && names.gateway) || [],
+  ];
   const sysctls = task.shared
     ? { ...SANDBOX_SYSCTLS, ...ipv6Off(state.hasIpv6 ? linksOfIpv4.flat() : []) }
     : {
         ...(task.setsPortStart ? SANDBOX_SYSCTLS : TASK_SYSCTLS),
-        ...(state.hasIpv6 && ipv6Settings(task, linksOfIpv4.flat(), task.attachments.some(ipv6PrefixOf))),
+        ...(state.hasIpv6 && ipv6Settings(task, linksOfIpv4.flat(), isOnIpv6)),
         ...(ingress ? PUBLISHED_SYSCTLS : {}),
       };
   return {
@@ -213,11 +244,13 @@ export function taskSandbox(task: LocalTask, state: NodeNetworkState, rows: RowT
             name: names.gateway!,
             addressPrefix: gatewayPrefix,
             ...(ingress ? { sourceAddress: bareAddress(ingress.attachment.addressPrefix) } : {}),
+            ...(hasGateway6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
+            ...(meshPrefix6 && { sourceAddress6: bareAddress(meshPrefix6) }),
           },
         }),
     returnRoutes: [
-      ...(ingress ? returnRoutes(gateways, ingress.facts.subnet, names.overlays[0]!) : []),
-      ...(gatewayPrefix !== undefined && task.hostPorts.length > 0 ? [gatewayRoute(state, names)] : []),
+      ...inFamilies(meshRoutes, meshPrefix6 !== undefined),
+      ...inFamilies(hostRoutes, hasGateway6 && task.hasNativePorts === true),
     ],
     sysctls,
     ...(task.lan && { hasLanLinks: true }),
@@ -249,13 +282,24 @@ function ingressSandbox(state: NodeNetworkState): Sandbox | undefined {
   const gatewayPrefix = state.gatewayAddresses.get(INGRESS_SANDBOX);
   if (!state.ingress || gatewayPrefix === undefined) return undefined;
   const names = interfaceNames(1, true);
+  const { hasIpv6, hasMeshIpv6 = false, ingress } = state;
   return {
     id: INGRESS_SANDBOX,
-    interfaces: [overlayInterface(state.ingress, names.overlays[0]!)],
-    gateway: { name: names.gateway!, addressPrefix: gatewayPrefix },
-    returnRoutes: [gatewayRoute(state, names)],
-    sysctls: state.hasIpv6 ? { ...INGRESS_SYSCTLS, ...NO_IPV6 } : INGRESS_SYSCTLS,
+    interfaces: [
+      overlayInterface(ingress, names.overlays[0]!, hasMeshIpv6 ? pairedIpv6(ingress.addressPrefix) : undefined),
+    ],
+    gateway: {
+      name: names.gateway!,
+      addressPrefix: gatewayPrefix,
+      ...(hasMeshIpv6 && { addressPrefix6: pairedIpv6(gatewayPrefix) }),
+    },
+    returnRoutes: inFamilies([gatewayRoute(state, names)], hasMeshIpv6),
+    sysctls: { ...INGRESS_SYSCTLS, ...(hasIpv6 && NO_IPV6), ...(hasMeshIpv6 && INGRESS_IPV6) },
   };
+}
+
+function inFamilies(routes: readonly ReturnRoute[], hasIpv6: boolean): readonly ReturnRoute[] {
+  return hasIpv6 ? [...routes, ...routes.map((route) => ({ ...route, via: pairedIpv6(route.via) }))] : routes;
 }
 
 function gatewayRoute({ bridge }: NodeNetworkState, { gateway }: InterfaceNames): ReturnRoute {

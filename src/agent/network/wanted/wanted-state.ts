@@ -10,6 +10,7 @@ import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../../model/address.js";
 import { portNumbers } from "../../../model/http-targets.js";
 import { rowPorts } from "../../../model/publish-rows.js";
+import type { ServiceRow } from "../../cluster-view.js";
 import type { DataPlaneFacts, DataPlaneOptions, IngressFacts } from "../data-plane/data-plane-protocol.js";
 import { type IpsecState, ipsecWanted, keyAnnouncements } from "../encryption/ipsec-wanted.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
@@ -21,10 +22,14 @@ import { RowTable } from "../rows/row-table.js";
 import { type HostRulesInput, hostRules } from "../rules/host-rules.js";
 import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
+import { pairedRules } from "../rules/paired-rules.js";
 import { sandboxRules } from "../rules/sandbox-rules.js";
-import { carriesIpv6 } from "./ipv6-support.js";
+import { hasIpv6Egress } from "./ipv6-egress.js";
+import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
+import { isBalancedNatively, takesNativeClients } from "./native-ports.js";
 import {
   hasExternalAccess,
+  hasGatewayIpv6,
   INGRESS_SANDBOX,
   ingressAttachment,
   interfaceNames,
@@ -37,7 +42,7 @@ import { transportProtocol } from "./virtual-services.js";
 
 /** The capabilities of the kernel that influence the wanted state. */
 export interface KernelTraits {
-  readonly facts: Pick<DataPlaneFacts, "hasIpv6">;
+  readonly facts: Pick<DataPlaneFacts, "hasIpv6"> & Partial<Pick<DataPlaneFacts, "balancesIpv6">>;
   canIsolatePorts(): boolean;
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
 }
@@ -54,6 +59,8 @@ export class WantedState {
   readonly #addresses: GatewayAddresses;
   /** The tasks that {@link conflicts} has not seen as they are now, each with what it has seen. */
   readonly #changedTasks = new Map<string, LocalTask | undefined>();
+  /** The parts of the node that have IPv6, as of the last call of {@link followIpv6}. */
+  #ipv6 = { mesh: false, bridge: false };
 
   constructor(options: DataPlaneOptions, traits: KernelTraits, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#options = options;
@@ -83,6 +90,25 @@ export class WantedState {
    */
   saveAddresses(): void {
     this.#addresses.save();
+  }
+
+  /** Decides whether the ingress network and the gateway bridge have IPv6, which they have only while it is used. @returns whether that has changed */
+  followIpv6(): boolean {
+    const before = this.#ipv6;
+    const mesh = this.#needsMeshIpv6();
+    const state = this.#nodeState;
+    this.#ipv6 = { mesh, bridge: mesh || [...this.tasks.values()].some((task) => hasGatewayIpv6(task, state)) };
+    return before.mesh !== mesh || before.bridge !== this.#ipv6.bridge;
+  }
+
+  /** Whether the ingress sandbox balances IPv6 clients. Otherwise the relay serves them on all ports of the routing mesh. */
+  get balancesNativePorts(): boolean {
+    return this.#ipv6.mesh && this.#traits.facts.balancesIpv6 === true;
+  }
+
+  /** Returns whether the kernel of this node passes IPv6 clients to the ports of a service. */
+  isNative(row: ServiceRow): boolean {
+    return this.balancesNativePorts && takesNativeClients(row, this.rows);
   }
 
   /** @param unchanged sandboxes by their ids, which are not worked out again */
@@ -126,11 +152,8 @@ export class WantedState {
       ingressAddress: this.ingress && bareAddress(this.#addresses.bySandbox.get(INGRESS_SANDBOX) ?? ""),
       meshPorts: this.#meshPorts(),
       loopbackPrograms: this.#traits.loopbackPrograms,
-      // A task whose networks are all internal has no address on the gateway bridge: nothing can lead to it from outside.
-      hostPorts: [...this.tasks.values()].flatMap((task) => {
-        const prefix = this.#addresses.bySandbox.get(task.id);
-        return prefix === undefined ? [] : task.hostPorts.map((port) => ({ ...port, address: bareAddress(prefix) }));
-      }),
+      hostPorts: this.#hostPorts([...this.tasks.values()]),
+      ...(this.#ipv6.bridge && { ipv6: this.#hostIpv6() }),
     });
   }
 
@@ -155,6 +178,38 @@ export class WantedState {
     return text;
   }
 
+  #needsMeshIpv6(): boolean {
+    const network = this.ingress && this.networks.get(this.ingress.networkId);
+    const { hasIpv6 } = this.#traits.facts;
+    if (!network || ipv6Blocker(network, { hasIpv6, underlayMtu: this.#options.underlayMtu })) return false;
+    return (
+      [...this.rows.servicesOf(network.id).values()].some((row) => isBalancedNatively(row, this.rows)) ||
+      [...this.tasks.values()].some((task) => task.hasNativePorts && task.ingressPorts.length > 0)
+    );
+  }
+
+  #hostIpv6(): NonNullable<HostRulesInput["ipv6"]> {
+    const state = this.#nodeState;
+    const native = [...this.tasks.values()].filter(({ hasNativePorts }) => hasNativePorts);
+    return {
+      meshPorts: this.#meshPorts((row) => this.isNative(row)),
+      hostPorts: this.#hostPorts(native),
+      answeringOnly: native.flatMap((task) => (hasIpv6Egress(task, state) ? [] : this.#bridgeAddressOf(task))),
+    };
+  }
+
+  #hostPorts(tasks: readonly LocalTask[]): HostRulesInput["hostPorts"] {
+    return tasks.flatMap((task) =>
+      this.#bridgeAddressOf(task).flatMap((address) => task.hostPorts.map((port) => ({ ...port, address }))),
+    );
+  }
+
+  /** A task whose networks are all internal has no address on the gateway bridge: nothing can lead to it from outside. */
+  #bridgeAddressOf({ id }: LocalTask): readonly string[] {
+    const prefix = this.#addresses.bySandbox.get(id);
+    return prefix === undefined ? [] : [bareAddress(prefix)];
+  }
+
   get #nodeState(): NodeNetworkState {
     return {
       nodeId: this.#options.nodeId,
@@ -165,6 +220,7 @@ export class WantedState {
         isolated: this.#traits.canIsolatePorts(),
       },
       hasIpv6: this.#traits.facts.hasIpv6,
+      hasMeshIpv6: this.#ipv6.mesh,
       vxlanPort: this.#options.vxlanPort,
       ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
       underlayMtu: this.#options.underlayMtu,
@@ -205,6 +261,7 @@ export class WantedState {
           }),
       ingressPorts: task.ingressPorts,
       hostPorts: task.hostPorts,
+      hasNativePorts: task.hasNativePorts,
       ...(task.http && { httpPort: task.http.port, otherHttpPorts: portNumbers(task.http).slice(1) }),
       gateways: ingress ? ingressGateways(this.rows.endpointsOf(ingress.facts.id).values()) : [],
     });
@@ -213,7 +270,7 @@ export class WantedState {
   #ingressSandboxRules(): PacketRules {
     if (!this.ingress) return [];
     const names = interfaceNames(1, true);
-    return ingressRules({
+    const rules = ingressRules({
       overlayInterface: names.overlays[0]!,
       overlayAddress: bareAddress(this.ingress.addressPrefix),
       gatewayInterface: names.gateway!,
@@ -221,6 +278,7 @@ export class WantedState {
       keepClientAddress: this.#keepsClientAddress(),
       restrictedPorts: this.#meshPorts().filter(({ addresses }) => addresses),
     });
+    return this.#ipv6.mesh ? [...rules, ...pairedRules(rules)] : rules;
   }
 
   #keepsClientAddress(): boolean {
@@ -229,9 +287,9 @@ export class WantedState {
     return !endpoints.some(({ isDocker }) => isDocker) && keepsClientAddress(ingressGateways(endpoints));
   }
 
-  #meshPorts() {
+  #meshPorts(isChosen: (row: ServiceRow) => boolean = () => true): HostRulesInput["meshPorts"] {
     if (!this.ingress) return [];
-    return [...this.rows.servicesOf(this.ingress.networkId).values()].flatMap((row) =>
+    return [...this.rows.servicesOf(this.ingress.networkId).values()].filter(isChosen).flatMap((row) =>
       rowPorts(row).map(({ protocol, publishedPort, addresses }) => ({
         protocol: transportProtocol(protocol),
         port: publishedPort,

@@ -27,7 +27,7 @@ export async function checkClientAddresses(
 ): Promise<readonly NetworkFinding[]> {
   const firsts = new Map<string, PortProbe>();
   for (const one of checked.filter(isDirectConnection)) {
-    const key = `${one.subject.service} ${one.subject.port}`;
+    const key = `${one.subject.service} ${one.subject.port} ${one.subject.isNative}`;
     if (!firsts.has(key)) firsts.set(key, one);
   }
   const connections = [...firsts.values()];
@@ -54,11 +54,11 @@ function remedyFor(client: string): string {
   return isOnTailscale ? 'with Tailscale, run "tailscale set --snat-subnet-routes=false" on each node' : "";
 }
 
-/** Whether a probe has connected to a port of another node. IPv6 clients do not count: a proxy makes another connection for them. */
+/** Whether a probe has connected to a port of another node. Relayed IPv6 clients do not count: the relay makes another connection for them. */
 function isDirectConnection(one: CompletedProbe): one is PortProbe {
   const { subject, result, nodeId, toNodeId, probe } = one;
-  const isAnswered = subject.kind === "port" && result.outcome === Outcome.PROBE_ANSWERED;
-  return isAnswered && nodeId !== toNodeId && !probe.address.includes(":");
+  if (subject.kind !== "port" || result.outcome !== Outcome.PROBE_ANSWERED) return false;
+  return nodeId !== toNodeId && (subject.isNative === true || !probe.address.includes(":"));
 }
 
 /**

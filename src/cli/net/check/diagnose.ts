@@ -43,7 +43,7 @@ export function describeSubject(subject: ProbeSubject): string {
     case "tunnel":
       return `network ${subject.network}`;
     case "port":
-      return `port ${subject.port} of ${subject.service}`;
+      return `port ${subject.port} of ${subject.service}${subject.isNative ? " over IPv6" : ""}`;
     case "same-port":
       return `port ${subject.port} of ${subject.service}, from two nodes with the same source port`;
     case "name":
@@ -207,7 +207,7 @@ class Diagnosis {
 
   #port(
     one: CompletedProbe,
-    { service, port, target, isInternal }: Extract<ProbeSubject, { readonly kind: "port" }>,
+    { service, port, target, isInternal, isNative }: Extract<ProbeSubject, { readonly kind: "port" }>,
   ): Cause {
     if (isInternal) {
       return {
@@ -216,9 +216,12 @@ class Diagnosis {
       };
     }
     if (one.result.outcome === Outcome.PROBE_REFUSED) {
-      return { found: "refused", remedy: `the task must listen on 0.0.0.0:${target}` };
+      return { found: "refused", remedy: `the task must listen on ${isNative ? "[::]" : "0.0.0.0"}:${target}` };
     }
     if (one.result.outcome === Outcome.PROBE_RESET) return this.#lost(one, "a late TCP segment resets connections");
+    if (isNative) {
+      return this.#lost(one, "no answer", `check the IPv6 route from ${one.from}, and run "tsctl doctor" on ${one.to}`);
+    }
     const blocked = this.#firewall(one, "to tasks");
     if (blocked) return blocked;
     const tunnel = this.#checked.find(

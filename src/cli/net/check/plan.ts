@@ -2,6 +2,7 @@
  * Plans the probes that show whether networks, published ports, virtual addresses and names work, from the cluster's state. These functions are pure.
  */
 
+import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { Network, Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
@@ -13,10 +14,11 @@ import { networkName, nodeName, serviceName } from "../../../client/objects.js";
 import { bareAddress } from "../../../model/address.js";
 import { isInterface } from "../../../model/host-address.js";
 import { isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
+import { hasNativeIpv6 } from "../../../model/native-ipv6.js";
 import { type Encryption, encryptionOf } from "../../../model/network-encryption.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { restrictionOf } from "../../../model/publish-label.js";
-import { openAddresses } from "../../../model/publish-nodes.js";
+import { nativeAddress, openAddresses } from "../../../model/publish-nodes.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
@@ -33,6 +35,8 @@ export type ProbeSubject =
       readonly port: string;
       readonly target: number;
       readonly isInternal: boolean;
+      /** The probe tests the IPv6 path of a native port. */
+      readonly isNative?: boolean;
     }
   /** Two nodes are called from the same source port. */
   | { readonly kind: "same-port"; readonly service: string; readonly port: string }
@@ -123,7 +127,8 @@ class Planner {
     const own = tasks.filter(({ serviceId }) => serviceId === service.id);
     const [stopped, others] = [own.filter(isToStop), own.filter((task) => !isToStop(task))];
     const taken = new Set(addressesOf(others));
-    const addresses = addressesOf(stopped).filter((address) => !taken.has(address));
+    const gone = addressesOf(stopped).filter((address) => !taken.has(address));
+    const addresses = hasNativeIpv6(service.spec) ? [...gone, ...gone.map(pairedIpv6)] : gone;
     if (addresses.length === 0 || others.length === 0) return;
     for (const { protocol, publishMode, publishedPort } of servicePorts(service)) {
       if (protocol !== Protocol.UDP || publishMode === PublishMode.HOST || publishedPort === 0) continue;
@@ -181,6 +186,14 @@ class Planner {
         port.publishMode !== PublishMode.HOST ||
         this.#running.some(({ serviceId, nodeId }) => serviceId === service.id && nodeId === id);
       const addresses = addressesOf(port);
+      if (hasNativeIpv6(service.spec)) {
+        this.#native(
+          this.#nodes.filter(answers),
+          addresses,
+          { ...subject, isNative: true },
+          { kind, port: port.publishedPort },
+        );
+      }
       if (addresses) {
         this.#restricted(this.#nodes.filter(answers), addresses, subject, { kind, port: port.publishedPort });
         continue;
@@ -216,6 +229,22 @@ class Planner {
           port: port.publishedPort,
         });
       }
+    }
+  }
+
+  /** Plans a probe of a native port at the IPv6 address of each node: from another node that has one, or else from the node itself. */
+  #native(
+    nodes: readonly Node[],
+    addresses: readonly string[] | undefined,
+    subject: ProbeSubject,
+    probe: Partial<Probe>,
+  ): void {
+    const prefixes = addresses?.filter((address) => !isInterface(address));
+    const clients = addresses ? [] : this.#nodes.filter((node) => nativeAddress(node));
+    for (const node of nodes) {
+      const address = nativeAddress(node, prefixes);
+      const client = clients.find((other) => other !== node) ?? node;
+      if (address) this.#add({ node: client, address, sandbox: "" }, node, subject, { ...probe, address });
     }
   }
 

@@ -1,0 +1,26 @@
+/** Published ports that IPv6 clients reach through the kernel. */
+
+import { NATIVE_PORTS } from "../../model/docker-limits.js";
+import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../model/native-ipv6.js";
+import { CHOSEN } from "../control/hooks.js";
+import type { Feature } from "../feature.js";
+import { serviceName } from "../names.js";
+import { checkNativeNetworks, checkNativeNodes } from "./checks.js";
+
+export const NATIVE_IPV6: Feature = {
+  labels: NATIVE_IPV6_LABELS,
+  use: {
+    capability: "native-ipv6",
+    byService: ({ spec }) => hasNativeIpv6(spec) && NATIVE_PORTS,
+    onReturn: ({ worker, servicesElsewhere }) =>
+      (worker ? servicesElsewhere.filter(({ spec }) => hasNativeMeshPort(spec)) : []).map((service) => ({
+        subject: `service ${serviceName(service)}`,
+        text: "Docker's nodes do not answer IPv6 clients on its ports",
+        isRefusal: false,
+      })),
+  },
+  admission: [
+    { paths: CHOSEN, check: checkNativeNodes },
+    { paths: CHOSEN, check: checkNativeNetworks },
+  ],
+};
