@@ -56,6 +56,8 @@ export const SO_RCVBUF = 8;
 export const SO_RCVBUFFORCE = 33;
 export const SO_BINDTOIFINDEX = 62;
 export const SOL_NETLINK = 270;
+export const SOL_IP = 0;
+export const IP_BIND_ADDRESS_NO_PORT = 24;
 export const SOL_IPV6 = 41;
 export const IPV6_V6ONLY = 26;
 

@@ -13,6 +13,7 @@ import {
   bind,
   close,
   encodeSocketAddress,
+  IP_BIND_ADDRESS_NO_PORT,
   IPV6_V6ONLY,
   SO_BINDTOIFINDEX,
   SO_REUSEADDR,
@@ -20,6 +21,7 @@ import {
   SOCK_DGRAM,
   SOCK_NONBLOCK,
   SOCK_STREAM,
+  SOL_IP,
   SOL_IPV6,
   SOL_SOCKET,
   setsockoptInt,
@@ -92,6 +94,23 @@ export function connectTcp(
 export function tcpDescriptor(namespace: Namespace | number, address: string, from?: LocalAddress): number {
   if (from) return boundSocket(namespace, SOCK_STREAM, from);
   return inNamespace(namespace, () => openSocket(address.includes(":") ? AF_INET6 : AF_INET, SOCK_STREAM));
+}
+
+/**
+ * Creates a TCP socket in the thread's namespace that will connect from an IPv4 address. Its port is chosen when it connects: a port
+ * that is bound before that is lost to all other connections of the namespace, until a minute after its own has ended.
+ * @throws SystemCallError
+ */
+export function descriptorFrom(address: string): number {
+  const fd = openSocket(AF_INET, SOCK_STREAM);
+  try {
+    setsockoptInt(fd, SOL_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+    bind(fd, encodeSocketAddress(ipToBytes(address), 0));
+    return fd;
+  } catch (error) {
+    close(fd);
+    throw error;
+  }
 }
 
 /** Connects a socket. From now on its descriptor belongs to the returned connection. */

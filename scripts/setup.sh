@@ -82,6 +82,7 @@ chromium chromium
 haproxy haproxy
 pebble pebble
 nsd nsd
+libnsl.so.2 libnsl2
 restic restic
 certutil libnss3-tools
 h2load nghttp2-client
@@ -203,6 +204,7 @@ test | promises | soak | engines)
   bash scripts/setup/fetch-package.sh busybox bin/busybox 9>&-
   bash scripts/setup/fetch-package.sh prometheus usr/bin/prometheus 9>&-
   bash scripts/setup/fetch-package.sh radvd usr/sbin/radvd 9>&-
+  bash scripts/setup/fetch-package.sh postfix usr/sbin/postfix 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
   ;;
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;

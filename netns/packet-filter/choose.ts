@@ -51,6 +51,12 @@ const PROBE_RULES: PacketRules = (
     },
     { key: "redirect", hook: "output", match: { protocol: "udp" }, action: { kind: "redirect", port: 1 } },
     { key: "snat", hook: "postrouting", match: {}, action: { kind: "snat", address: "127.0.0.1" } },
+    {
+      key: "map-source",
+      hook: "postrouting",
+      match: { originalDestination: "127.0.0.1" },
+      action: { kind: "map-source", prefix: "127.0.0.0/8" },
+    },
     { key: "masquerade", hook: "postrouting", match: {}, action: { kind: "masquerade" } },
     { key: "reject", hook: "input", match: { inInterface: "lo" }, action: { kind: "reject" } },
   ] as const

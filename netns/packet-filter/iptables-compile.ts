@@ -104,6 +104,8 @@ function compileAction(
       return one("MASQUERADE");
     case "snat":
       return one("SNAT", "--to-source", asSaved(action.address));
+    case "map-source":
+      return one("NETMAP", "--to", formatPrefix(parsePrefix(action.prefix, family)!));
     case "mark":
       return one("MARK", "--set-xmark", markAndMask(action.value, action.mask));
     case "connection-mark":
@@ -247,6 +249,7 @@ function matchWords(match: PacketMatch): string[] {
     const states = STATES_AS_SAVED.filter((state) => match.connectionState?.includes(state));
     words.push("-m", "conntrack", "--ctstate", states.join(",").toUpperCase());
   }
+  if (match.originalDestination) words.push("-m", "conntrack", "--ctorigdst", asSaved(match.originalDestination));
   return words;
 }
 

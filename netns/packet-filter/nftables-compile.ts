@@ -5,13 +5,16 @@ import { encodeComment } from "../../native-bindings/nftables/comment.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import type { Expression, Verdict } from "../../native-bindings/nftables/expression.js";
 import type { ChainBase } from "../../native-bindings/nftables/objects.js";
+import { maskOf, parsePrefix } from "./address-prefix.js";
 import {
+  ADDRESS_OFFSETS,
   ALL_BITS,
   bitwise,
   compileMatch,
   hostBytes,
   matchMark,
   matchProtocol,
+  ORIGINAL,
   type PortSet,
   portBytes,
   REGISTER,
@@ -36,8 +39,6 @@ export interface CompiledTable {
 const SECOND_REGISTER = 2;
 /** Offset of the last two bytes of a frame's source address. For an overlay endpoint they follow from its IP address. */
 const MAC_END_OFFSET = 10;
-/** A connection's original direction: IP_CT_DIR_ORIGINAL of include/uapi/linux/netfilter/nf_conntrack_tuple_common.h. */
-const ORIGINAL = 0;
 
 /**
  * Compiles all rules.
@@ -149,6 +150,19 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family
         { kind: "immediate", destination: REGISTER, value: ipToBytes(action.address) },
         { kind: "nat", type: "source", family, address: REGISTER },
       ];
+    case "map-source": {
+      // The kernel's own flag for this needs Linux 5.8.
+      const prefix = parsePrefix(action.prefix, family)!;
+      const [offset, length] = [ADDRESS_OFFSETS[family].source, prefix.address.length];
+      return [
+        { kind: "payload", base: "network", offset, length, destination: REGISTER },
+        bitwise(
+          maskOf(prefix).map((byte) => ~byte),
+          prefix.address,
+        ),
+        { kind: "nat", type: "source", family, address: REGISTER },
+      ];
+    }
     case "redirect":
       return [
         { kind: "immediate", destination: REGISTER, value: portBytes(action.port) },

@@ -3,6 +3,7 @@
  * functions are pure.
  */
 import { endianness } from "node:os";
+import { ipToBytes } from "../../native-bindings/address-text.js";
 import * as nft from "../../native-bindings/nftables/constants.js";
 import { type Expression, type MetaKey, slot } from "../../native-bindings/nftables/expression.js";
 import { maskOf, parsePrefix } from "./address-prefix.js";
@@ -25,7 +26,9 @@ const STATE_BITS = {
   invalid: nft.CT_STATE_INVALID,
 } as const;
 /** Offsets of the addresses in the headers of IPv4 (RFC 791) and IPv6 (RFC 8200). */
-const ADDRESS_OFFSETS = { ip: { source: 12, destination: 16 }, ip6: { source: 8, destination: 24 } } as const;
+export const ADDRESS_OFFSETS = { ip: { source: 12, destination: 16 }, ip6: { source: 8, destination: 24 } } as const;
+/** A connection's original direction: IP_CT_DIR_ORIGINAL of include/uapi/linux/netfilter/nf_conntrack_tuple_common.h. */
+export const ORIGINAL = 0;
 /** The hardware type of Ethernet in include/uapi/linux/if_arp.h. */
 const ARPHRD_ETHER = 1;
 
@@ -53,6 +56,7 @@ export function compileMatch(
     ...matchAddress(family, "source", match.notSource, "neq"),
     ...matchAddress(family, "destination", match.destination, "eq"),
     ...matchAddress(family, "destination", match.notDestination, "neq"),
+    ...matchOriginalDestination(family, match.originalDestination),
     ...matchLocal(nft.NFTA_FIB_F_SADDR, match.sourceLocal),
     ...matchLocal(nft.NFTA_FIB_F_DADDR, match.destinationLocal),
     ...(match.mark ? matchMark("meta", match.mark.value, match.mark.mask ?? ALL_BITS) : []),
@@ -106,6 +110,12 @@ function matchAddress(
   const load: Expression = { kind: "payload", base: "network", offset, length: wholeBytes, destination: REGISTER };
   if (length % 8 === 0) return [load, compare(operator, address.subarray(0, wholeBytes))];
   return [load, bitwise(maskOf(prefix), Buffer.alloc(address.length)), compare(operator, address)];
+}
+
+function matchOriginalDestination(family: "ip" | "ip6", address: string | undefined): Expression[] {
+  if (address === undefined) return [];
+  const key = family === "ip" ? "destinationIp" : "destinationIp6";
+  return [{ kind: "ct", key, direction: ORIGINAL, destination: REGISTER }, compare("eq", ipToBytes(address))];
 }
 
 function matchIcmp6(icmp6: PacketMatch["icmp6"]): Expression[] {

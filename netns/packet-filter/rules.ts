@@ -24,6 +24,8 @@ export interface PacketMatch {
   readonly destination?: string;
   readonly notSource?: string;
   readonly notDestination?: string;
+  /** The address to which the connection was opened, before any translation; not a prefix. */
+  readonly originalDestination?: string;
   /**
    * Destination ports, of which any may match; `protocol` is required. At most 65,536; a back-end writes as many rules or sets as
    * it needs.
@@ -67,6 +69,8 @@ export type PacketAction =
   | { readonly kind: "masquerade" }
   /** Rewrites the source address. Hook postrouting. */
   | { readonly kind: "snat"; readonly address: string }
+  /** Moves the source address into a prefix, and keeps its remaining bits. Hook postrouting. */
+  | { readonly kind: "map-source"; readonly prefix: string }
   /** Sets the packet's mark. Hooks prerouting (before routing), input, and output (where the packet is routed again). */
   | { readonly kind: "mark"; readonly value: number; readonly mask?: number }
   /** Sets the connection's mark. Hooks prerouting, input and output. */

@@ -63,6 +63,7 @@ const STAGES: Readonly<Record<PacketAction["kind"], Stage>> = {
   redirect: "nat",
   masquerade: "nat",
   snat: "nat",
+  "map-source": "nat",
   reject: "filter",
   drop: "filter",
   accept: "filter",

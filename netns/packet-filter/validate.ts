@@ -22,6 +22,7 @@ const HOOKS_OF: Readonly<Record<PacketAction["kind"], readonly PacketHook[]>> = 
   redirect: ["prerouting", "output"],
   masquerade: ["postrouting"],
   snat: ["postrouting"],
+  "map-source": ["postrouting"],
   mark: ["prerouting", "input", "output"],
   "connection-mark": ["prerouting", "input", "output"],
   "restore-mark": ["prerouting", "output"],
@@ -66,14 +67,14 @@ function* faultsOf(rule: PacketRule): Generator<string> {
 
 function* addressFaults(what: string, address: string, family: Family): Generator<string> {
   if (address.includes("/") || !parsePrefix(address, family)) {
-    yield `${what} to ${address}: not an ${FAMILY_NAMES[family]} address`;
+    yield `${what} ${address}: not an ${FAMILY_NAMES[family]} address`;
   }
 }
 
 function* actionFaults(action: PacketAction, match: PacketMatch, family: Family): Generator<string> {
   switch (action.kind) {
     case "dnat":
-      yield* addressFaults("dnat", action.address, family);
+      yield* addressFaults("dnat to", action.address, family);
       if (action.port !== undefined) {
         if (!isPort(action.port, 1)) yield `dnat to invalid port ${action.port}`;
         if (!match.protocol) yield "dnat to a port needs a protocol to match";
@@ -84,7 +85,11 @@ function* actionFaults(action: PacketAction, match: PacketMatch, family: Family)
       if (!match.protocol) yield "redirect needs a protocol to match";
       return;
     case "snat":
-      yield* addressFaults("snat", action.address, family);
+      yield* addressFaults("snat to", action.address, family);
+      return;
+    case "map-source":
+      if (!parsePrefix(action.prefix, family))
+        yield `map-source to ${action.prefix}: not an ${FAMILY_NAMES[family]} prefix`;
       return;
     case "mark":
     case "connection-mark":
@@ -108,6 +113,8 @@ function* matchFaults(match: PacketMatch, hook: PacketHook, family: Family): Gen
     if (!prefix) yield `${field} ${text}: not an ${FAMILY_NAMES[family]} address or prefix`;
     else if (prefix.length === 0 && field.startsWith("not")) yield `${field} ${text} matches nothing`;
   }
+  if (match.originalDestination !== undefined)
+    yield* addressFaults("originalDestination", match.originalDestination, family);
   yield* contradictions(match, family);
   if (match.destinationPorts) {
     if (!match.protocol) yield "destinationPorts need a protocol";

@@ -22,6 +22,14 @@ export function nativeAddress(
   return own?.filter((address) => address.includes(":") && address !== "::1").sort()[0];
 }
 
+/** Returns the addresses in a node's label; undefined for a node that reports none. */
+export function reportedAddresses({ description }: Pick<Node, "description">): readonly InterfaceAddress[] | undefined {
+  return description?.engine?.labels[ADDRESSES_LABEL]?.split(",", MAX_ADDRESSES).map((text) => {
+    const [interfaceName = "", address = ""] = text.split("=");
+    return { interfaceName, address };
+  });
+}
+
 /**
  * Returns the node's own addresses at which a port is open; none for a node that cannot restrict ports.
  * @returns undefined when that is not known, because the node has more addresses than it reports
@@ -31,11 +39,7 @@ export function openAddresses(
   addresses: readonly string[],
 ): readonly InterfaceAddress[] | undefined {
   if (!hasFeature(description, "publish-address")) return [];
-  const texts = description?.engine?.labels[ADDRESSES_LABEL]?.split(",", MAX_ADDRESSES);
-  const own = (texts ?? []).map((text) => {
-    const [interfaceName = "", address = ""] = text.split("=");
-    return { interfaceName, address };
-  });
-  const open = own.filter((one) => addresses.some((address) => coversAddress(address, one)));
-  return open.length === 0 && (!texts || texts.length === MAX_ADDRESSES) ? undefined : open;
+  const own = reportedAddresses({ description });
+  const open = (own ?? []).filter((one) => addresses.some((address) => coversAddress(address, one)));
+  return open.length === 0 && (!own || own.length === MAX_ADDRESSES) ? undefined : open;
 }

@@ -1,12 +1,13 @@
 /**
  * Answers IPv6 clients on published ports, which the cluster itself balances over IPv4: each connection, and each client's
- * datagrams, are forwarded to this host's own port. Tasks see the host's address.
+ * datagrams, are forwarded to this host's own port. Tasks see an IPv4 address that stands for the client.
  */
 
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { PROXY_ADDRESS } from "../network/rules/host-restricted-ports.js";
+import type { RelayEnds } from "../network/rules/host-relay-rules.js";
+import { endsFor } from "./client-source.js";
 
 export interface ProxiedPorts {
   readonly tcp: readonly number[];
@@ -23,7 +24,6 @@ export interface BoundPort {
   readonly interfaceIndex?: number;
 }
 
-const HOST = "127.0.0.1";
 /** The limit on connections to one TCP port. Each takes two of the agent's file descriptors, so remote clients must not open them without bound. */
 const MAX_CONNECTIONS = 4096;
 /** The limit on clients of one UDP port. Each needs a socket of its own, so this bounds the file descriptors that remote senders can use up. */
@@ -77,17 +77,24 @@ export class PortProxy {
   }
 }
 
-/** Binds a socket to an address and an interface, which Node.js cannot. The bindings are loaded only for that, since they cost the thread memory. */
+let bindings: Promise<typeof import("../../../netns/sockets.js")> | undefined;
+
+/** Loads the bindings for what Node.js cannot do with a socket. They cost the thread memory, so this waits until they are needed. */
+function loadBindings(): NonNullable<typeof bindings> {
+  bindings ??= import("../../../netns/sockets.js");
+  return bindings;
+}
+
 async function descriptorOf({ protocol, address, port, interfaceIndex }: BoundPort): Promise<number> {
-  const { boundDescriptor } = await import("../../../netns/sockets.js");
+  const { boundDescriptor } = await loadBindings();
   return boundDescriptor(protocol, { address, port }, interfaceIndex);
 }
 
 async function listenTcp(port: number, bound?: BoundPort): Promise<Listener> {
   const connections = new Set<Socket>();
-  const server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (client) =>
-    join(client, bound ? PROXY_ADDRESS : HOST, port, connections),
-  );
+  const server: Server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => {
+    join(client, bound !== undefined, port, connections).catch(() => client.resetAndDestroy());
+  });
   server.maxConnections = MAX_CONNECTIONS;
   if (bound?.interfaceIndex === undefined) server.listen({ port, host: bound?.address ?? "::", ipv6Only: true });
   else server.listen({ fd: await descriptorOf(bound) });
@@ -101,23 +108,46 @@ async function listenTcp(port: number, bound?: BoundPort): Promise<Listener> {
 }
 
 /** Connects a client with the host's own port. Either side may close its half before the other. */
-function join(client: Socket, host: string, port: number, connections: Set<Socket>): void {
-  const target = connect({ host, port, allowHalfOpen: true, noDelay: true });
-  const pair = [client, target] as const;
-  for (const [one, other] of [pair, [target, client] as const]) {
-    connections.add(one);
-    one.on("close", () => connections.delete(one));
+async function join(client: Socket, isRestricted: boolean, port: number, connections: Set<Socket>): Promise<void> {
+  const track = (socket: Socket) => {
+    connections.add(socket);
+    socket.on("close", () => connections.delete(socket)).on("error", () => socket.destroy());
+  };
+  track(client);
+  // A client that has already reset its connection has no address.
+  if (client.remoteAddress === undefined) return void client.destroy();
+  const target = await connectBetween(endsFor(client.remoteAddress, isRestricted), port);
+  track(target);
+  if (client.destroyed) return void target.destroy();
+  for (const [one, other] of [
+    [client, target],
+    [target, client],
+  ] as const) {
     // A connection that is refused or reset on one side is reset on the other side too.
     one.on("error", () => other.resetAndDestroy());
     one.pipe(other);
   }
 }
 
+async function connectBetween({ source, destination }: RelayEnds, port: number): Promise<Socket> {
+  if (source === undefined) return connect({ host: destination, port, allowHalfOpen: true, noDelay: true });
+  const { connectOver, descriptorFrom } = await loadBindings();
+  const target = connectOver(descriptorFrom(source), { address: destination, port });
+  target.allowHalfOpen = true;
+  return target.setNoDelay();
+}
+
+/** A client of a UDP port. Its socket is connected, so that it is not taken for a server on the loopback. */
+interface UdpClient {
+  readonly socket: UdpSocket;
+  readonly connected: Promise<unknown>;
+  readonly timer: NodeJS.Timeout;
+}
+
 async function listenUdp(port: number, bound?: BoundPort): Promise<Listener> {
-  const host = bound ? PROXY_ADDRESS : HOST;
   const fd = bound?.interfaceIndex === undefined ? undefined : await descriptorOf(bound);
   const server = createSocket({ type: "udp6", ipv6Only: true });
-  const clients = new Map<string, { readonly socket: UdpSocket; timer: NodeJS.Timeout }>();
+  const clients = new Map<string, UdpClient>();
   const forget = (key: string) => {
     const client = clients.get(key);
     if (!client) return;
@@ -125,11 +155,11 @@ async function listenUdp(port: number, bound?: BoundPort): Promise<Listener> {
     client.socket.close();
     clients.delete(key);
   };
-  const socketOf = (key: string, from: RemoteInfo): UdpSocket => {
+  const clientOf = (key: string, from: RemoteInfo): UdpClient => {
     const known = clients.get(key);
     if (known) {
       known.timer.refresh();
-      return known.socket;
+      return known;
     }
     // At the limit, the oldest client is dropped.
     if (clients.size >= MAX_CLIENTS) forget(clients.keys().next().value!);
@@ -137,10 +167,18 @@ async function listenUdp(port: number, bound?: BoundPort): Promise<Listener> {
     // Source port 0 means that no reply is expected (RFC 768), and Node throws when asked to send there.
     if (from.port !== 0) socket.on("message", (answer) => server.send(answer, from.port, from.address));
     socket.on("error", () => forget(key));
-    clients.set(key, { socket, timer: setTimeout(() => forget(key), CLIENT_IDLE_MS) });
-    return socket;
+    const { source, destination } = endsFor(from.address, bound !== undefined);
+    const connected = once(socket, "connect");
+    socket.bind({ address: source, exclusive: true }, () => socket.connect(port, destination));
+    const client = { socket, connected, timer: setTimeout(() => forget(key), CLIENT_IDLE_MS) };
+    clients.set(key, client);
+    return client;
   };
-  server.on("message", (message, from) => socketOf(`${from.address} ${from.port}`, from).send(message, port, host));
+  server.on("message", (message, from) => {
+    const { socket, connected } = clientOf(`${from.address} ${from.port}`, from);
+    // The datagram is lost if its client's socket has failed, or was closed meanwhile.
+    connected.then(() => socket.send(message)).catch(() => undefined);
+  });
   // With a descriptor, the event comes within bind().
   const listening = once(server, "listening");
   server.bind(fd === undefined ? { port, address: bound?.address ?? "::" } : { fd });

@@ -36,6 +36,7 @@ import { quorumOf } from "./quorum-problems.js";
 import { limitFindings } from "./reports/task-limits.js";
 import { routesOf } from "./routes.js";
 import { isFailure, type Slot } from "./slots.js";
+import { sourceFindings } from "./source-findings.js";
 import { hostOf, readable, shownTaskName } from "./wording.js";
 
 /** The limit on the lines of one source, which keeps the page of a large service short. */
@@ -71,6 +72,7 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
     ...limitFindings(snapshot, wanted),
     ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),
+    ...sourceFindings(snapshot, service),
     ...routeFindings(snapshot, routesOf(snapshot).byService.get(service.id) ?? [], nowMs, service),
   ]);
 }

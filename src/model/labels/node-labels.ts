@@ -75,6 +75,7 @@ export const FEATURES = [
   "node-reports",
   "notifications",
   "restarts",
+  "pseudo-ipv4",
   "lan-networks",
   "sidecars",
   "native-ipv6",

@@ -24,9 +24,12 @@ test("a port is translated only where it is published", (t) => {
     [["0.0.0.0/0"], ["prerouting 0.0.0.0/0 !127.0.0.0/8", "output 0.0.0.0/0"]],
     [
       ["Wg0", "wg0"],
-      ["prerouting Wg0 !127.0.0.0/8", "output 127.0.0.6/32", "prerouting wg0 !127.0.0.0/8"],
+      ["prerouting Wg0 !127.0.0.0/8", "output 127.0.0.6/32", "output 127.6.0.0/28", "prerouting wg0 !127.0.0.0/8"],
     ],
-    [["::1", "fd00::/64"], ["output 127.0.0.6/32"]],
+    [
+      ["::1", "fd00::/64"],
+      ["output 127.0.0.6/32", "output 127.6.0.0/28"],
+    ],
     [["lo"], ["output"]],
     [["what a later release means"], []],
     [[], []],

@@ -117,6 +117,8 @@ test("the host forwards published ports to the ingress sandbox, drops 127/8 from
       "tunnel/untracked/prerouting",
       "tunnel/untracked/output",
       "bridge/loopback",
+      "relay/unpublished",
+      ...Array.from({ length: 16 }, (_, index) => `relay/source/${240 + index}`),
       "host-port/in/tcp/9090",
       "host-port/local/tcp/9090",
       "host-port/forward/tcp/9090",

@@ -81,6 +81,26 @@ export function declareActionTests(declare: Declare): void {
     t.is(await askTcp(network.client, SERVER), `server ${ADDRESS.routerSecond}`);
   });
 
+  declare(
+    "map-source keeps the low bits, for connections to an original destination",
+    async (t, { network, apply }) => {
+      const rules = [
+        { key: "publish", hook: "prerouting", match: {}, action: { kind: "dnat", address: ADDRESS.server } },
+        {
+          key: "map",
+          hook: "postrouting",
+          match: { originalDestination: ADDRESS.router },
+          action: { kind: "map-source", prefix: "250.0.0.0/12" },
+        },
+      ] as const;
+      apply(network.router, rules);
+      t.is(apply(network.router, rules), 0);
+      t.is(await askTcp(network.client, ROUTER), "server 250.13.1.2");
+      t.is(await askUdp(network.client, ROUTER), "server 250.13.1.2");
+      t.is(await askTcp(network.client, SERVER), `server ${ADDRESS.client}`);
+    },
+  );
+
   declare("mark in prerouting chooses the route", async (t, { network, apply }) => {
     apply(network.router, [
       {

@@ -45,6 +45,7 @@ const MATCHES: readonly [PacketMatch, string][] = [
   [{ source: "fd77::/16", notSource: "fd77:1::/32" }, ANSWERED],
   [{ sourceMac: ADDRESS.clientMac, sourceLocal: false, destinationLocal: false }, REFUSED],
   [{ destinationLocal: true }, ANSWERED],
+  [{ originalDestination: SERVER.address }, REFUSED],
   [{ icmp6: "any" }, ANSWERED],
 ];
 
@@ -65,6 +66,7 @@ const CASES: readonly Case[] = [
   { title: "redirect", rules: arriving({ kind: "redirect", port: PORT }, {}), outcome: `router ${CLIENT}` },
   { title: "masquerade", rules: [leaving({ kind: "masquerade" })], outcome: "server fd77:2::1" },
   { title: "snat", rules: [leaving({ kind: "snat", address: ROUTER.address })], outcome: `server ${ROUTER.address}` },
+  { title: "map-source", rules: [leaving({ kind: "map-source", prefix: "fd78::/16" })], outcome: "server fd78:1::2" },
   {
     title: "marks",
     rules: [

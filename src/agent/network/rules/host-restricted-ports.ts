@@ -12,6 +12,7 @@ import type {
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { formatRange, includes, rangeOf } from "../../../model/address.js";
 import { addressRange, isInterface } from "../../../model/host-address.js";
+import { RELAY_RANGE } from "./host-relay-rules.js";
 
 /** Where the proxy for IPv6 clients connects to a restricted port, which need not be open on 127.0.0.1. Like that, only the host itself reaches it. */
 export const PROXY_ADDRESS = "127.0.0.6";
@@ -49,7 +50,7 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
     const to = `${protocol}/${address}`;
     const dnat = { kind: "dnat", address, ...(targetPort !== undefined && { port: targetPort }) } as const;
     for (const { name, hook, match } of entrances) {
-      if (protocol === "sctp" && name === PROXY.name) continue;
+      if (protocol === "sctp" && RELAY.some((one) => one.name === name)) continue;
       add(`only/${to}${targetPort ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
     }
     const inside = { destination: `${address}/32`, protocol };
@@ -64,11 +65,15 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
   }));
 }
 
-const PROXY: Entrance = { name: "proxy", hook: "output", match: { destination: `${PROXY_ADDRESS}/32` } };
+/** The ways of the relay for IPv6 clients: for neighbours, and for all others. */
+const RELAY: readonly Entrance[] = [
+  { name: "proxy", hook: "output", match: { destination: `${PROXY_ADDRESS}/32` } },
+  { name: "relay", hook: "output", match: { destination: RELAY_RANGE } },
+];
 
 /** Returns none for text that this release cannot read, which a row may hold. */
 function entrancesOf(address: string, family: Family): readonly Entrance[] {
-  const proxy = family === "ip" ? [PROXY] : [];
+  const proxy = family === "ip" ? RELAY : [];
   if (address === "lo") return [{ name: "local/all", hook: "output", match: { destinationLocal: true } }];
   if (isInterface(address)) {
     // Keys have no capital letters.

@@ -3,6 +3,7 @@
 import type { Family } from "../../../../ipvs/family.js";
 import type { PacketRule, PacketRules, TransportProtocol } from "../../../../netns/packet-filter/rules.js";
 import type { PublishedPort } from "../local-task.js";
+import { relayRules } from "./host-relay-rules.js";
 import { PROXY_ADDRESS, RELAYED_IPV6, type RestrictedTarget, restrictedPortRules } from "./host-restricted-ports.js";
 import { pairedRules } from "./paired-rules.js";
 
@@ -48,6 +49,7 @@ function ipv4Rules(input: HostRulesInput): PacketRule[] {
       action: { kind: "drop" },
     },
     ...loopbackExceptions(input),
+    ...relayRules(input.meshPorts.length + input.hostPorts.length > 0),
     ...bridgeRules(input, "ip"),
   ];
 }

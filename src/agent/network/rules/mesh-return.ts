@@ -22,10 +22,11 @@ import { RETURN_TABLES } from "../../../../overlay/administered.js";
 import { readIpv4 } from "../../../../overlay/ipv4.js";
 import type { ReturnRoute } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
+import { RETURN_NODES_MAX } from "../../../model/mesh-limits.js";
 import type { Endpoint } from "../../cluster-view.js";
 
-/** The largest number of nodes for which client addresses are preserved. It bounds the rules and routes in each task's sandbox, which grow with every node. */
-export const RETURN_NODES_MAX = 512;
+export { RETURN_NODES_MAX };
+
 /** The bit that identifies the mark of a return path. It lies above the 24 bits that the marks of services use. */
 const RETURN_FLAG = RETURN_TABLES.first;
 

@@ -1,0 +1,61 @@
+/** Names the published ports whose clients a task sees with an address of its own subnets, and so may trust. This module is pure. */
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { scopeOf } from "../../model/address.js";
+import { hasFeature, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
+import { RETURN_NODES_MAX } from "../../model/mesh-limits.js";
+import { networkOfNode } from "../../model/node-local-networks.js";
+import { reportedAddresses } from "../../model/publish-nodes.js";
+import { isWanted } from "../../model/task-states.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { nameList } from "../name-list.js";
+import { byName } from "../objects.js";
+import type { Finding } from "./explanation.js";
+import { isDown } from "./facts.js";
+import { hostOf, readable } from "./wording.js";
+
+export function sourceFindings(snapshot: ClusterSnapshot, service: Service): readonly Finding[] {
+  const portsIn = (mode: PublishMode) =>
+    (service.endpoint?.ports ?? []).flatMap(({ publishMode, publishedPort, targetPort }) =>
+      publishMode === mode ? String(publishedPort || `*:${targetPort}`) : [],
+    );
+  const [mesh, own] = [portsIn(PublishMode.INGRESS), portsIn(PublishMode.HOST)];
+  if (mesh.length + own.length === 0) return [];
+  const nodes = [...snapshot.nodes.values()];
+  const tasks = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);
+  const hosts = [...new Set(tasks.flatMap(({ nodeId }) => snapshot.nodes.get(nodeId) ?? []))];
+  const names = (some: readonly Node[]) => nameList(some.map(({ id }) => hostOf(snapshot, id)).sort(byName));
+  const finding = (clients: string, ports: readonly string[], reason: string): readonly Finding[] => {
+    const unique = [...new Set(ports)];
+    const text = `${clients} of ${unique.length === 1 ? "port" : "ports"} ${nameList(unique)} look like neighbours to its tasks, ${reason}`;
+    return unique.length === 0 ? [] : [{ source: "data plane", isWrong: true, text: readable(snapshot, text) }];
+  };
+
+  const docker = nodes.filter(({ description }) => isDockerNode(description));
+  const natReason =
+    docker.length > 0
+      ? `while the cluster has nodes of Docker: ${names(docker)}`
+      : nodes.length > RETURN_NODES_MAX && `in a cluster of more than ${RETURN_NODES_MAX} nodes`;
+  const isOnBridge = tasks.some((task) => networkOfNode(task) === "bridge");
+  const engines = hosts.filter((node) => isDockerNode(node.description) || (isOnBridge && hasIpv6(node)));
+  const earlier = (mesh.length > 0 ? nodes : hosts).filter(relaysAsNeighbour);
+  return [
+    ...(natReason ? finding("all clients", mesh, `since the routing mesh needs source NAT ${natReason}`) : []),
+    ...(engines.length > 0
+      ? finding("IPv6 clients", own, `where Docker's own proxy accepts them: ${names(engines)}`)
+      : []),
+    ...(earlier.length > 0 ? finding("IPv6 clients", [...mesh, ...own], `until you upgrade ${names(earlier)}`) : []),
+  ];
+}
+
+function relaysAsNeighbour(node: Node): boolean {
+  return (
+    isTswarmAgent(node.description) && !hasFeature(node.description, "pseudo-ipv4") && !isDown(node) && hasIpv6(node)
+  );
+}
+
+function hasIpv6(node: Node): boolean {
+  return (
+    reportedAddresses(node)?.some(({ address }) => address.includes(":") && scopeOf(address) === "global") ?? false
+  );
+}
