@@ -25,10 +25,12 @@ export interface ActualTunnel {
   readonly nowMs: number;
   readonly hasNamespace: boolean;
   readonly link?: ActualLink;
-  /** IPv4 addresses of the device with their prefix lengths. */
+  /** The addresses of the device with their prefix lengths. */
   readonly addresses: readonly string[];
-  /** Whether everything that has no other route leaves by the device. */
+  /** Whether everything that has no other route leaves by the device, over IPv4. */
   readonly hasDefaultRoute: boolean;
+  /** The same over IPv6. */
+  readonly hasDefaultRoute6?: boolean;
 }
 
 export const NO_TUNNEL: ActualTunnel = { nowMs: 0, hasNamespace: false, addresses: [], hasDefaultRoute: false };

@@ -2,6 +2,7 @@
  * Reconciles the WireGuard device, and applies the steps of a plan to the kernel. It is synchronous, and the calling thread must be in
  * the host's namespace.
  */
+import { isIPv6 } from "node:net";
 import {
   addLink,
   deleteAddress,
@@ -9,14 +10,18 @@ import {
   RouteSocket,
   replaceAddress,
   replaceRoute,
+  rt,
   setLink,
   splitPrefix,
 } from "../native-bindings/route/index.js";
 import { type WireguardChange, WireguardSocket } from "../native-bindings/wireguard/index.js";
 import { createNamespace, inNamespace, openNamespace, removeNamespace } from "../netns/namespace.js";
+import { writeSysctl } from "../netns/sysctl.js";
 import { observeTunnel } from "./observe.js";
 import { describeStep, planTunnel, type TunnelPart, type TunnelStep } from "./plan.js";
-import { DEVICE, type TunnelWanted, tunnelNamespace } from "./wanted.js";
+import { DEVICE, defaultRoute, type TunnelWanted, tunnelNamespace } from "./wanted.js";
+
+const IPV6_OFF = `net/ipv6/conf/${DEVICE}/disable_ipv6`;
 
 /** The arguments of {@link reconcileTunnel}. */
 export interface TunnelRequest {
@@ -83,7 +88,9 @@ function execute(step: TunnelStep, namespaceName: string, wanted: TunnelWanted |
     }
     default: {
       using namespace = openNamespace(namespaceName);
-      inNamespace(namespace, () => (step.kind === "set-device" ? setDevice(step, wanted) : setRouting(step)));
+      // A new namespace may have inherited that IPv6 is off.
+      if (step.kind === "add-address" && step.prefix.includes(":")) writeSysctl(namespace, IPV6_OFF, 0);
+      inNamespace(namespace, () => (step.kind === "set-device" ? setDevice(step, wanted) : setRouting(step, wanted)));
     }
   }
 }
@@ -104,6 +111,7 @@ function setDevice({ key, port, mark, peers }: StepOf<"set-device">, wanted: Tun
 
 function setRouting(
   step: StepOf<"remove-device" | "set-link" | "add-address" | "remove-address" | "set-default-route">,
+  wanted: TunnelWanted | undefined,
 ): void {
   using socket = RouteSocket.open();
   const linkIndex = socket.linkIndex(DEVICE);
@@ -115,12 +123,12 @@ function setRouting(
       socket.execute(setLink({ name: DEVICE }, { ...(step.mtu !== undefined && { mtu: step.mtu }), up: step.up }));
       return;
     case "set-default-route":
-      socket.execute(replaceRoute({ destination: "0.0.0.0/0", linkIndex }));
+      socket.execute(replaceRoute({ destination: defaultRoute(wanted!.localAddress), linkIndex }));
       return;
     case "add-address":
     case "remove-address": {
       const { address, length } = splitPrefix(step.prefix);
-      const object = { linkIndex, address, prefixLength: length };
+      const object = { linkIndex, address, prefixLength: length, ...(isIPv6(address) && { flags: rt.IFA_F_NODAD }) };
       socket.execute(step.kind === "add-address" ? replaceAddress(object) : deleteAddress(object));
     }
   }

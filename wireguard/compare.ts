@@ -1,7 +1,8 @@
 /** Compares the wanted device with the one that was found, object by object. All functions are pure. */
-import type { WireguardPeerReport } from "../native-bindings/wireguard/index.js";
+import { isIPv6 } from "node:net";
+import type { WireguardEndpoint, WireguardPeerReport } from "../native-bindings/wireguard/index.js";
 import type { ActualLink, ActualTunnel } from "./actual-state.js";
-import { DEVICE, type TunnelPeer, type TunnelWanted } from "./wanted.js";
+import { DEVICE, defaultRoute, hostPrefix, type TunnelPeer, type TunnelWanted } from "./wanted.js";
 
 export type Attributes = Readonly<Record<string, string | number | boolean>>;
 
@@ -32,7 +33,8 @@ const SESSION_MS = 180_000;
 export function compareTunnel(actual: ActualTunnel, wanted: TunnelWanted | undefined): readonly TunnelObject[] {
   if (!wanted) return actual.hasNamespace ? [object("namespace", DEVICE, undefined, {})] : [];
   const peers = new Map(actual.link?.device?.peers.map((peer) => [peer.publicKey, peer]));
-  const own = `${wanted.localAddress}/32`;
+  const own = hostPrefix(wanted.localAddress);
+  const hasRoute = isIPv6(wanted.localAddress) ? actual.hasDefaultRoute6 : actual.hasDefaultRoute;
   const others = actual.addresses.filter((prefix) => prefix !== own);
   const wantedKeys = new Set(wanted.peers.map(({ publicKey }) => publicKey));
   return [
@@ -40,7 +42,7 @@ export function compareTunnel(actual: ActualTunnel, wanted: TunnelWanted | undef
     object("link", DEVICE, wantedLink(wanted), actual.link && foundLink(actual.link)),
     object("address", own, {}, actual.addresses.includes(own) ? {} : undefined),
     ...others.map((prefix) => object("address", prefix, undefined, {})),
-    object("route", "0.0.0.0/0", {}, actual.hasDefaultRoute ? {} : undefined),
+    object("route", defaultRoute(wanted.localAddress), {}, hasRoute ? {} : undefined),
     ...wanted.peers.map((peer) => comparePeer(peer, wanted.port, peers.get(peer.publicKey), actual.nowMs)),
     ...[...peers.values()]
       .filter(({ publicKey }) => !wantedKeys.has(publicKey))
@@ -64,7 +66,11 @@ function comparePeer(
   found: WireguardPeerReport | undefined,
   nowMs: number,
 ): TunnelObject {
-  const wanted = { address: `${address}/32`, endpoint: `${address}:${port}`, keepalive: KEEPALIVE_SECONDS };
+  const wanted = {
+    address: hostPrefix(address),
+    endpoint: endpointText({ address, port }),
+    keepalive: KEEPALIVE_SECONDS,
+  };
   const compared = object("peer", publicKey, wanted, found && foundPeer(found, nowMs));
   // A peer with several addresses may send from another one than its tunnels have. WireGuard answers to where a peer was last
   // heard from, which is right for as long as the session lasts.
@@ -82,10 +88,14 @@ function foundPeer(peer: WireguardPeerReport, nowMs: number): Attributes {
   const ageSeconds = Math.max(0, Math.round((nowMs - lastHandshakeMs) / 1000));
   return {
     address: allowedAddresses.join(","),
-    endpoint: endpoint ? `${endpoint.address}:${endpoint.port}` : "",
+    endpoint: endpoint ? endpointText(endpoint) : "",
     keepalive: keepaliveSeconds,
     handshake: lastHandshakeMs === 0 ? "never" : `${ageSeconds}s-ago`,
   };
+}
+
+function endpointText({ address, port }: WireguardEndpoint): string {
+  return `${isIPv6(address) ? `[${address}]` : address}:${port}`;
 }
 
 function object(

@@ -1,5 +1,6 @@
 /** Reads the device from the kernel. The calling thread must be in the host's namespace. */
 import { readFileSync } from "node:fs";
+import { AF_INET, AF_INET6 } from "../native-bindings/libc.js";
 import { NetlinkError } from "../native-bindings/netlink/errors.js";
 import { RouteSocket, rt } from "../native-bindings/route/index.js";
 import { WireguardSocket } from "../native-bindings/wireguard/index.js";
@@ -8,6 +9,7 @@ import { type ActualDevice, type ActualLink, type ActualTunnel, NO_TUNNEL } from
 import { DEVICE, tunnelNamespace } from "./wanted.js";
 
 const KIND = "wireguard";
+const FAMILIES = [AF_INET, AF_INET6];
 
 /**
  * Reads the node's WireGuard device with its peers, addresses and default route.
@@ -25,16 +27,16 @@ export function observeTunnel(nodeId: string): ActualTunnel {
     if (!link) return { ...NO_TUNNEL, nowMs, hasNamespace: true };
     const { index, up, mtu, kind } = link;
     const found: ActualLink = { type: kind, up, mtu, ...(kind === KIND && { device: readDevice(hostPorts) }) };
+    const routes = FAMILIES.flatMap((family) => socket.routes({ family, linkIndex: index, table: rt.RT_TABLE_MAIN }));
     return {
       nowMs,
       hasNamespace: true,
       link: found,
-      addresses: socket
-        .addresses({ linkIndex: index })
-        .map(({ address, prefixLength }) => `${address}/${prefixLength}`),
-      hasDefaultRoute: socket
-        .routes({ linkIndex: index, table: rt.RT_TABLE_MAIN })
-        .some(({ destination }) => destination === "0.0.0.0/0"),
+      addresses: FAMILIES.flatMap((family) => socket.addresses({ family, linkIndex: index })).map(
+        ({ address, prefixLength }) => `${address}/${prefixLength}`,
+      ),
+      hasDefaultRoute: routes.some(({ destination }) => destination === "0.0.0.0/0"),
+      hasDefaultRoute6: routes.some(({ destination }) => destination === "::/0"),
     };
   });
 }

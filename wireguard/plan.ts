@@ -2,7 +2,7 @@
 import type { WireguardPeerChange } from "../native-bindings/wireguard/index.js";
 import type { ActualTunnel } from "./actual-state.js";
 import { compareTunnel, KEEPALIVE_SECONDS, type TunnelObject } from "./compare.js";
-import { DEVICE, type TunnelPeer, type TunnelWanted } from "./wanted.js";
+import { DEVICE, hostPrefix, type TunnelPeer, type TunnelWanted } from "./wanted.js";
 
 export type TunnelStep =
   | { readonly kind: "create-namespace" | "remove-namespace" }
@@ -84,10 +84,11 @@ function extend(objects: readonly TunnelObject[], actual: ActualTunnel, wanted: 
     });
   }
   const isMissing = (kind: TunnelObject["kind"]) => objects.some((one) => one.kind === kind && one.state === "missing");
-  if (isMissing("address")) steps.push({ kind: "add-address", prefix: `${wanted.localAddress}/32` });
+  // The MTU comes first, because a link below 1280 bytes takes no IPv6 address.
   if (differs("mtu") || differs("up")) {
     steps.push({ kind: "set-link", ...(differs("mtu") && { mtu: wanted.mtu }), ...(differs("up") && { up: true }) });
   }
+  if (isMissing("address")) steps.push({ kind: "add-address", prefix: hostPrefix(wanted.localAddress) });
   if (isMissing("route")) steps.push({ kind: "set-default-route" });
   return steps;
 }
@@ -128,7 +129,7 @@ function create(wanted: TunnelWanted): readonly TunnelStep[] {
   return [
     { kind: "create-device", mtu: wanted.mtu },
     { kind: "set-device", key: true, port: wanted.port, peers },
-    { kind: "add-address", prefix: `${wanted.localAddress}/32` },
+    { kind: "add-address", prefix: hostPrefix(wanted.localAddress) },
     { kind: "set-link", up: true },
     { kind: "set-default-route" },
   ];
@@ -139,7 +140,7 @@ function settings({ publicKey, address }: TunnelPeer, { port }: TunnelWanted): W
     publicKey,
     endpoint: { address, port },
     keepaliveSeconds: KEEPALIVE_SECONDS,
-    allowedAddresses: [`${address}/32`],
+    allowedAddresses: [hostPrefix(address)],
   };
 }
 

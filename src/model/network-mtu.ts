@@ -28,11 +28,13 @@ export function ipv4PathMtu({ address, mtu }: { readonly address: string; readon
   return address.includes(":") ? mtu - (VXLAN_OVERHEAD_IPV6_BYTES - VXLAN_OVERHEAD_IPV4_BYTES) : mtu;
 }
 
-/** Returns what a path leaves for a network's packets. */
-export function networkMtu({ mtuOption, encryption }: MtuSettings, pathMtu: number): number {
-  const mtu = mtuOption || pathMtu;
+/** Returns what a path leaves for a network's packets. @param tunnelAddress any address of the tunnels' family */
+export function networkMtu({ mtuOption, encryption }: MtuSettings, pathMtu: number, tunnelAddress = ""): number {
+  const mtu = mtuOption ? ipv4PathMtu({ address: tunnelAddress, mtu: mtuOption }) : pathMtu;
   if (encryption === "ipsec") return overlayMtu({ family: 4, mtu: mtu - BEET_OVERHEAD_BYTES }, { encrypted: true });
-  return overlayMtu({ family: 4, mtu: encryption === "wireguard" ? tunnelMtu(mtu) : mtu });
+  if (encryption !== "wireguard") return overlayMtu({ family: 4, mtu });
+  // The datagrams inside of WireGuard have an IP header of their own, of the same family.
+  return overlayMtu({ family: 4, mtu: ipv4PathMtu({ address: tunnelAddress, mtu: tunnelMtu(mtu) }) });
 }
 
 /**
@@ -40,12 +42,18 @@ export function networkMtu({ mtuOption, encryption }: MtuSettings, pathMtu: numb
  * and what the kernel learns about the path to one task would apply to the whole service that the task belongs to.
  * @param reported the path MTUs of the other nodes
  */
-export function linkMtu(network: MtuSettings, own: number, reported: Iterable<number>, hasIpv6: boolean): number {
+export function linkMtu(
+  network: MtuSettings,
+  own: number,
+  reported: Iterable<number>,
+  hasIpv6: boolean,
+  tunnelAddress = "",
+): number {
   let smallest = own;
   // A node whose tunnels use IPv6 reports less than its path has.
   const least = ipv4PathMtu({ address: "::", mtu: MIN_PATH_MTU });
   for (const mtu of reported) if (mtu >= least && mtu < smallest) smallest = mtu;
-  return Math.max(networkMtu(network, smallest), hasIpv6 ? IPV6_MTU_MIN : 0);
+  return Math.max(networkMtu(network, smallest, tunnelAddress), hasIpv6 ? IPV6_MTU_MIN : 0);
 }
 
 /** Returns the smallest path MTU on which a network can carry IPv6. */

@@ -1,5 +1,6 @@
 import test from "ava";
 import { EchoSocket } from "../../netns/echo-socket.js";
+import { runInNamespace } from "../../netns/index.js";
 import { until } from "../../scripts/fabric/poll.js";
 import { scratchNamespace } from "./scratch.js";
 
@@ -20,4 +21,16 @@ test("a socket gets the tokens of its own requests back, and says when another's
     return own.read().isOverrun;
   });
   t.throws(() => own.send("192.0.2.1", 1), { message: /ENETUNREACH/ });
+});
+
+test("over IPv6 a socket gets replies, but not its own requests, and pads to the length of the whole packet", async (t) => {
+  const { name } = scratchNamespace(t, "echo6");
+  const socket = new EchoSocket(name, 6);
+  t.teardown(() => socket.close());
+  const rule = "icmpv6 type echo-request meta length > 1400 drop";
+  await runInNamespace(name, "nft", [`table ip6 path { chain in { type filter hook input priority 0; ${rule}; }; }`]);
+  for (const bytes of [1401, 1400, 0]) socket.send("::1", bytes, bytes);
+  const tokens: number[] = [];
+  await until("the last is answered", () => tokens.push(...socket.read().tokens) > 0 && tokens.includes(0));
+  t.deepEqual(tokens, [1400, 0]);
 });

@@ -51,6 +51,8 @@ export interface BedOptions {
   readonly hosts: number;
   /** The MTU of the underlay network between the hosts. */
   readonly mtu?: number;
+  /** The family of the hosts' addresses; they have none of the other. */
+  readonly family?: 4 | 6;
 }
 
 export class HostBed {
@@ -61,19 +63,20 @@ export class HostBed {
   readonly #wire: string;
   readonly #made: string[] = [];
 
-  constructor({ hosts, mtu = 1500 }: BedOptions) {
+  constructor({ hosts, mtu = 1500, family = 4 }: BedOptions) {
     // The process's id and a counter, in the 7 characters that are left of a node id's 8.
     const tag = `${process.pid.toString(36).padStart(5, "0").slice(-5)}${(counter++).toString(36).padStart(2, "0")}`;
     this.#wire = `tsw-bed${tag}-wire`;
     this.client = `tsw-bed${tag}-client`;
-    this.hosts = Array.from({ length: hosts }, (_, index) => new TestHost(tag, index, `192.168.200.${index + 1}`));
+    const [network, length] = family === 4 ? ["192.168.200.", 24] : ["2001:db8::", 64];
+    this.hosts = Array.from({ length: hosts }, (_, index) => new TestHost(tag, index, `${network}${index + 1}`));
     try {
       this.#make(this.#wire);
       run("ip", "-n", this.#wire, "link", "add", "wire", "type", "bridge");
       run("ip", "-n", this.#wire, "link", "set", "wire", "mtu", String(mtu), "up");
       this.#join(this.client, `${this.clientAddress}/24`, "client", mtu);
       for (const [index, host] of this.hosts.entries())
-        this.#join(host.namespace, `${host.address}/24`, `host${index}`, mtu);
+        this.#join(host.namespace, `${host.address}/${length}`, `host${index}`, mtu);
     } catch (error) {
       this.remove();
       throw error;
@@ -101,7 +104,7 @@ export class HostBed {
     const peer = ["peer", "name", "eth0", "netns", namespace, "mtu", String(mtu)];
     run("ip", "-n", this.#wire, "link", "add", port, "mtu", String(mtu), "type", "veth", ...peer);
     run("ip", "-n", this.#wire, "link", "set", port, "master", "wire", "up");
-    run("ip", "-n", namespace, "address", "add", prefix, "dev", "eth0");
+    run("ip", "-n", namespace, "address", "add", prefix, "dev", "eth0", ...(prefix.includes(":") ? ["nodad"] : []));
     run("ip", "-n", namespace, "link", "set", "eth0", "up");
   }
 

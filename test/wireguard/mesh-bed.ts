@@ -5,24 +5,26 @@ import {
   newKeyPair,
   reconcileTunnel,
   type TunnelWanted,
-  tunnelMtu,
   tunnelNamespace,
 } from "../../wireguard/index.js";
-import { HostBed, type TestHost } from "../overlay/host-bed.js";
+import { type BedOptions, HostBed, type TestHost } from "../overlay/host-bed.js";
 import { type Cluster, type ClusterShape, sampleCluster } from "../overlay/sample-cluster.js";
 
 export const PORT = 4788;
-/** The MTU of an overlay network on Ethernet: 1500 bytes minus 60 for WireGuard and 50 for VXLAN. */
-export const OVERLAY_MTU = 1390;
+/** The MTU of an overlay network on Ethernet: 1500 bytes minus 60 for WireGuard and 50 for VXLAN. Over IPv6 each takes 20 more, and padding 12. */
+export const OVERLAY_MTU = { 4: 1390, 6: 1338 } as const;
+const TUNNEL_MTU = { 4: 1440, 6: 1408 } as const;
 
 export class MeshBed {
   readonly bed: HostBed;
   readonly cluster: Cluster;
   readonly keys: KeyPair[];
+  readonly #family: 4 | 6;
 
-  constructor({ hosts, ...shape }: { readonly hosts: number } & ClusterShape) {
-    this.bed = new HostBed({ hosts });
-    this.cluster = sampleCluster(this.bed.hosts, { mtu: OVERLAY_MTU, ...shape });
+  constructor({ hosts, family = 4, ...shape }: BedOptions & ClusterShape) {
+    this.#family = family;
+    this.bed = new HostBed({ hosts, family });
+    this.cluster = sampleCluster(this.bed.hosts, { mtu: OVERLAY_MTU[family], ...shape });
     this.keys = this.bed.hosts.map(() => newKeyPair());
   }
 
@@ -35,21 +37,24 @@ export class MeshBed {
       keys: this.keys[index]!,
       localAddress: this.hosts[index]!.address,
       port: PORT,
-      mtu: tunnelMtu(1500),
+      mtu: TUNNEL_MTU[this.#family],
       peers: this.hosts.flatMap(({ address }, other) =>
         other === index ? [] : [{ address, publicKey: this.keys[other]!.publicKey }],
       ),
     };
   }
 
-  overlay(index: number): NodeWanted {
+  /** The host's networks without encryption. */
+  plainOverlay(index: number): NodeWanted {
     const wanted = this.cluster.wanted[index]!;
-    const { nodeId, address } = this.hosts[index]!;
-    const underlay = tunnelNamespace(nodeId);
-    return {
-      ...wanted,
-      networks: wanted.networks.map((network) => ({ ...network, underlay, tunnelSource: address })),
-    };
+    const tunnelSource = this.hosts[index]!.address;
+    return { ...wanted, networks: wanted.networks.map((network) => ({ ...network, tunnelSource })) };
+  }
+
+  overlay(index: number): NodeWanted {
+    const wanted = this.plainOverlay(index);
+    const underlay = tunnelNamespace(this.hosts[index]!.nodeId);
+    return { ...wanted, networks: wanted.networks.map((network) => ({ ...network, underlay })) };
   }
 
   /** Reconciles a host in the same order as the data plane. @returns the number of steps and the overlay's drift */

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import type { ExecutionContext } from "ava";
 import { ipToBytes } from "../../native-bindings/address-text.js";
 import {
   close,
@@ -24,11 +25,15 @@ const ETH_P_ALL_BE = 0x0300;
 
 const NEEDS = { needs: ["wireguard", "vxlan", "bridge"], long: true } as const;
 
-kernelTest(
+/** Declares a test for hosts of each family. */
+function meshTest(title: string, body: (t: ExecutionContext, family: 4 | 6) => void): void {
+  for (const family of [4, 6] as const) kernelTest(`${title}, over IPv${family}`, NEEDS, (t) => body(t, family));
+}
+
+meshTest(
   "sandboxes of three hosts reach each other with packets of full size, and nothing is repaired twice",
-  NEEDS,
-  (t) => {
-    const mesh = new MeshBed({ hosts: 3, networks: 2 });
+  (t, family) => {
+    const mesh = new MeshBed({ hosts: 3, networks: 2, family });
     t.teardown(() => mesh.bed.remove());
     for (const index of mesh.hosts.keys()) {
       const [steps, drift] = mesh.reconcile(index);
@@ -38,15 +43,15 @@ kernelTest(
     const { cluster } = mesh;
     for (const [from, sandbox] of cluster.sandboxes.entries()) {
       for (const to of cluster.sandboxes.keys()) {
-        t.true(pings(sandbox, cluster.address(1, to), OVERLAY_MTU), `${from} to ${to}`);
+        t.true(pings(sandbox, cluster.address(1, to), OVERLAY_MTU[family]), `${from} to ${to}`);
       }
     }
     for (const index of mesh.hosts.keys()) t.deepEqual(mesh.reconcile(index), [0, []]);
   },
 );
 
-kernelTest("manual changes are reverted", NEEDS, (t) => {
-  const mesh = new MeshBed({ hosts: 2, networks: 1 });
+meshTest("manual changes are reverted", (t, family) => {
+  const mesh = new MeshBed({ hosts: 2, networks: 1, family });
   t.teardown(() => mesh.bed.remove());
   mesh.reconcileAll();
   const [sandbox] = mesh.cluster.sandboxes;
@@ -61,7 +66,10 @@ kernelTest("manual changes are reverted", NEEDS, (t) => {
     ["the device down, and its routes with it", () => ip("link", "set", "wg0", "down")],
     ["another MTU", () => ip("link", "set", "wg0", "mtu", "1000")],
     ["its address removed", () => ip("address", "flush", "dev", "wg0")],
-    ["its route removed", () => ip("route", "flush", "default")],
+    ["its route removed", () => ip(`-${family}`, "route", "flush", "default")],
+    ...(family === 6
+      ? [["IPv6 turned off", () => runIn(place, "sysctl", "-w", "net.ipv6.conf.all.disable_ipv6=1")] as const]
+      : []),
     [
       "another link in its place",
       () => {
@@ -150,12 +158,12 @@ kernelTest("a port that another program has is named, and taken once it is free"
 
 const MARKER = "what nobody else may read";
 
-kernelTest("a capture between the hosts has the text of a plain network, and none of an encrypted one", NEEDS, (t) => {
+meshTest("a capture between the hosts has the text of a plain network, and none of an encrypted one", (t, family) => {
   for (const isEncrypted of [false, true]) {
-    const mesh = new MeshBed({ hosts: 2, networks: 1, internal: true });
+    const mesh = new MeshBed({ hosts: 2, networks: 1, internal: true, family });
     try {
       if (isEncrypted) mesh.reconcileAll();
-      else for (const [index, host] of mesh.hosts.entries()) host.reconcile(mesh.cluster.wanted[index]!);
+      else for (const [index, host] of mesh.hosts.entries()) host.reconcile(mesh.plainOverlay(index));
       const [sandbox] = mesh.cluster.sandboxes;
       const address = mesh.cluster.address(0, 1);
       t.true(pings(sandbox!, address));
@@ -180,4 +188,22 @@ kernelTest("a capture between the hosts has the text of a plain network, and non
       mesh.bed.remove();
     }
   }
+});
+
+meshTest("clear text neither leaves without the device nor enters beside it", (t, family) => {
+  const mesh = new MeshBed({ hosts: 2, networks: 1, family });
+  t.teardown(() => mesh.bed.remove());
+  const [plain, encrypted] = mesh.cluster.sandboxes as readonly [string, string];
+  const requests = (sandbox: string) => runIn(sandbox, "nstat", "-asz", "IcmpInEchos").match(/IcmpInEchos +(\d+)/)![1];
+  mesh.hosts[0]!.reconcile(mesh.plainOverlay(0));
+  mesh.reconcile(1);
+  t.true(isSilent(plain, mesh.cluster.address(0, 1)));
+  run("ip", "-n", tunnelNamespace(mesh.hosts[1]!.nodeId), "link", "del", "wg0");
+  t.true(isSilent(plain, mesh.cluster.address(0, 1)));
+  t.true(isSilent(encrypted, mesh.cluster.address(0, 0)));
+  t.deepEqual([plain, encrypted].map(requests), ["0", "0"]);
+
+  mesh.hosts[1]!.reconcile(mesh.plainOverlay(1));
+  t.true(pings(plain, mesh.cluster.address(0, 1)));
+  t.is(requests(encrypted), "1");
 });

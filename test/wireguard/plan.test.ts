@@ -136,6 +136,28 @@ for (const [what, actual, extend, trim] of [
   });
 }
 
+test("over IPv6 the device has addresses and a route of that family, and its MTU comes before its address", (t) => {
+  const overIpv6 = { ...wanted, localAddress: "2001:db8::1", peers: [{ publicKey: one, address: "2001:db8::2" }] };
+  const peer6 = { ...peer(one, "2001:db8::2"), allowedAddresses: ["2001:db8::2/128"] };
+  const address = { kind: "add-address", prefix: "2001:db8::1/128" };
+  const route = { kind: "set-default-route" };
+  const before = withDevice({ peers: [found(one, "192.0.2.2")] });
+  t.deepEqual<unknown, unknown>(planTunnel({ ...before, link: { ...before.link!, mtu: 1000 } }, overIpv6, "extend"), [
+    { kind: "set-device", key: false, peers: [peer6] },
+    { kind: "set-link", mtu: 1440 },
+    address,
+    route,
+  ]);
+  t.deepEqual(planTunnel(before, overIpv6, "trim"), [{ kind: "remove-address", prefix: "192.0.2.1/32" }]);
+  const after = {
+    ...withDevice({ peers: [{ ...found(one, ""), ...peer6, lastHandshakeMs: 0 }] }),
+    addresses: [address.prefix],
+    hasDefaultRoute6: true,
+  };
+  t.deepEqual(planTunnel(after, overIpv6, "extend"), []);
+  t.like(compareTunnel(after, overIpv6).at(-1), { found: { endpoint: "[2001:db8::2]:4788" } });
+});
+
 test("an unwanted device is removed with its namespace by trim, not by extend", (t) => {
   t.deepEqual(planTunnel(right, undefined, "extend"), []);
   t.deepEqual(planTunnel(right, undefined, "trim"), [{ kind: "remove-device" }, { kind: "remove-namespace" }]);

@@ -1,6 +1,6 @@
 /** Looks for tunnels that silently drop full-size packets. The other node's kernel answers, so neither its release nor its load matters. */
 import { randomInt } from "node:crypto";
-import { isIPv4 } from "node:net";
+import { isIP, isIPv6 } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EchoSocket } from "../../../netns/echo-socket.js";
 import { inNamespace, openNamespace } from "../../../netns/index.js";
@@ -64,7 +64,7 @@ export class BlackHoles {
       if (passingBytes === undefined) return;
       let pathMtu = passingBytes;
       const address = path.tunnelAddress;
-      while (networkMtu({ encryption }, ipv4PathMtu({ address, mtu: pathMtu })) < passingBytes) pathMtu++;
+      while (networkMtu({ encryption }, ipv4PathMtu({ address, mtu: pathMtu }), address) < passingBytes) pathMtu++;
       this.#holes.add({ peerId: path.nodeId, networkId, mtu, passingBytes, pathMtu, linkName: this.#linkName });
       return;
     }
@@ -75,7 +75,7 @@ export class BlackHoles {
     const { members, paths } = this.#members();
     const connected = new Set([this.#sources().nodeId, ...paths.map(({ nodeId }) => nodeId)]);
     const cutOff = members.filter(
-      ({ name, state, address }) => state === "alive" && !connected.has(name) && isIPv4(address),
+      ({ name, state, address }) => state === "alive" && !connected.has(name) && isIP(address) !== 0,
     );
     for (const id of this.#ofHosts.keys()) if (!cutOff.some(({ name }) => name === id)) this.#ofHosts.delete(id);
     if (cutOff.length === 0) return;
@@ -106,7 +106,7 @@ async function sendSizes(
   address: string,
   sizes: readonly number[],
 ): Promise<readonly number[]> {
-  const socket = new EchoSocket(namespace);
+  const socket = new EchoSocket(namespace, isIPv6(address) ? 6 : 4);
   try {
     for (const [token, size] of sizes.entries()) socket.send(address, token, size);
     await sleep(ANSWER_WAIT_MS, undefined, { ref: false });

@@ -51,7 +51,8 @@ export function assessEncryption(
   const ingress = clear.find(({ spec }) => spec?.ingress);
   const findings: Finding[] = [];
   if (setting === "none") {
-    const kind = nodes.every((node) => canEncrypt(node, ["wireguard"])) ? "wireguard" : "ipsec";
+    const isOnIpv6 = exposed.some((node) => dataPathAddress(node).includes(":"));
+    const kind = isOnIpv6 || nodes.every((node) => canEncrypt(node, ["wireguard"])) ? "wireguard" : "ipsec";
     findings.push(warn(`new networks are not encrypted: ${risk}`, `tsctl update --network-encryption ${kind}`));
   }
   const then = setting === "none" ? "set that default, " : "";

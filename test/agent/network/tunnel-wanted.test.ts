@@ -4,7 +4,7 @@ import type { NodeWanted } from "../../../overlay/wanted.js";
 import type { Endpoint } from "../../../src/agent/cluster-view.js";
 import { tunnelNeeds } from "../../../src/agent/network/encryption/tunnel-wanted.js";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
-import { networkMtu } from "../../../src/model/network-mtu.js";
+import { ipv4PathMtu, networkMtu } from "../../../src/model/network-mtu.js";
 import { endpoint, update } from "./rows.js";
 
 const HERE = { nodeId: "here", tunnelAddress: "192.0.2.1", vxlanPort: 4789 };
@@ -73,4 +73,29 @@ for (const [network, underlayMtu, mtu] of [
 ] as const) {
   test(`${JSON.stringify(network)} over a path of ${underlayMtu} bytes has links of ${mtu}`, (t) =>
     t.is(networkMtu(network, underlayMtu), mtu));
+}
+
+test("over IPv6 the device has peers of that family alone, and never less than the 1280 bytes of IPv6", (t) => {
+  const rows = new RowTable();
+  rows.apply(update({ revision: 1, endpoints: [row(a), row({ ...b, tunnelAddress: "2001:db8::3" })] }));
+  const withMtu = (mtu: number) => {
+    const wanted = node("wg");
+    const networks = wanted.networks.map((network) => ({ ...network, mtu }));
+    return tunnelNeeds({ ...wanted, networks }, rows, { ...HERE, tunnelAddress: "2001:db8::1" });
+  };
+  t.deepEqual(withMtu(1338), { localAddress: "2001:db8::1", port: 4788, mtu: 1408, peers: [peer("2001:db8::3", TWO)] });
+  t.is(withMtu(1130)?.mtu, 1280);
+});
+
+for (const [network, pathMtu, mtu] of [
+  [{ encryption: "wireguard" }, 1500, 1338],
+  [{ encryption: "wireguard" }, 1280, 1130],
+  [{ encryption: "wireguard", mtuOption: 1400 }, 1500, 1242],
+  [{}, 1500, 1430],
+  [{ mtuOption: 1400 }, 1500, 1330],
+] as const) {
+  test(`${JSON.stringify(network)} over an IPv6 path of ${pathMtu} bytes has links of ${mtu}`, (t) => {
+    const address = "2001:db8::1";
+    t.is(networkMtu(network, ipv4PathMtu({ address, mtu: pathMtu }), address), mtu);
+  });
 }

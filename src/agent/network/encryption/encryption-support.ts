@@ -1,6 +1,6 @@
 /** Finds out which kinds of encryption this node supports for its networks. */
 import { espFeature, wireguardFeature, xfrmInterfaceFeature } from "../../../../native-bindings/features/index.js";
-import { ENCRYPTIONS, type Encryption } from "../../../model/network-encryption.js";
+import type { Encryption } from "../../../model/network-encryption.js";
 import type { DataPlaneFacts } from "../data-plane/data-plane-protocol.js";
 
 /** The kernel features that each kind of encryption needs. */
@@ -9,7 +9,7 @@ const NEEDS = {
   wireguard: [wireguardFeature],
 } as const;
 
-const NEEDS_IPV4 = "this node's tunnels use IPv6, but encryption requires IPv4";
+const NEEDS_IPV4 = "the node's tunnels use IPv6, over which only WireGuard encrypts (encryption=wireguard)";
 
 /**
  * Probes the kernel, in namespaces that are deleted when the probes end.
@@ -18,12 +18,13 @@ const NEEDS_IPV4 = "this node's tunnels use IPv6, but encryption requires IPv4";
 export function encryptionSupport(
   tunnelAddress: string | undefined,
 ): Pick<DataPlaneFacts, "encryption" | "encryptionReasons"> {
-  if (tunnelAddress?.includes(":")) {
-    return { encryption: [], encryptionReasons: ENCRYPTIONS.map((kind) => `${kind}: ${NEEDS_IPV4}`) };
-  }
   const encryption: Encryption[] = [];
   const encryptionReasons: string[] = [];
   for (const [kind, features] of Object.entries(NEEDS) as [Encryption, (typeof NEEDS)[Encryption]][]) {
+    if (kind === "ipsec" && tunnelAddress?.includes(":")) {
+      encryptionReasons.push(`${kind}: ${NEEDS_IPV4}`);
+      continue;
+    }
     const missing = features.map((feature) => feature.probe()).find(({ available }) => !available);
     if (missing) encryptionReasons.push(`${kind}: ${missing.reason}`);
     else encryption.push(kind);

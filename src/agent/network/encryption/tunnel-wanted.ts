@@ -1,6 +1,7 @@
 /** Computes the WireGuard device that the node's networks need, as a pure function of their links and the rows. */
-import { isIPv4 } from "node:net";
-import { VXLAN_OVERHEAD_IPV4_BYTES } from "../../../../overlay/mtu.js";
+import { isIP, isIPv6 } from "node:net";
+import { IPV6_MTU_MIN } from "../../../../overlay/ipv6.js";
+import { VXLAN_OVERHEAD_IPV4_BYTES, VXLAN_OVERHEAD_IPV6_BYTES } from "../../../../overlay/mtu.js";
 import type { NodeWanted, OverlayNetwork } from "../../../../overlay/wanted.js";
 import type { TunnelPeer, TunnelWanted } from "../../../../wireguard/index.js";
 import { wireguardPort } from "../../../model/data-path.js";
@@ -37,11 +38,16 @@ export function tunnelNeeds(
   if (encrypted.length === 0) return undefined;
   const endpoints = encrypted
     .flatMap(({ id }) => [...rows.endpointsOf(id).values()])
-    .filter((endpoint) => endpoint.nodeId !== nodeId && endpoint.tunnelAddress !== tunnelAddress);
+    .filter((endpoint) => endpoint.nodeId !== nodeId && endpoint.tunnelAddress !== tunnelAddress)
+    .filter((endpoint) => isIP(endpoint.tunnelAddress) === isIP(tunnelAddress));
+  const largest = Math.max(...encrypted.map(({ mtu }) => mtu));
   return {
     localAddress: tunnelAddress,
     port: wireguardPort(vxlanPort),
-    mtu: Math.max(...encrypted.map(({ mtu }) => mtu)) + VXLAN_OVERHEAD_IPV4_BYTES,
+    // The kernel turns IPv6 off on a smaller link. The networks' own MTUs still keep packets within the path's.
+    mtu: isIPv6(tunnelAddress)
+      ? Math.max(largest + VXLAN_OVERHEAD_IPV6_BYTES, IPV6_MTU_MIN)
+      : largest + VXLAN_OVERHEAD_IPV4_BYTES,
     peers: peersOf(endpoints),
   };
 }
@@ -57,7 +63,7 @@ function peersOf(endpoints: readonly Endpoint[]): readonly TunnelPeer[] {
   const byAddress = new Map<string, TunnelPeer>();
   const keys = new Set<string>();
   for (const { tunnelAddress: address, wireguardKey } of endpoints.toSorted((a, b) => b.revision - a.revision)) {
-    if (wireguardKey.length !== KEY_BYTES || !isIPv4(address) || byAddress.has(address)) continue;
+    if (wireguardKey.length !== KEY_BYTES || byAddress.has(address)) continue;
     const publicKey = Buffer.from(wireguardKey).toString("base64");
     if (keys.has(publicKey)) continue;
     keys.add(publicKey);

@@ -9,15 +9,17 @@ export interface Ipv6Capabilities {
   readonly hasIpv6: boolean;
   /** The MTU of the link that carries VXLAN, in bytes. */
   readonly underlayMtu: number;
+  readonly tunnelAddress?: string | undefined;
 }
 
 /** Checks whether the node can carry IPv6. @returns why it cannot on networks with this MTU option; undefined when it can */
 export function ipv6Blocker(
   network: Pick<NetworkFacts, "mtuOption" | "encryption">,
-  { hasIpv6, underlayMtu }: Ipv6Capabilities,
+  { hasIpv6, underlayMtu, tunnelAddress }: Ipv6Capabilities,
 ): string | undefined {
   if (!hasIpv6) return "its kernel does not support IPv6";
-  const mtu = networkMtu(network, underlayMtu);
+  // An option that the manager has accepted for IPv6 is enough in either family: the links then get the 1280 bytes that IPv6 needs.
+  const mtu = networkMtu(network, underlayMtu, network.mtuOption ? undefined : tunnelAddress);
   if (mtu < IPV6_MTU_MIN)
     return `an MTU of ${mtu} bytes on the overlay is too small for IPv6, which needs ${IPV6_MTU_MIN}`;
   return undefined;

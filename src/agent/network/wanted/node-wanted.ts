@@ -131,7 +131,7 @@ function overlayLinkMtu(facts: NetworkFacts, state: NodeNetworkState, rows: RowT
   for (const { isDocker } of rows.endpointsOf(facts.id).values()) {
     if (isDocker) return linkMtu(facts, ETHERNET_MTU, [], hasIpv6);
   }
-  return linkMtu(facts, state.underlayMtu, peerPathMtus(facts.id, state.nodeId, rows), hasIpv6);
+  return linkMtu(facts, state.underlayMtu, peerPathMtus(facts.id, state.nodeId, rows), hasIpv6, state.tunnelAddress);
 }
 
 function* peerPathMtus(networkId: string, nodeId: string, rows: RowTable): Iterable<number> {

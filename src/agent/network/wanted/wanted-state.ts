@@ -164,8 +164,10 @@ export class WantedState {
   /** Returns whether tasks of this node have IPv6 addresses on a network. */
   carriesIpv6(networkId: string): boolean {
     const facts = this.networks.get(networkId);
-    const { underlayMtu } = this.#options;
-    return facts !== undefined && carriesIpv6(facts, { hasIpv6: this.#traits.facts.hasIpv6, underlayMtu });
+    const { underlayMtu, tunnelAddress } = this.#options;
+    return (
+      facts !== undefined && carriesIpv6(facts, { hasIpv6: this.#traits.facts.hasIpv6, underlayMtu, tunnelAddress })
+    );
   }
 
   /** Returns the addresses of all ingress sandboxes as text: when it changes, tasks of the mesh answer by other paths. */
