@@ -8,7 +8,7 @@ export type AllowedTraffic =
   | { readonly protocol: "tcp" | "udp"; readonly port: number }
   | { readonly protocol: "esp" };
 
-/** @param sources the only IPv4 addresses to admit to a port or protocol; without them, everybody is admitted */
+/** @param sources the only addresses to admit to a port or protocol, all of one family; without them, everybody is admitted */
 export function remedy(
   opening: AllowedTraffic,
   { program, table, chains }: Pick<ObservedFirewall, "program" | "table" | "chains">,
@@ -35,10 +35,13 @@ function wordsFrom(sources: readonly string[], opening: Exclude<AllowedTraffic, 
   const port = "port" in opening ? ` port ${opening.port}` : "";
   return {
     firewalld: sources
-      .map((one) => `--add-rich-rule="rule family=ipv4 source address=${one} ${element} accept"`)
+      .map(
+        (one) =>
+          `--add-rich-rule="rule family=${one.includes(":") ? "ipv6" : "ipv4"} source address=${one} ${element} accept"`,
+      )
       .join(" "),
     ufw: sources.map((one) => `allow from ${one} to any${port} proto ${protocol}`).join(" && ufw "),
-    nft: `ip saddr ${sources.length > 1 ? `"{ ${sources.join(", ")} }"` : sources[0]} ${nft}`,
+    nft: `${sources[0]!.includes(":") ? "ip6" : "ip"} saddr ${sources.length > 1 ? `"{ ${sources.join(", ")} }"` : sources[0]} ${nft}`,
     iptables: `-s ${sources.join()} ${iptables}`,
   };
 }

@@ -42,6 +42,26 @@ test("doctor warns of a gossip port that is held or closed, and still succeeds",
   t.regex(gossip[0]!.reason, new RegExp(`^7946/udp is in use by .+ \\(pid ${process.pid}\\)$`));
 });
 
+test("on a host without IPv4, doctor names the rules for IPv6 that stop other nodes, and its commands help", async (t) => {
+  const { name } = scratchNamespace(t, "gossip6");
+  const host = `ip link add eth0 type veth peer name eth1; ip address add 2001:db8::1/64 dev eth0 nodad; ip link set eth0 up
+    nft 'add table ip6 user; add chain ip6 user input { type filter hook input priority 0; policy drop; }'
+    nft 'add rule ip6 user input ip6 saddr 2001:db8::3 accept'`;
+  await runInNamespace(name, "sh", ["-ec", host]);
+  const nodes = ["--node-addr", "2001:db8::2", "--node-addr", "2001:db8::3"];
+  const args = [join(PROJECT, "build/src/cli/main.js"), "doctor", "--before-install", ...nodes, "--format", "json"];
+  const remedies = async () => {
+    const { stdout } = await runInNamespace(name, process.execPath, args, { reject: false });
+    const { firewall, gossip } = JSON.parse(stdout) as Record<"firewall" | "gossip", readonly Finding[]>;
+    return [...firewall, ...gossip].filter(({ reason }) => reason.startsWith("blocked")).map(({ remedy }) => remedy);
+  };
+  const commands = await remedies();
+  const admit = (port: string) => `nft insert rule ip6 user input ip6 saddr 2001:db8::2 ${port} accept`;
+  t.deepEqual(commands, ["udp dport 4789", "tcp dport 7946", "udp dport 7946"].map(admit));
+  await runInNamespace(name, "sh", ["-ec", commands.join("\n")]);
+  t.deepEqual(await remedies(), []);
+});
+
 test("the agent's gossip port is expected, and any other of its ports is not", async (t) => {
   const found = (...addresses: readonly string[]) =>
     listeners.probe({ info: {}, agent: { listeners: addresses } } as unknown as SecurityProbeContext);

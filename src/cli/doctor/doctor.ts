@@ -1,4 +1,4 @@
-import { isIPv4 } from "node:net";
+import { isIP } from "node:net";
 import { release } from "node:os";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
@@ -123,8 +123,8 @@ export const DOCTOR_COMMAND: CommandDefinition = {
 };
 
 function parseNodeAddress(text: string, flag: string): string {
-  if (isIPv4(text)) return text;
-  throw new UsageError(`${flag}: "${text}" is not an IPv4 address such as 192.0.2.1`);
+  if (isIP(text) !== 0 && !text.includes("%")) return text;
+  throw new UsageError(`${flag}: "${text}" is not an address such as 192.0.2.1 or 2001:db8::1`);
 }
 
 const NO_MANAGER = `not running or locked, so the cluster's volumes, backups and settings were not checked; see "tsctl info"`;

@@ -5,7 +5,13 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { faultyDisksOf } from "../../model/disk-faults.js";
-import { ENGINE_LABEL, hasFeature, isDockerNode, LOAD_BALANCER_PROBLEM_LABEL } from "../../model/labels/node-labels.js";
+import {
+  ENGINE_LABEL,
+  hasFeature,
+  isDockerNode,
+  LOAD_BALANCER_PROBLEM_LABEL,
+  TUNNEL_ADDRESS_LABEL,
+} from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
@@ -24,6 +30,7 @@ export type NodeFault =
   | "engine"
   | "manager"
   | "path"
+  | "family"
   | "disk"
   | "balancer"
   | "subnet"
@@ -50,6 +57,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
   const quorum = quorumOf(snapshot);
   const { proxies, all: routes } = routesOf(snapshot);
   const hasProxy = servingProxies(snapshot) > 0;
+  const clusterFamily = usualFamily([...snapshot.nodes.values()]);
   return (node) => {
     const found: NodeProblem[] = [];
     const add = (fault: NodeFault, summary: string, cause: string, command: string, more?: Partial<Problem>) => {
@@ -90,6 +98,12 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
       add("path", "a tunnel to the node is blocked", cause, "tsctl net check", more);
     }
+    const family = tunnelFamily(node);
+    if (family !== undefined && family !== clusterFamily) {
+      const cause = `its tunnels use IPv${family} and those of other nodes IPv${clusterFamily}, so their tasks cannot reach each other: start tswarmd there with an IPv${clusterFamily} address as --data-path-addr`;
+      const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
+      add("family", "its tunnels use another address family", cause, onHost(node, "ip -brief address"), more);
+    }
     const engine = engineProblem(node);
     // A node without an engine may be meant for processes.
     if (engine && (runsContainers || nodeLabel(node, ENGINE_LABEL) !== undefined)) {
@@ -117,6 +131,17 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     }
     return found;
   };
+}
+
+function tunnelFamily(node: Node): 4 | 6 | undefined {
+  const address = nodeLabel(node, TUNNEL_ADDRESS_LABEL);
+  return address ? (address.includes(":") ? 6 : 4) : undefined;
+}
+
+/** Returns the family of most tunnels. In a tie it is IPv6, since a node takes that only when it is told to, or has nothing else. */
+function usualFamily(nodes: readonly Node[]): 4 | 6 {
+  const count = (family: 4 | 6) => nodes.filter((node) => !isDown(node) && tunnelFamily(node) === family).length;
+  return count(4) > count(6) ? 4 : 6;
 }
 
 /** Counts the proxies that serve the current routes, or are about to. */

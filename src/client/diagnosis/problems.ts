@@ -35,6 +35,7 @@ const OF_MANY_NODES: Readonly<Record<NodeFault, string>> = {
   engine: "run no containers",
   manager: "have unreachable managers",
   path: "have blocked tunnels",
+  family: "have tunnels of another address family",
   disk: "have full disks",
   balancer: "do not use the cluster's load balancer",
   subnet: "have routes into a subnet of the cluster",

@@ -92,7 +92,10 @@ export async function findHostAddresses(query: AddressQuery): Promise<HostAddres
 
 /** Prefers IPv4, since all nodes need the same family: IPv6 carries overlays only between hosts that have nothing else. */
 function chooseFamily(candidates: readonly string[], interfaces: readonly HostInterface[]): string | undefined {
-  const hasIpv4 = interfaces.some(({ addresses, isUp }) => isUp && addresses.some(isGlobalIpv4));
+  // The bridges of Docker and of tswarm have IPv4 on every host.
+  const hasIpv4 = interfaces.some(
+    ({ addresses, isUp, kind }) => isUp && kind !== "bridge" && addresses.some(isGlobalIpv4),
+  );
   return candidates.find((one) => isIPv4(one)) ?? (hasIpv4 ? undefined : candidates[0]);
 }
 

@@ -293,6 +293,15 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     { nodes: [H1, node("h2", { status: { message: pathNote("h2", ["h1"], "UDP 4789") } })] },
     /^error h2 \| a tunnel to the node is blocked \| h2 cannot be reached from h1 by UDP 4789: .* \| tsctl net check$/,
   ],
+  "a node with both families that has joined one without IPv4": [
+    {
+      nodes: [
+        node("h1", {}, { [labels.TUNNEL_ADDRESS_LABEL]: "2001:db8::1" }),
+        node("h2", {}, { [labels.TUNNEL_ADDRESS_LABEL]: "192.0.2.2" }),
+      ],
+    },
+    /^error h2 \| its tunnels use another address family \| its tunnels use IPv4 .* an IPv6 address as --data-path-addr \|/,
+  ],
   "a full disk on a node whose name looks like a flag": [
     { nodes: [node("--all", {}, { [labels.DISK_PRESSURE_LABEL]: "less than 64 MiB free" })] },
     /the disk is full .* \| tsctl image prune --node allx+$/,

@@ -1,4 +1,4 @@
-/** Tests a manager behind NAT, as in many clouds, whose advertised address is none of its host's. */
+/** Tests which address carries the overlays of a manager behind NAT, as in many clouds, and of one without IPv4. */
 import { execFileSync } from "node:child_process";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import test from "ava";
@@ -28,3 +28,18 @@ asRoot(
     t.regex(one.log, /overlay traffic via 198\.51\.100\.2 \(wan0\)/);
   },
 );
+
+asRoot("the IPv4 address of Docker's bridge does not keep a host from its advertised IPv6 address", async (t) => {
+  t.timeout(120_000);
+  const { hosts } = new DaemonHosts(t, `s${process.pid % 10000}`, 1);
+  const [one] = hosts as [DaemonHost];
+  const commands = `address flush dev eth0
+    address add 2001:db8::1/64 dev eth0 nodad
+    address add 2001:db8::2/64 dev eth0 nodad
+    link add docker0 up type bridge
+    address add 172.17.0.1/16 dev docker0`;
+  execFileSync("ip", ["-n", one.host.namespace, "-batch", "-"], { input: commands });
+  await one.start();
+  t.like(await one.node.init({ advertiseAddr: "2001:db8::1" }), { managerAddr: "[2001:db8::1]:2377" });
+  t.regex(one.log, /overlay traffic via 2001:db8::1 \(eth0\)/);
+});
