@@ -215,6 +215,8 @@ if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   bash scripts/setup/fetch-miniflux.sh 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
+fi
+if [ "$mode" = promises ] || [ "$mode" = soak ] || [ "$mode" = systems ]; then
   # An installed sshd would listen on this machine.
   bash scripts/setup/fetch-package.sh openssh-server usr/sbin/sshd 9>&-
   bash scripts/setup/fetch-package.sh libwrap0 usr/lib 9>&-

@@ -60,6 +60,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "interop/*",
     "monitoring/*",
     "monitoring/faults/*",
+    "packaging/ipv6-hosts",
     "packaging/laptop",
     "packaging/lifecycle",
     "packaging/migration",

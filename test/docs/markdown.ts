@@ -18,3 +18,8 @@ export function listed(title: string): readonly string[] {
   const section = sections.find((text) => text.startsWith(`${title}\n`)) ?? "";
   return rows(section).flatMap((row) => /^\[[^\]]+\]\(([^)]+)\)/.exec(row)?.[1] ?? []);
 }
+
+/** Returns the first block of code in a language. */
+export function codeBlock(text: string, language: string): string {
+  return new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "ms").exec(text)![1]!;
+}

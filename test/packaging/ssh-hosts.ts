@@ -18,7 +18,7 @@ export interface SshHostsOptions {
   readonly plain?: boolean;
   /** Gives each host the user `admin`, who may use sudo without a password. */
   readonly sudo?: boolean;
-  /** The first three numbers of all addresses. The hosts end in 1, 2 and so on, and the laptop in 100. */
+  /** The first three numbers of all addresses, or an IPv6 prefix such as "fd00::" for hosts without IPv4. The hosts end in 1, 2 and so on, and the laptop in 100. */
   readonly network?: string;
   /** The last number of the address of host1, in place of 1. */
   readonly firstHost?: number;
@@ -92,20 +92,22 @@ export async function bootSshHosts(
   options: SshHostsOptions,
 ): Promise<{ readonly hosts: readonly SshHost[]; readonly laptop: Laptop }> {
   const { network = "10.77.0", firstHost = 1 } = options;
+  const isIpv6 = network.includes(":");
+  const addressOf = (last: number) => `${network}${isIpv6 ? "" : "."}${last}`;
   const [laptop, ...beds] = await Promise.all(Array.from({ length: options.hosts + 1 }, () => SystemdBed.boot(t)));
   const hosts = beds.map((bed, index) => ({
     name: `host${index + 1}`,
-    address: `${network}.${index + firstHost}`,
+    address: addressOf(index + firstHost),
     bed,
   }));
-  const laptopAddress = `${network}.100`;
+  const laptopAddress = addressOf(100);
   // In the laptop's own namespace, its engine would filter what crosses the bridge.
   await laptop!.run("ip netns add switch; ip -n switch link add br0 type bridge; ip -n switch link set br0 up");
   await Promise.all(
     [...hosts, { name: "laptop", address: laptopAddress, bed: laptop! }].map(async ({ name, address, bed }) => {
       await bed.run(`${COMMON}
         hostname ${name}; echo ${name} >/etc/hostname; printf '127.0.0.1 localhost\\n127.0.1.1 ${name}\\n' >/etc/hosts
-        ip addr flush eth0; ip addr add ${address}/24 dev eth0`);
+        ip -4 addr flush eth0; ip addr add ${address}/${isIpv6 ? "64 dev eth0 nodad" : "24 dev eth0"}`);
       await bed.handOver("peer0", laptop!, `to-${name}`);
       await laptop!.run(`ip link set to-${name} netns switch; ip -n switch link set to-${name} master br0 up`);
     }),

@@ -11,17 +11,13 @@ import { join } from "node:path";
 import test from "ava";
 import { enginePath } from "../../scripts/fabric/engine-choice.js";
 import { makeImage } from "../../scripts/fabric/image.js";
-import { chapters } from "../docs/markdown.js";
+import { chapters, codeBlock } from "../docs/markdown.js";
 import { IS_SOAK } from "../soak.js";
 import { PROJECT, sourceText } from "../sources.js";
 import { beginNotification, checkPackagedNode, checkProtectedRoute } from "./first-steps.js";
 import { bootSshHosts, type SshHost } from "./ssh-hosts.js";
 
 const PAGE = "docs/first-cluster.md";
-
-function block(text: string, language: string): string {
-  return new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "ms").exec(text)![1]!;
-}
 
 /** Lets npm download, outside of the bed, all that the installation and the making of a package need. @returns the lines of an .npmrc */
 function fillCache(shared: string): string {
@@ -54,8 +50,8 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
   const page = sourceText(PAGE);
   const files = {
     npmrc: fillCache(laptop.bed.shared),
-    Dockerfile: block(page, "dockerfile"),
-    "compose.yaml": `${block(page, "yaml")}        tswarm.http.certificate: private\n`,
+    Dockerfile: codeBlock(page, "dockerfile"),
+    "compose.yaml": `${codeBlock(page, "yaml")}        tswarm.http.certificate: private\n`,
     "busybox.tar": makeImage({ tags: ["busybox:1.37"] }),
   };
   for (const [name, contents] of Object.entries(files)) writeFileSync(join(laptop.bed.shared, name), contents);
@@ -66,7 +62,7 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
   );
   const type = (command: string) => laptop.run(`PATH=~/.local/bin:$PATH; cd shop; exec 2>&1; ${command}`);
 
-  for (const command of block(page, "sh").trim().split("\n")) {
+  for (const command of codeBlock(page, "sh").trim().split("\n")) {
     const beganMs = Date.now();
     const output = await type(command.replace("git+URL", "/bed/tswarm.tgz"));
     t.log(`$ ${command}\n${output}(${(Date.now() - beganMs) / 1000} s)`);
@@ -98,6 +94,6 @@ test("three commands lead from plain hosts to one's own code behind HTTPS, with 
   await endNotification();
 
   for (const title of ["Look around", "Add a host", "Remove everything"])
-    await type(block(chapters(PAGE).get(title)!, "sh"));
+    await type(codeBlock(chapters(PAGE).get(title)!, "sh"));
   for (const { bed } of hosts) await bed.run("[ ! -e /usr/lib/tswarm ]");
 });

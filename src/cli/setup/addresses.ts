@@ -1,5 +1,5 @@
 /** Chooses the addresses at which the hosts reach each other, from their own addresses and routes. The name in an SSH login may be no address at all. Pure. */
-import { contains, type IpRange, parseAddress, rangeOf } from "../../model/address.js";
+import { contains, type IpFamily, type IpRange, parseAddress, rangeOf } from "../../model/address.js";
 import { isPublicAddress } from "../../model/public-address.js";
 import type { Problem } from "../hosts/problems.js";
 
@@ -39,7 +39,7 @@ export function readNetwork(label: string, addresses: readonly string[], routes:
   };
 }
 
-const familyOf = (address: string) => parseAddress(address)?.family;
+export const familyOf = (address: string) => parseAddress(address)?.family;
 
 /** Returns the address from which a host would reach another, and whether it has a route of its own for that. */
 function sourceFor(host: HostNetwork, target: string): (OwnAddress & { readonly isDirect: boolean }) | undefined {
@@ -59,10 +59,8 @@ function sourceFor(host: HostNetwork, target: string): (OwnAddress & { readonly 
 }
 
 /** Returns the address of a new cluster's first host: in a private network that all share, or else the one by which it reaches the internet. */
-function firstAddress([first, ...others]: readonly HostNetwork[]): OwnAddress | undefined {
-  const hasIpv4 = (host: HostNetwork) => host.addresses.some(({ address }) => familyOf(address) === 4);
-  const family = [first!, ...others].every(hasIpv4) ? 4 : 6;
-  const own = first!.addresses.filter(({ address }) => familyOf(address) === family);
+function firstAddress([first, ...others]: readonly HostNetwork[], family: IpFamily): OwnAddress | undefined {
+  const own = inFamily(first!, family).addresses;
   const publicOnes = own.filter(({ address }) => isPublicAddress(address));
   // A private address beside a public one on an interface serves the provider's own routing.
   const isCandidate = ({ device }: OwnAddress) => !publicOnes.some((one) => one.device === device);
@@ -93,6 +91,34 @@ export function namedAddress({ addresses }: HostNetwork, wanted: readonly string
   })[0];
 }
 
+/** Leaves out the host's addresses of the other family. */
+export function inFamily(host: HostNetwork, family: IpFamily | undefined): HostNetwork {
+  return { ...host, addresses: host.addresses.filter(({ address }) => familyOf(address) === family) };
+}
+
+/** Chooses the family of a new cluster, which all of its tunnels need. IPv4 comes first, unless --advertise-addr names IPv6 first. */
+function newFamily(hosts: readonly HostNetwork[], wanted: readonly string[]): IpFamily {
+  const [first, ...others] = hosts;
+  const named = (host: HostNetwork, family: IpFamily) => namedAddress(inFamily(host, family), wanted);
+  const connectsAll = (family: IpFamily) => {
+    if (wanted.length > 0) return hosts.every((host) => named(host, family));
+    const own = firstAddress(hosts, family);
+    return own !== undefined && others.every((host) => sourceFor(host, own.address));
+  };
+  const preferred = familyOf((namedAddress(first!, wanted) ?? first!.addresses[0])?.address ?? "") ?? 4;
+  return (wanted.length > 0 ? ([preferred, 4, 6] as const) : ([4, 6] as const)).find(connectsAll) ?? preferred;
+}
+
+/** Says why a host has no address for tunnels of a family. @param others the other hosts of a new cluster */
+function familyProblem(family: IpFamily, isNamed: boolean, others: readonly HostNetwork[] | undefined): string {
+  const lack = isNamed ? `--advertise-addr matches no IPv${family} address of it` : `it has no IPv${family} address`;
+  if (!others) return `${lack}, and the cluster's tunnels use IPv${family}: ${isNamed ? "name" : "give it"} one`;
+  const otherFamily = family === 4 ? 6 : 4;
+  const limited = isNamed ? undefined : others.find((host) => inFamily(host, otherFamily).addresses.length === 0);
+  const why = limited ? `${limited.label} has no IPv${otherFamily} address` : `another host has to use IPv${family}`;
+  return `${lack}, and ${why}: all hosts need addresses of one family, from their provider or a VPN`;
+}
+
 /**
  * Chooses an address for each host that is to join.
  * @param manager the address of an existing cluster's manager
@@ -105,16 +131,24 @@ export function chooseAddresses(
 ): { readonly chosen: ReadonlyMap<string, OwnAddress>; readonly problems: readonly Problem[] } {
   const chosen = new Map<string, OwnAddress>();
   const problems: Problem[] = [];
+  if (hosts.length === 0) return { chosen, problems };
+  const family = familyOf(manager ?? "") ?? newFamily(hosts, wanted);
   let target = manager;
   for (const [at, host] of hosts.entries()) {
     const isFirst = at === 0 && manager === undefined;
-    const automatic = () => (isFirst ? firstAddress(hosts) : sourceFor(host, target!));
+    const automatic = () => (isFirst ? firstAddress(hosts, family) : sourceFor(host, target!));
     if (wanted.length === 0 && !isFirst && target === undefined) break;
-    const own = wanted.length > 0 ? namedAddress(host, wanted) : automatic();
+    const own = wanted.length > 0 ? namedAddress(inFamily(host, family), wanted) : automatic();
     const refuse = (text: string) => problems.push({ host: host.label, text });
     const has = host.addresses.map(({ address, device }) => `${address} on ${device}`).join(", ") || "no address";
     const twin = [...chosen].find(([, { address }]) => address === own?.address)?.[0];
-    if (!own) {
+    const hasOtherFamily =
+      wanted.length > 0
+        ? namedAddress(host, wanted) !== undefined
+        : host.addresses.length > 0 && inFamily(host, family).addresses.length === 0;
+    if (!own && hasOtherFamily) {
+      refuse(familyProblem(family, wanted.length > 0, manager === undefined ? hosts : undefined));
+    } else if (!own) {
       if (wanted.length > 0) refuse(`--advertise-addr matches none of its addresses: it has ${has}`);
       else if (isFirst) refuse(`no address was found that all hosts can reach: it has ${has}`);
       else refuse(`it has no route to ${target}: ${CHOOSE}; it has ${has}`);

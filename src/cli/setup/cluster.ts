@@ -10,6 +10,7 @@ import { getIngress } from "../../client/ingress/status.js";
 import { currentCluster, listNodes, nodeName } from "../../client/objects.js";
 import { encryptionDefaultOf } from "../../model/default-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
+import { canEncrypt } from "../../model/node-encryption.js";
 import { engineOf } from "../node/containers.js";
 import type { ClusterFacts } from "./plan.js";
 
@@ -26,12 +27,14 @@ export async function readCluster(connection: Connection, askedId: string): Prom
     address: dataPathAddress(node),
     isManager: node.spec?.desiredRole === NodeRole.MANAGER,
     isReady: node.status?.state === NodeState.READY,
+    hasWireguard: canEncrypt(node, ["wireguard"]),
     release: node.description?.engine?.engineVersion ?? "",
   }));
   const settings = ingress?.settings;
   return {
     nodes,
     address: nodes.find(({ id }) => id === askedId)?.address ?? "",
+    managerAddresses: all.flatMap(({ managerStatus }) => managerStatus?.addr ?? []),
     dataPathPort: cluster.VXLANUDPPort,
     encryption: encryptionDefaultOf(cluster.spec),
     proxy: !settings?.isEnabled ? "none" : settings.constraints.length > 0 ? "some" : "all",

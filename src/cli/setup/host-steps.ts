@@ -1,5 +1,5 @@
 /** The steps of setup that run on one host. Each may be repeated. */
-import { isIPv4 } from "node:net";
+import { isIPv6 } from "node:net";
 import { changeHost } from "../../client/hosts/change.js";
 import { installOnHost } from "../../client/hosts/install.js";
 import { SCRIPT_HEAD } from "../../client/hosts/system.js";
@@ -69,16 +69,21 @@ export function joinsGroup({ isManager, facts }: HostPlan): boolean {
   return isManager && facts.needsSudoPassword;
 }
 
+/** A node prefers IPv4 for its tunnels, also if it gets such an address only later. */
+export function addressFlags({ advertise, address }: HostPlan): string[] {
+  return ["--advertise-addr", advertise!, ...(isIPv6(address) ? ["--data-path-addr", address] : [])];
+}
+
 /** @param flags further flags of `tsctl init` @throws SshError */
 export async function createCluster({ plan, login, show }: HostWork, flags: readonly string[]): Promise<void> {
-  const args = ["--advertise-addr", plan.advertise!, ...flags];
+  const args = [...addressFlags(plan), ...flags];
   await changeHost(login, 'step creating the cluster; tsctl init "$@" >/dev/null', { args, onStep: show });
 }
 
 /** Joins as a worker. @returns the ID of the node @throws SshError */
 export async function joinCluster(work: HostWork, token: string, managers: readonly string[]): Promise<string> {
   const script = 'step joining; tsctl join --token-file - --timeout 30s --format json "$@"';
-  const args = ["--advertise-addr", work.plan.advertise!, ...managers];
+  const args = [...addressFlags(work.plan), ...managers];
   const output = await changeHost(work.login, script, { args, input: `${token}\n`, onStep: work.show }).catch(
     (error: unknown) => {
       if (!(error instanceof SshError && NO_ANSWER.test(error.reason))) throw error;
@@ -93,7 +98,7 @@ export async function joinCluster(work: HostWork, token: string, managers: reado
 /** Returns the commands that let the traffic of the cluster and of its HTTPS proxy through the host's firewall. @throws SshError */
 export async function firewallCommands({ plan, login }: HostWork, all: SetupPlan): Promise<string[]> {
   // The host knows no node that has yet to join.
-  const flags = otherAddresses(plan, all).flatMap((address) => (isIPv4(address) ? ["--node-addr", address] : []));
+  const flags = otherAddresses(plan, all).flatMap((address) => ["--node-addr", address]);
   const { firewall, gossip, ingress } = await askDoctor(login, flags);
   // A cluster of one host needs only the paths to and from its tasks.
   const needed = flags.length > 0 ? [...firewall, ...gossip] : firewall.filter(({ name }) => name.endsWith(" tasks"));

@@ -25,6 +25,7 @@ export interface HostFacts extends HostNetwork {
   readonly freeBytes: number;
   readonly memoryBytes: number;
   readonly hasMemoryCgroup: boolean;
+  readonly hasWireguard: boolean;
   /** Those of dockerd, haproxy, rsync and restic that are installed. */
   readonly programs: readonly string[];
   /** An engine that tswarm cannot use: "snap", "podman", or none. */
@@ -50,6 +51,8 @@ echo "boot $(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/net)"
 df -Pk /var/lib | awk 'NR == 2 { print "free", $4 }'
 awk '$1 == "MemTotal:" { print "memory", $2 }' /proc/meminfo
 if [ -e /sys/fs/cgroup/memory/tasks ] || grep -qw memory /sys/fs/cgroup/cgroup.controllers; then echo memory-cgroup; fi
+# A container has no modules of its own, but its kernel loads them when they are needed.
+if [ -d /sys/module/wireguard ] || modprobe --dry-run wireguard >&2 || unshare --net ip link add wg0 type wireguard; then echo wireguard; fi
 for program in dockerd haproxy rsync restic; do ! has $program || echo "program $program"; done
 if [ -e /snap/bin/docker ]; then echo engine snap; elif ! has dockerd && docker --version | grep -qi podman; then echo engine podman; fi
 swarm=
@@ -93,6 +96,7 @@ export function readFacts(label: string, output: string, nowMs: number): Omit<Ho
     freeBytes: Number(value("free")) * 1024,
     memoryBytes: Number(value("memory")) * 1024,
     hasMemoryCgroup: values("memory-cgroup").length > 0,
+    hasWireguard: values("wireguard").length > 0,
     programs: values("program"),
     otherEngine: value("engine"),
     isEngineActive: values("engine-active").length > 0,

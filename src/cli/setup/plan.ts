@@ -4,7 +4,8 @@ import { isPublicAddress } from "../../model/public-address.js";
 import { counted } from "../../model/text/format.js";
 import { compareVersions, releaseOf } from "../../packages/version.js";
 import type { Problem } from "../hosts/problems.js";
-import { advertised, chooseAddresses, namedAddress } from "./addresses.js";
+import { advertised, chooseAddresses, familyOf, inFamily, namedAddress } from "./addresses.js";
+import { encryptionProblems, managerFamilyProblems } from "./family-checks.js";
 import { hostProblems, hostWarnings, PROGRAM_NAMES, packageOf } from "./host-checks.js";
 import type { HostFacts } from "./observe.js";
 
@@ -16,12 +17,16 @@ export interface ClusterNode {
   readonly isManager: boolean;
   readonly isReady: boolean;
   readonly release: string;
+  /** Whether it reports that it can encrypt with WireGuard. */
+  readonly hasWireguard?: boolean;
 }
 
 export interface ClusterFacts {
   readonly nodes: readonly ClusterNode[];
   /** The address of the manager that was asked. */
   readonly address: string;
+  /** The "ADDRESS:PORT" of each manager, whose family may differ from that of the tunnels. */
+  readonly managerAddresses?: readonly string[];
   readonly dataPathPort: number;
   /** The default for new networks. It is pending while a run of setup has not found a kind that works. */
   readonly encryption: "none" | "pending" | "ipsec" | "wireguard";
@@ -108,7 +113,10 @@ export function planSetup(
   if (problems.length === 0) problems.push(...ofAddresses, ...roles.problems);
   if (joining.length > 0) problems.push(...releaseProblems(nodes, options.version));
   for (const host of options.advertise.length > 0 ? hosts : []) {
-    const [node, named] = [nodeOf(host), namedAddress(host, options.advertise)];
+    const node = nodeOf(host);
+    const named =
+      namedAddress(inFamily(host, familyOf(node?.address ?? "")), options.advertise) ??
+      namedAddress(host, options.advertise);
     // The flag may be meant only for the new hosts.
     if (!node || named?.address === node.address || (!named && joining.length > 0)) continue;
     const remedy = 'to begin a new cluster, run "tsctl leave --force" on its nodes';
@@ -134,6 +142,15 @@ export function planSetup(
   });
   const addresses = [...new Set([...nodes, ...plans].map(({ address }) => address))].filter((one) => one !== "");
   const isPublic = addresses.some(isPublicAddress);
+  const encrypts = options.mayEncrypt && (cluster ? cluster.encryption === "pending" : isPublic);
+  if (problems.length === 0) {
+    problems.push(
+      ...managerFamilyProblems(joining, cluster?.managerAddresses ?? []),
+      ...(options.mayEncrypt
+        ? encryptionProblems(plans, nodes, encrypts ? "pending" : (cluster?.encryption ?? "none"))
+        : []),
+    );
+  }
   const warnings = plans.flatMap(warningsOf);
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
     problems.push({
@@ -149,7 +166,7 @@ export function planSetup(
   return {
     hosts: plans,
     isNew: !cluster,
-    encrypts: options.mayEncrypt && (cluster ? cluster.encryption === "pending" : isPublic),
+    encrypts,
     hasProxy,
     addresses,
     dataPathPort,

@@ -72,6 +72,39 @@ const CASES: Readonly<Record<string, Case>> = {
     b: ["eth0 2a01:4f9::1/64"],
     expected: "2a01:4f8::1 2a01:4f9::1",
   },
+  "IPv6 where the IPv4 addresses lead nowhere": {
+    a: ["eth0 2a01:4f8::1/64", "eth0 100.65.0.1/32"],
+    b: ["eth0 2a01:4f9::1/64", "eth0 100.66.0.1/32"],
+    expected: "2a01:4f8::1 2a01:4f9::1",
+  },
+  "hosts that share no family": {
+    a: ["eth0 5.9.0.1/24"],
+    b: ["eth0 2a01:4f9::1/64"],
+    expected: /^b: it has no IPv4 address, and a has no IPv6 address: all hosts need addresses of one family/,
+  },
+  "the same the other way round": {
+    a: ["eth0 2a01:4f9::1/64"],
+    b: ["eth0 5.9.0.1/24"],
+    expected: /^b: it has no IPv6 address, and a has no IPv4 address/,
+  },
+  "a host without IPv4 for a cluster on IPv4": {
+    a: ["eth0 5.9.0.1/24"],
+    b: ["eth0 2a01:4f9::1/64"],
+    manager: "88.99.0.9",
+    expected: /^b: it has no IPv4 address, and the cluster's tunnels use IPv4/,
+  },
+  "a named interface gives the family that all have": {
+    a: ["eth0 5.9.0.1/24", "eth0 2a01:4f8::1/64"],
+    b: ["eth0 2a01:4f9::1/64"],
+    wanted: ["eth0"],
+    expected: "2a01:4f8::1 2a01:4f9::1",
+  },
+  "named subnets of different families": {
+    a: ["eth0 5.9.0.1/24", "eth0 2a01:4f8::1/64"],
+    b: ["eth0 2a01:4f9::1/64"],
+    wanted: ["5.9.0.0/24", "2a01:4f9::/64"],
+    expected: /^b: --advertise-addr matches no IPv4 address of it, and another host has to use IPv4/,
+  },
   "an interface is named": {
     a: ["eth0 5.9.0.1/24", "eth1 10.1.0.1/24"],
     b: ["eth0 5.9.0.2/24", "eth1 10.1.0.2/24"],

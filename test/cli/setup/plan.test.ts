@@ -2,6 +2,7 @@ import test from "ava";
 import { problemsText } from "../../../src/cli/hosts/problems.js";
 import { chooseContext } from "../../../src/cli/setup/context.js";
 import { systemProblem } from "../../../src/cli/setup/host-checks.js";
+import { addressFlags } from "../../../src/cli/setup/host-steps.js";
 import type { HostFacts } from "../../../src/cli/setup/observe.js";
 import { type ClusterFacts, managerToAsk, planSetup, type SetupOptions } from "../../../src/cli/setup/plan.js";
 import { planText } from "../../../src/cli/setup/plan-text.js";
@@ -59,6 +60,16 @@ type Case = readonly [
 const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => fresh(name)) as [HostFacts, HostFacts, HostFacts, HostFacts];
 const leader = member("a", "a");
 const system = (more: Partial<HostFacts["system"]>) => ({ system: { ...a.system, ...more } });
+
+const onIpv6 = (facts: HostFacts, hasWireguard = true): HostFacts => {
+  const { addresses, routes } = host(facts.label, [`eth0 2001:db8::${facts.label}/64`]);
+  return { ...facts, addresses, routes, hasWireguard };
+};
+/** A cluster of the one node `a`, whose tunnels use IPv6. */
+function clusterOnIpv6(encryption: ClusterFacts["encryption"], hasWireguard = true): ClusterFacts {
+  const address = "2001:db8::a";
+  return cluster("A", { encryption, address, nodes: [{ ...cluster("A").nodes[0]!, address, hasWireguard }] });
+}
 
 /** A plan is written as its hosts: capitals end as managers, "+" joins or creates, "^" is promoted, "!" gets tswarm. */
 const CASES: Readonly<Record<string, Case>> = {
@@ -138,6 +149,27 @@ const CASES: Readonly<Record<string, Case>> = {
     /^--no-encryption/,
     { mayEncrypt: false },
   ],
+  "hosts without IPv4": [[onIpv6(a), onIpv6(b)], undefined, "A+! b+!"],
+  "one of them without WireGuard": [[onIpv6(a), onIpv6(b, false)], undefined, /^b: .* no WireGuard.*--no-encryption$/],
+  "which is not needed without encryption": [[onIpv6(a, false)], undefined, "A+!", { mayEncrypt: false }],
+  "nor where IPsec may work": [[{ ...host("a", ["eth0 5.9.0.1/24"]), hasWireguard: false }], undefined, "A+!"],
+  "but in a cluster that uses it": [
+    [leader, { ...b, hasWireguard: false }],
+    cluster("A", { encryption: "wireguard" }),
+    /^b: its kernel has no WireGuard, with which the cluster encrypts/,
+  ],
+  "a further host without IPv4": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("wireguard"), "A b+!"],
+  "IPsec over IPv6": [[onIpv6(leader), onIpv6(b)], clusterOnIpv6("ipsec"), /^a: .* IPsec, which needs IPv4/],
+  "a cluster on IPv6 that 0.3.0 has begun": [
+    [onIpv6(leader)],
+    clusterOnIpv6("pending", false),
+    /^a: .*"tsctl upgrade"/,
+  ],
+  "tunnels on IPv6, and a manager on IPv4": [
+    [onIpv6(leader), onIpv6(b)],
+    { ...clusterOnIpv6("none"), managerAddresses: ["[2001:db8::a]:2377", "10.1.0.9:2377"] },
+    /^b: it has no IPv4 address to reach the manager at 10.1.0.9:2377/,
+  ],
   "the same command again": [[leader], cluster("A"), "A", { advertise: ["eth0"] }],
   "another address for a node": [[leader], cluster("A"), /cannot change/, { advertise: ["eth1"] }],
 };
@@ -157,6 +189,13 @@ for (const [title, [hosts, known, expected, options]] of Object.entries(CASES)) 
     t.notRegex(refusals ? problemsText(plan.problems) : planText(plan, OPTIONS, "a"), /.{81}/);
   });
 }
+
+test("a host with both families is told to use IPv6 for its tunnels, beside one without IPv4", (t) => {
+  const both = host("a", ["eth0 5.9.0.1/24", "eth0 2001:db8::a/64"]);
+  const flags = (other: HostFacts) => addressFlags(planSetup([both, other], undefined, OPTIONS).hosts[0]!).join(" ");
+  t.is(flags(onIpv6(b)), "--advertise-addr 2001:db8::a --data-path-addr 2001:db8::a");
+  t.is(flags(host("b", ["eth0 5.9.0.2/24"])), "--advertise-addr eth0");
+});
 
 test("setup installs only the programs that are missing", (t) => {
   const plan = planSetup([fresh("a", { programs: ["dockerd", "rsync"] })], undefined, OPTIONS);
