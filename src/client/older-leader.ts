@@ -6,6 +6,7 @@ import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { usesBackupLabels } from "../model/backups/labels.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
 import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
+import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/native-ipv6.js";
 import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
 import { PUBLISH_LABEL } from "../model/publish-label.js";
 import { PIN_LABEL } from "../model/volume-directories.js";
@@ -15,6 +16,7 @@ import { containerOf } from "../model/workload.js";
 /** Each has the subject of a sentence, and reads a value that is truthy where the service has the setting. */
 const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | undefined) => unknown])[] = [
   ["publishing a port on one address", (spec) => spec?.annotations?.labels[PUBLISH_LABEL]],
+  [`the label ${NATIVE_IPV6_LABEL}=native`, hasNativeIpv6],
   ["a label of backups", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
   [`the label ${PIN_LABEL}`, (spec) => spec?.annotations?.labels[PIN_LABEL]],

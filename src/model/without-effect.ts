@@ -10,6 +10,7 @@ import {
 } from "../api/generated/docker/swarmkit/v1/types.js";
 import { isLanNetwork } from "./lan-networks.js";
 import { algorithmOf } from "./load-balancing.js";
+import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
 import { serviceNetworks } from "./service-spec.js";
@@ -23,7 +24,7 @@ const SPREAD = /^(?:(?:node|engine)\.labels\..+|node\.(?:id|hostname))$/is;
  * @param networks the networks that are known; any other is taken for an ordinary overlay, unless it is named host or bridge
  */
 export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Network[]): readonly string[] {
-  return [...ofNetworks(spec, networks), ...ofAlgorithm(spec), ...ofTask(spec)];
+  return [...ofNetworks(spec, networks), ...ofAlgorithm(spec), ...ofNativePorts(spec), ...ofTask(spec)];
 }
 
 /** Returns whether {@link settingsWithoutEffect} needs the cluster's networks for a specification. */
@@ -73,6 +74,11 @@ function* ofAlgorithm(spec: ServiceSpec): Iterable<string> {
   const algorithm = algorithmOf(spec);
   if (algorithm === "round-robin" || spec.endpoint?.mode !== Mode.DNSRR) return;
   yield `the algorithm ${algorithm} has no effect in endpoint mode dnsrr, where clients choose a task: use vip, or round-robin`;
+}
+
+function* ofNativePorts(spec: ServiceSpec): Iterable<string> {
+  if (!asksForNativeIpv6(spec) || hasNativeIpv6(spec)) return;
+  yield `label ${NATIVE_IPV6_LABEL} has no effect without a published port; HTTP routes serve IPv6 clients without it`;
 }
 
 function ofSysctls({ task }: ServiceSpec): readonly string[] {

@@ -4,6 +4,7 @@ import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/
 import { keepsPause, withPause } from "../../client/jobs/pause-label.js";
 import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/http-routes.js";
 import { hasPorts } from "../../model/http-targets.js";
+import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
 import { PUBLISH_LABEL } from "../../model/publish-label.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
@@ -34,11 +35,13 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
 
 /** The parts whose changes replace no task by themselves. */
 const IN_PLACE_PARTS: ReadonlySet<Part> = new Set(["labels", "placement", "mode", "update", "rollback"]);
+/** The labels that replace tasks all the same, because a task keeps the ports that it was started with. */
+const PORT_FIELDS = [`label ${PUBLISH_LABEL}`, `label ${NATIVE_IPV6_LABEL}`];
 
 /** Tells whether tasks have to be replaced for a change. */
 export function replacesTasks(changes: readonly FieldChange[]): boolean {
   return changes.some(
-    ({ part, field, needsPort }) => !IN_PLACE_PARTS.has(part) || field === `label ${PUBLISH_LABEL}` || needsPort,
+    ({ part, field, needsPort }) => !IN_PLACE_PARTS.has(part) || PORT_FIELDS.includes(field) || needsPort,
   );
 }
 
