@@ -1,4 +1,4 @@
-/** Tests with real daemons that no task takes an IPv6 client of the relay for a neighbour. */
+/** Tests with real daemons that no task takes an IPv6 client for a neighbour, at a relayed port or at a native one. */
 import { once } from "node:events";
 import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
@@ -42,10 +42,14 @@ function create(cluster: Cluster, name: string, port: number, target: string, ..
 async function checkPostfix(t: ExecutionContext, cluster: Cluster): Promise<void> {
   const postfix = new Postfix(t);
   create(cluster, "mail", 2525, "target=25", "--", ...postfix.command());
+  create(cluster, "native", 2527, "target=25", "--label", "tswarm.ports.ipv6=native", "--", ...postfix.command());
   const ways = [
     ["host1", 2525],
     ["host2", 2525],
     ["host2", 2526],
+    ["host1", 2527],
+    ["host2", 2527],
+    ["host2", 2528],
   ] as const;
   for (const [host, port] of ways) {
     const own = { namespace: cluster.host(host).namespace, address: "::1", port };
@@ -58,6 +62,8 @@ async function checkPostfix(t: ExecutionContext, cluster: Cluster): Promise<void
     }
   }
   await cluster.until("Postfix logs the client", () => postfix.log().includes(`[${pseudoIpv4(SIX.client)}]`));
+  const natively = () => postfix.log().split(`reject: RCPT from unknown[${SIX.client}]`).length - 1;
+  await cluster.until("Postfix logs the client's own address at each native port", () => natively() === 3);
 }
 
 async function checkSources(t: ExecutionContext, cluster: Cluster): Promise<void> {
