@@ -121,7 +121,7 @@ async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> 
 
 kernelTest(
   "IPv6 clients reach native ports with their own addresses, from the label's start to its end",
-  { needs: NEEDS, everyKernel: true },
+  { needs: NEEDS, everyKernel: true, long: true },
   (t) => withMeshHosts(t, "n", 2, (hosts) => checkPaths(t, hosts)),
 );
 

@@ -13,7 +13,6 @@ import { bareAddress } from "../../../model/address.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { ENCRYPTION, EncryptedNetworks } from "../encryption/encrypted-networks.js";
 import type { NetworkKeyStore } from "../encryption/network-key-store.js";
-import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js";
 import type { GatewayAddresses } from "../gateway-addresses.js";
 import type { KernelPort } from "../kernel/kernel-port.js";
 import { describeServices, SandboxServices } from "../kernel/sandbox-services.js";
@@ -26,6 +25,7 @@ import { RowFilter } from "../wanted/row-filter.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
 import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
 import { WantedState } from "../wanted/wanted-state.js";
+import { attempt, attemptTunnel } from "./attempts.js";
 import type {
   ContainerChange,
   DataPlaneChange,
@@ -174,7 +174,7 @@ export class DataPlane {
     // The services of a sandbox that has just changed are not computed until the next flush, which also repairs it.
     if (this.#dirty.sandboxIds.has(sandboxId)) return [];
     const sandbox = this.#sandboxes.get(sandboxId);
-    return sandbox ? this.#attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
+    return sandbox ? attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
   }
 
   /** Adds what the load balancer of a sandbox has counted to {@link traffic}. */
@@ -197,7 +197,7 @@ export class DataPlane {
       sandbox.rebuild();
       this.#sandboxes.set(sandboxId, sandbox);
       const problems = [() => old?.clear(), () => sandbox.apply()].flatMap((step) =>
-        this.#attempt(sandboxId, () => kernel.inside<unknown>({ sandboxId }, step)),
+        attempt(sandboxId, () => kernel.inside<unknown>({ sandboxId }, step)),
       );
       if (problems.length > 0) this.#dirty.sandboxIds.add(sandboxId);
       return problems;
@@ -233,7 +233,7 @@ export class DataPlane {
     this.#phase = "down";
     const { packetFilter, hostFirewall } = this.#kernel;
     const problems = [packetFilter, hostFirewall].flatMap((rules) =>
-      this.#attempt("host", () => this.#kernel.inside("host", () => rules?.clear())),
+      attempt("host", () => this.#kernel.inside("host", () => rules?.clear())),
     );
     this.#hostRules = [];
     this.#sandboxes.clear();
@@ -241,7 +241,7 @@ export class DataPlane {
     problems.push(...this.#kernel.overlay.removeAll(this.wanted.node()));
     // The VXLAN devices of encrypted networks need what the rest removes.
     if (problems.length > 0) return problems;
-    return [...this.#encrypted.clear(), ...this.#attempt("host", () => this.#kernel.tunnel?.trim(undefined, true))];
+    return [...this.#encrypted.clear(), ...attempt("host", () => this.#kernel.tunnel?.trim(undefined, true))];
   }
 
   /** Takes the tasks and rows that have arrived into the wanted state, as far as they contradict nothing. */
@@ -334,19 +334,19 @@ export class DataPlane {
   #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
     const wanted = this.#node(dirty);
     const scopes = this.#scopes(dirty, wanted);
-    const problems: DataPlaneProblem[] = [...this.#attempt("gateway addresses", () => this.wanted.saveAddresses())];
-    problems.push(...this.#attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
+    const problems: DataPlaneProblem[] = [...attempt("gateway addresses", () => this.wanted.saveAddresses())];
+    problems.push(...attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
     const { hostFirewall, inside } = this.#kernel;
     const hasIpv6 = wanted.gatewayBridge.addressPrefix6 !== undefined;
     // Before the overlay, which would turn forwarding on without any limit.
-    problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
+    problems.push(...attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));
     const ipsec = this.wanted.ipsec();
     // VXLAN devices of networks that WireGuard encrypts are created in the namespace of its device, and removed before it.
     const tunnel = this.wanted.tunnel(wanted);
-    problems.push(...this.#applyTunnel("extend", wanted, tunnel, verify));
+    problems.push(...attemptTunnel(this.#kernel, "extend", wanted, tunnel, verify));
     problems.push(
       ...this.#encrypted.bringUpEncrypted(ipsec, wanted, verify, (node) =>
         this.#kernel.overlay.extend(node, scopes.extend),
@@ -354,19 +354,21 @@ export class DataPlane {
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#applyHostRules(hostWanted, verify));
-    if (dirty.everything || verify)
-      problems.push(...this.#attempt("host", () => inside("host", () => hostFirewall.apply())));
+    if (dirty.everything || verify) problems.push(...attempt("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
       problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
     }
     const trimmed = this.#kernel.overlay.trim(wanted, scopes.trim);
     problems.push(...trimmed);
     if (trimmed.length === 0) {
-      problems.push(...this.#encrypted.trim(ipsec, verify), ...this.#applyTunnel("trim", wanted, tunnel, verify));
+      problems.push(
+        ...this.#encrypted.trim(ipsec, verify),
+        ...attemptTunnel(this.#kernel, "trim", wanted, tunnel, verify),
+      );
     }
     if (dirty.goneSandboxIds.size > 0) {
       this.wanted.releaseAddresses();
-      problems.push(...this.#attempt("gateway addresses", () => this.wanted.saveAddresses()));
+      problems.push(...attempt("gateway addresses", () => this.wanted.saveAddresses()));
     }
     this.#releaseMarks(dirty.serviceKeys);
     if (!problems.some(({ place }) => place === ENCRYPTION)) this.#receivingKey = this.wanted.keys.newest;
@@ -396,7 +398,7 @@ export class DataPlane {
     const changes = [...this.#containerChanges];
     this.#containerChanges.clear();
     return changes.flatMap(([id, { namespacePath, files }]) =>
-      this.#attempt(id, () => {
+      attempt(id, () => {
         if (files) containers?.writeFiles(id, files);
         if (namespacePath === undefined || containers?.isAdopted(id, namespacePath)) return;
         const others = { ...wanted, sandboxes: wanted.sandboxes.filter((sandbox) => sandbox.id !== id) };
@@ -412,7 +414,7 @@ export class DataPlane {
   #releaseContainers(isWanted: (sandboxId: string) => boolean): readonly DataPlaneProblem[] {
     const { containers } = this.#kernel;
     const unwanted = containers?.shared().filter((id) => !isWanted(id)) ?? [];
-    return unwanted.flatMap((id) => this.#attempt(id, () => containers?.release(id)));
+    return unwanted.flatMap((id) => attempt(id, () => containers?.release(id)));
   }
 
   #reconcileSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
@@ -421,7 +423,7 @@ export class DataPlane {
       const whole = dirty.everything || dirty.sandboxIds.has(sandboxId);
       if (!whole && !sandbox.concerns(dirty.networkIds)) continue;
       problems.push(
-        ...this.#attempt(sandboxId, () => {
+        ...attempt(sandboxId, () => {
           if (whole) {
             sandbox.rebuild();
             this.#kernel.inside({ sandboxId }, () => {
@@ -448,29 +450,11 @@ export class DataPlane {
     });
   }
 
-  /** Returns a problem for each network that needs the device, so that no task starts on one that it cannot use. */
-  #applyTunnel(
-    part: "extend" | "trim",
-    wanted: NodeWanted,
-    needs: TunnelNeeds | undefined,
-    verify: boolean,
-  ): readonly DataPlaneProblem[] {
-    const { tunnel } = this.#kernel;
-    const problems = this.#attempt("host", () => {
-      if (needs && !tunnel) throw new Error("the kernel has no WireGuard");
-      tunnel?.[part](needs, verify);
-    });
-    const networks = wanted.networks.filter(usesWireguard);
-    return networks.length === 0
-      ? problems
-      : networks.flatMap(({ id }) => problems.map((one) => ({ ...one, place: id })));
-  }
-
   #applyHostRules(rules: PacketRules, verify: boolean): readonly DataPlaneProblem[] {
     const { packetFilter } = this.#kernel;
     if (!packetFilter || (!verify && sameRules(rules, this.#hostRules))) return [];
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
-    return this.#attempt("host", () => {
+    return attempt("host", () => {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);
@@ -479,15 +463,6 @@ export class DataPlane {
       if (!verify) this.#kernel.debug?.("update the packet-filter rules of the host");
       this.#hostRules = rules;
     });
-  }
-
-  #attempt(place: string, work: () => void): readonly DataPlaneProblem[] {
-    try {
-      work();
-      return [];
-    } catch (error) {
-      return [{ place, text: error instanceof Error ? error.message : String(error) }];
-    }
   }
 
   #releaseMarks(keys: Iterable<string>): void {
