@@ -9,7 +9,6 @@ import { type ActualDevice, type ActualLink, type ActualTunnel, NO_TUNNEL } from
 import { DEVICE, tunnelNamespace } from "./wanted.js";
 
 const KIND = "wireguard";
-const FAMILIES = [AF_INET, AF_INET6];
 
 /**
  * Reads the node's WireGuard device with its peers, addresses and default route.
@@ -27,16 +26,23 @@ export function observeTunnel(nodeId: string): ActualTunnel {
     if (!link) return { ...NO_TUNNEL, nowMs, hasNamespace: true };
     const { index, up, mtu, kind } = link;
     const found: ActualLink = { type: kind, up, mtu, ...(kind === KIND && { device: readDevice(hostPorts) }) };
-    const routes = FAMILIES.flatMap((family) => socket.routes({ family, linkIndex: index, table: rt.RT_TABLE_MAIN }));
+    // A kernel without IPv6 answers a request for that family with the objects of the others.
+    const addresses6 = socket
+      .addresses({ family: AF_INET6 })
+      .filter(({ linkIndex, address }) => linkIndex === index && address.includes(":"));
+    const hasRoute = (family: number, wanted: string) =>
+      socket
+        .routes({ family, linkIndex: index, table: rt.RT_TABLE_MAIN })
+        .some(({ destination }) => destination === wanted);
     return {
       nowMs,
       hasNamespace: true,
       link: found,
-      addresses: FAMILIES.flatMap((family) => socket.addresses({ family, linkIndex: index })).map(
+      addresses: [...socket.addresses({ linkIndex: index }), ...addresses6].map(
         ({ address, prefixLength }) => `${address}/${prefixLength}`,
       ),
-      hasDefaultRoute: routes.some(({ destination }) => destination === "0.0.0.0/0"),
-      hasDefaultRoute6: routes.some(({ destination }) => destination === "::/0"),
+      hasDefaultRoute: hasRoute(AF_INET, "0.0.0.0/0"),
+      hasDefaultRoute6: addresses6.length > 0 && hasRoute(AF_INET6, "::/0"),
     };
   });
 }
