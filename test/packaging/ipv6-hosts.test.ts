@@ -134,4 +134,11 @@ test.serial("a host with both families uses IPv6 beside one without IPv4, unless
   await hosts[0]!.bed.run("tsctl leave --force");
   await type(`${SETUP} --no-encryption root@host1 root@host2`);
   t.is(await type("tsctl node ls --format '{{.Address}}' | sort"), "2001:db8::1\n2001:db8::2\n");
+
+  await hosts[1]!.bed.run("ip6tables -A INPUT -p udp --dport 4789 -j DROP");
+  const { stdout, stderr } = await day.laptop.attempt("tsctl net check");
+  t.regex(
+    (stdout + stderr).replaceAll(/\s+/g, " "),
+    /ip6tables\S* -I INPUT -s 2001:db8::1 -p udp --dport 4789 -j ACCEPT/,
+  );
 });

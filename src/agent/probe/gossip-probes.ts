@@ -1,7 +1,7 @@
 /** Tests whether gossip gets through: to another node's UDP port, and past this host's own firewalls. */
-import { checkPort, type Obstacle } from "../../../netns/host-firewall/traffic-paths.js";
+import type { Obstacle } from "../../../netns/host-firewall/traffic-paths.js";
 import { openUdpSocket } from "../../../netns/index.js";
-import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { checkNodePort } from "../../host/node-firewall.js";
 
 /** Builds an encrypted ping for a member. @returns undefined while this node has no gossip keys */
 export type GossipPing = (nodeId: string) => Uint8Array | undefined;
@@ -41,7 +41,7 @@ export async function isAnswered(
 
 /** Finds the rules that keep the other nodes from a port of this one, and the command that opens it; undefined where no rule does. */
 export function closingRules(protocol: "tcp" | "udp", port: number, nodes: readonly string[]): Obstacle | undefined {
-  const obstacles = checkPort(GATEWAY_BRIDGE, protocol, port, nodes);
+  const obstacles = checkNodePort(protocol, port, nodes);
   if (obstacles.length === 0) return undefined;
   return {
     found: obstacles.map(({ found }) => found).join("; "),

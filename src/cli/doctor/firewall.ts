@@ -1,21 +1,13 @@
 /** Checks whether this host's firewalls let a node's packets pass, whichever program manages them. */
 
-import { isIPv6 } from "node:net";
 import { configuredForwarding, isForwarding } from "../../../netns/host-firewall/forwarding-setting.js";
-import {
-  checkPort,
-  checkTrafficPaths,
-  findOpenRoute,
-  type Obstacle,
-  type TrafficPath,
-  type TrafficPathName,
-} from "../../../netns/host-firewall/traffic-paths.js";
+import { findOpenRoute, type TrafficPath } from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
-import { DEFAULT_DATA_PATH_PORT, encryptedTraffic, wireguardPort } from "../../model/data-path.js";
+import { checkNodePort, checkNodeTraffic } from "../../host/node-firewall.js";
+import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/data-path.js";
 import { GOSSIP_PORT } from "../../model/gossip-port.js";
 import { ENCRYPTIONS } from "../../model/network-encryption.js";
-import { ipv6Obstacles } from "./ipv6-firewall.js";
 import type { OtherNodes } from "./other-nodes.js";
 import type { SecurityResult } from "./security/probe.js";
 
@@ -25,7 +17,7 @@ export function checkFirewall(info: NodeInfoResponse | undefined, others?: Other
     const managerPort = info && ownManagerPort(info);
     const vxlanPort = info?.dataPathPort || DEFAULT_DATA_PATH_PORT;
     const encryptions = ENCRYPTIONS.filter((one) => info?.encryptions.includes(one));
-    const paths = checkTrafficPaths({
+    const paths = checkNodeTraffic({
       bridge: GATEWAY_BRIDGE,
       vxlanPort,
       nodes: others?.dataPath,
@@ -33,16 +25,7 @@ export function checkFirewall(info: NodeInfoResponse | undefined, others?: Other
       ...encryptedTraffic(new Set(encryptions), vxlanPort),
       ...(managerPort === undefined ? {} : { managerPort }),
     });
-    const ports: Partial<Record<TrafficPathName, IncomingPort>> = {
-      tunnels: ["udp", vxlanPort, others?.dataPath ?? []],
-      WireGuard: ["udp", wireguardPort(vxlanPort), others?.dataPath ?? []],
-      manager: ["tcp", managerPort ?? 0, others?.control ?? []],
-    };
-    const judge = (path: TrafficPath) => {
-      const port = ports[path.name];
-      return judgePath(port ? { ...path, obstacles: inBothFamilies(path.obstacles, port) } : path);
-    };
-    return [...paths.map(judge), checkForwarding()];
+    return [...paths.map(judgePath), checkForwarding()];
   } catch (error) {
     const reason = (error as Error).message;
     return [{ name: "all", describe: "the host's firewalls", state: "unknown", reason, remedy: "run tsctl as root" }];
@@ -72,20 +55,11 @@ function checkIncoming(
   nodes?: readonly string[],
 ): SecurityResult[] {
   try {
-    const obstacles = inBothFamilies(checkPort(GATEWAY_BRIDGE, protocol, port, nodes), [protocol, port, nodes]);
+    const obstacles = checkNodePort(protocol, port, nodes);
     return [judgePath({ name: `${name} ${port}/${protocol}`, describe, obstacles })];
   } catch {
     return [];
   }
-}
-
-/** Without nodes, a port is for everybody. */
-type IncomingPort = readonly [protocol: "tcp" | "udp", port: number, nodes: readonly string[] | undefined];
-
-/** The rules for IPv4 do not matter where all nodes use IPv6. */
-function inBothFamilies(ofIpv4: readonly Obstacle[], [protocol, port, nodes]: IncomingPort): readonly Obstacle[] {
-  const isAllIpv6 = nodes !== undefined && nodes.length > 0 && nodes.every((address) => isIPv6(address));
-  return [...(isAllIpv6 ? [] : ofIpv4), ...ipv6Obstacles(protocol, port, nodes)];
 }
 
 function judgePath({

@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { DockerUserRules } from "../../../../netns/host-firewall/docker-user.js";
 import { ForwardingGuard, GUARD_NAMES, GUARD_NAMES_IPV6 } from "../../../../netns/host-firewall/forwarding-guard.js";
-import { checkTrafficPaths } from "../../../../netns/host-firewall/traffic-paths.js";
 import { anotherPacketFilter, type PacketFilterName } from "../../../../netns/packet-filter/choose.js";
 import { kernelHasIpv6 } from "../../../../netns/packet-filter/kernel-families.js";
 import type { RuleFamily } from "../../../../netns/packet-filter/rules.js";
+import { checkNodeTraffic } from "../../../host/node-firewall.js";
 import { encryptedTraffic } from "../../../model/data-path.js";
 import type { DataPlaneOptions } from "../data-plane/data-plane-protocol.js";
 import type { HostFirewallPort } from "./kernel-port.js";
@@ -51,7 +51,7 @@ export function hostFirewallPort(
     },
     observe: () => inUse().flatMap(({ rules, guard }) => [...rules.observe(), ...(guard?.observe() ?? [])]),
     trafficPaths: (encryptions, nodes) =>
-      checkTrafficPaths({ bridge: bridgeName, vxlanPort, nodes, ...encryptedTraffic(encryptions, vxlanPort) }),
+      checkNodeTraffic({ bridge: bridgeName, vxlanPort, nodes, ...encryptedTraffic(encryptions, vxlanPort) }),
     clear: () => {
       for (const { rules, guard } of ipv6 === "clean" ? [four] : [four, six]) {
         rules.clear();
