@@ -67,6 +67,8 @@ export function expectedHost(wanted: NodeWanted, nodeId: string): ExpectedNamesp
       ...(ipv6 || networks.some(({ gatewayPrefix6 }) => gatewayPrefix6 !== undefined) ? NEIGHBOUR_LIMITS_IPV6 : []),
       exact(`net/ipv4/conf/${name}/route_localnet`, "1"),
       ...(ipv6 ? ipv6SettingsOf(name).map(([path, value]) => exact(path, value)) : []),
+      // Where the packet filter isolates the sandboxes, it has to see their IPv6 too.
+      ...(ipv6 && gatewayBridge.isolated === false ? [optional("net/bridge/bridge-nf-call-ip6tables", "1")] : []),
       ...CONNTRACK_TCP_SETTINGS,
       ...(trackedConnections === undefined
         ? []

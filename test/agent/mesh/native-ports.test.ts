@@ -138,6 +138,7 @@ kernelTest(
       const client = hosts.client.namespace;
       const [own, entrance] = [address6(hosts.client), address6(first.host)];
       await startWeb(hosts);
+      hosts.run(first.host.namespace, ["sysctl", "--ignore", "net.bridge.bridge-nf-call-ip6tables=0"]);
       await makeNative(hosts);
 
       for (const namespace of [first.host.namespace, first.sandbox("ingress"), first.sandbox("web1")]) {
@@ -174,6 +175,13 @@ kernelTest(
         "ingress sandbox": [onBridge("ingress"), 8080],
         task: [onBridge("web1"), 80],
       } as const;
+      const neighbour = { ...NATIVE_WEB[0]!, id: "other", attachments: [], ingressPorts: [], hostPorts: [] };
+      await first.change({ kind: "task", task: neighbour });
+      const fromNeighbour = async (address: string, port: number) =>
+        (await ask(first.sandbox("other"), "tcp", address, port, 1, { patienceMs: 1000 })).join();
+      t.regex(await fromNeighbour(entrance, 8081), /^web\.1 /);
+      t.regex(await fromNeighbour(onBridge("web1"), 80), /^error/, "tasks do not reach each other on the bridge");
+
       const openWays = async (addresses: readonly string[], revision: number) => {
         const update = nativeRows(hosts, BOTH_ACTIVE, revision);
         const restrict = <T>(ports: readonly T[]) => ports.map((port) => ({ ...port, addresses }));
