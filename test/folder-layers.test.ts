@@ -157,6 +157,7 @@ const MANAGER: readonly Folder[] = [
     "history",
     "holds",
     "restarts",
+    "ipv6-egress",
     "lan-networks",
     "load-balancing",
     "local-view",
@@ -184,7 +185,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images lan-networks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
+      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
     reason: "one list names the features",
   },
   {

@@ -5,6 +5,7 @@
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { usesBackupLabels } from "../model/backups/labels.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
+import { askedEgress, CONTAINER_EGRESS_LABEL } from "../model/ipv6-egress.js";
 import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
 import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/native-ipv6.js";
 import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
@@ -19,6 +20,7 @@ const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | und
   [`the label ${NATIVE_IPV6_LABEL}=native`, hasNativeIpv6],
   ["a label of backups", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
+  [`the label ${CONTAINER_EGRESS_LABEL}=true`, (spec) => askedEgress(spec?.task)],
   [`the label ${PIN_LABEL}`, (spec) => spec?.annotations?.labels[PIN_LABEL]],
   [`the label ${PRE_START_LABEL}`, preStartLabel],
   [

@@ -10,6 +10,7 @@ import { IMAGES } from "./images/feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
 import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
+import { IPV6_EGRESS } from "./ipv6-egress/feature.js";
 import { LAN_NETWORKS } from "./lan-networks/feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { LOCAL_VIEW } from "./local-view/feature.js";
@@ -31,6 +32,7 @@ export const FEATURES: Features = combineFeatures([
   LOCAL_VIEW,
   RESTARTS,
   LOAD_BALANCING,
+  IPV6_EGRESS,
   DEFAULT_ENCRYPTION,
   LAN_NETWORKS,
   PUBLISH_ADDRESSES,

@@ -6,6 +6,7 @@ import { NodeRole } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
 import { durationOf } from "../api/time.js";
 import { DEFAULT_ADDRESS_POOL, DEFAULT_SUBNET_LENGTH, parseRange } from "../model/address.js";
+import { IPV6_EGRESS_LABEL } from "../model/ipv6-egress.js";
 import { invalidArgument } from "../rpc/status-error.js";
 import type { NodeCertificate } from "../security/node-certificate/node-certificate.js";
 import { makeCsr } from "../security/pki/csr.js";
@@ -107,10 +108,11 @@ function specOf(asked: ClusterSpec | undefined, defaults: ClusterDefaults): Clus
     heartbeatTick: heartbeatTicks,
     electionTick: electionTicks,
   };
+  const labels = { [IPV6_EGRESS_LABEL]: "true", ...asked?.annotations?.labels };
   const spec = Cluster.fromPartial({
     spec: {
       ...asked,
-      annotations: { ...asked?.annotations, name: "default" },
+      annotations: { ...asked?.annotations, name: "default", labels },
       orchestration: asked?.orchestration ?? { taskHistoryRetentionLimit: HISTORY_LIMIT },
       dispatcher: { heartbeatPeriod: asked?.dispatcher?.heartbeatPeriod ?? durationOf(heartbeatPeriodMs) },
       raft: asked?.raft ?? raft,

@@ -11,6 +11,7 @@ import { READ_ONLY_SOCKET_LABEL, readsSocketOnly } from "./docker-socket.js";
 import { deniesHostAccess } from "./host-access.js";
 import { readHostPrivileges, wantedPrivileges } from "./host-privileges.js";
 import { HTTP_HOST_LABEL } from "./http-routes.js";
+import { askedEgress, CONTAINER_EGRESS_LABEL } from "./ipv6-egress.js";
 import { clientCertificates } from "./labels/client-labels.js";
 import {
   IMAGE_VOLUME_DRIVER,
@@ -64,6 +65,11 @@ export const READ_ONLY_SOCKET = harmful(
 export const OWNED_TMPFS = harmful("node", "a tmpfs with uid or gid", "Docker's nodes cannot set its owner");
 export const SECRET_VARIABLE = harmful("node", "a variable from a secret", "Docker's nodes start the task without it");
 export const CLUSTER_IMAGE = harmful("node", "an image that the cluster keeps", "Docker's nodes cannot pull it");
+export const IPV6_EGRESS = harmful(
+  "node",
+  `the label ${CONTAINER_EGRESS_LABEL}`,
+  "Docker's tasks connect by IPv4 only",
+);
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
 export const NATIVE_PORTS = harmful("node", `the label ${NATIVE_IPV6_LABEL}`, "Docker gives tasks no IPv6 on ports");
@@ -132,6 +138,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
     yield harmful("node", RIGHTS[right], "Docker's nodes start the container without it");
   }
   if (ownerName(task) !== undefined) yield SIDECAR;
+  if (askedEgress(task)) yield IPV6_EGRESS;
   if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (hasOwnedTmpfs(mounts)) yield OWNED_TMPFS;
   if (hasSecretVariables(task)) yield SECRET_VARIABLE;

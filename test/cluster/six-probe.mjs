@@ -38,8 +38,11 @@ const ASKING = {
         clearTimeout(timer);
         socket.close(() => resolve(message.toString()));
       });
-      socket.on("error", reject);
-      socket.connect(80, address, () => socket.send("hello"));
+      socket.on("error", (error) => {
+        clearTimeout(timer);
+        socket.close(() => reject(error));
+      });
+      socket.connect(80, address, (error) => (error ? socket.emit("error", error) : socket.send("hello")));
     }),
 };
 

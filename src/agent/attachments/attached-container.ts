@@ -181,7 +181,7 @@ export function taskOfContainer(task: Task, container: AttachedContainer): Task 
   const value = ContainerSpec.fromPartial({ hostname, hosts: [...hosts], dnsConfig });
   return {
     ...task,
-    annotations: { name, labels: {}, indices: [] },
+    annotations: { name, labels: task.annotations?.labels ?? {}, indices: [] },
     spec: { ...task.spec!, runtime: { $case: "container", value } },
   };
 }

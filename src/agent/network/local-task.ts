@@ -9,6 +9,7 @@ import type { ListeningPorts } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress, canonicalPrefix, withPrefixLength } from "../../model/address.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privileges.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
+import { type Ipv6Egress, ipv6EgressOf } from "../../model/ipv6-egress.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
@@ -82,6 +83,8 @@ export interface LocalTask {
   readonly searchDomains?: readonly string[];
   /** Whether the container sets {@link UNPRIVILEGED_PORT_START} itself. */
   readonly setsPortStart?: boolean;
+  /** On which hosts it may connect to IPv6 addresses outside of the cluster; on none when absent. */
+  readonly ipv6Egress?: Ipv6Egress;
   /** Whether the task has the right to change the links, routes and firewall of its sandbox. */
   readonly administersNetwork?: boolean;
   /** Whether such a task's sandbox is complete, so that the agent keeps only its own objects there from now on. */
@@ -157,6 +160,7 @@ export function readTask(
   const stack = task.serviceAnnotations?.labels[STACK_LABEL];
   const sysctls = Object.keys(containerOf(task.spec)?.sysctls ?? {}).map(sysctlPath);
   const lans = lanNetworksOf(task);
+  const ipv6Egress = ipv6EgressOf(task);
   return {
     networks,
     task: {
@@ -166,6 +170,7 @@ export function readTask(
       serviceId: task.serviceId,
       serviceName: task.serviceAnnotations?.name ?? "",
       ...(stack && { stack }),
+      ...(ipv6Egress && { ipv6Egress }),
       hostname: hostname || defaultHostname,
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
       ...(dns.search.length > 0 && { searchDomains: dns.search }),

@@ -1,9 +1,11 @@
 import { clusterName } from "../../client/objects.js";
+import { egressSettingOf } from "../../model/ipv6-egress.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printChanged } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import {
   addClusterSettingFlags,
   type ClusterSettings,
@@ -25,6 +27,7 @@ export const updateCluster: Action = async (invocation) => {
   const { loadBalancer, networkEncryption = "none" } = settings;
   if (networkEncryption !== "none") await requireNewManagers(connection, "--network-encryption", "default-encryption");
   if (loadBalancer && loadBalancer !== "auto") await requireNewManagers(connection, "--load-balancer");
+  if (settings.ipv6Egress === "true") await requireNewManagers(connection, "--ipv6-egress", "ipv6-egress");
   const { before, after } = await changeCluster(connection, (spec) => withSettings(spec, settings));
   if (invocation.settings.format === "json") {
     printChanged(invocation, [{ id: before.id, name: clusterName(before) }], "name");
@@ -32,6 +35,10 @@ export const updateCluster: Action = async (invocation) => {
     invocation.terminal.write("Swarm updated.\n");
     if (settings.autolock && !hasAutolock(before))
       invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
+  }
+  if (egressSettingOf(after.spec) !== egressSettingOf(before.spec)) {
+    const remedy = 'run "tsctl service update --force SERVICE"';
+    printWarnings(invocation.terminal, [`--ipv6-egress applies to new tasks: to replace those that run, ${remedy}`]);
   }
   await reportEncryption(invocation, networkEncryption, false);
   if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);

@@ -1,4 +1,5 @@
 /** Reads the settings of a cluster that init and update share. */
+
 import type { Command } from "commander";
 import type { ClusterSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Annotations, CAConfig, type ExternalCA, RaftConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -8,6 +9,7 @@ import {
   ENCRYPTION_DEFAULTS,
   type EncryptionDefault,
 } from "../../model/default-encryption.js";
+import { IPV6_EGRESS_LABEL } from "../../model/ipv6-egress.js";
 import { DRIVER_CHOICES, DRIVER_LABEL, type DriverChoice } from "../../model/load-balancing.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -22,6 +24,7 @@ export interface ClusterSettings {
   readonly certExpiry?: Duration;
   readonly externalCas?: readonly ExternalCA[];
   readonly heartbeatPeriod?: Duration;
+  readonly ipv6Egress?: "true" | "false";
   readonly keepOldSnapshots?: number;
   readonly loadBalancer?: DriverChoice;
   readonly networkEncryption?: EncryptionDefault;
@@ -74,6 +77,10 @@ export function addClusterSettingFlags(command: Command): void {
       "--load-balancer <driver>",
       "Load balancer of all nodes (ipvs, nftables, auto); a node that changes it resets its connections to services",
     )
+    .option(
+      "--ipv6-egress <on>",
+      "Let new tasks on networks with IPv6, or on hosts without IPv4, connect to IPv6 addresses (true, false)",
+    )
     .option("--network-encryption <kind>", "Encryption of new networks (ipsec, wireguard, none)")
     .option("--max-snapshots <number>", "Number of additional Raft snapshots to retain")
     .option("--snapshot-interval <entries>", "Number of log entries between Raft snapshots")
@@ -90,6 +97,7 @@ export function readClusterSettings(flags: FlagReader): ClusterSettings {
     certExpiry: flags.value("--cert-expiry", parseCertExpiry),
     externalCas: flags.valuesIfGiven("--external-ca", parseExternalCa),
     heartbeatPeriod: flags.value("--dispatcher-heartbeat", parseHeartbeat),
+    ipv6Egress: flags.value("--ipv6-egress", oneOf("true", "false")),
     keepOldSnapshots: flags.value("--max-snapshots", parseWhole),
     loadBalancer: flags.value("--load-balancer", oneOf(...DRIVER_CHOICES)),
     networkEncryption: flags.value("--network-encryption", parseEncryption),
@@ -106,6 +114,7 @@ export function withSettings(spec: ClusterSpec, settings: ClusterSettings): Clus
   const raft = withoutUndefined({ keepOldSnapshots, snapshotInterval, logEntriesForSlowFollowers });
   const ca = withoutUndefined({ nodeCertExpiry: certExpiry, externalCas });
   const labels = withoutUndefined({
+    [IPV6_EGRESS_LABEL]: settings.ipv6Egress,
     [DRIVER_LABEL]: loadBalancer,
     [DEFAULT_ENCRYPTION_LABEL]: settings.networkEncryption,
   });
@@ -129,6 +138,7 @@ const FIELDS: Readonly<Record<keyof ClusterSettings, string>> = {
   certExpiry: "caConfig.nodeCertExpiry",
   externalCas: "caConfig.externalCas",
   heartbeatPeriod: "dispatcher.heartbeatPeriod",
+  ipv6Egress: "annotations.labels",
   keepOldSnapshots: "raft.keepOldSnapshots",
   loadBalancer: "annotations.labels",
   networkEncryption: "annotations.labels",

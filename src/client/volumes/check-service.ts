@@ -3,15 +3,17 @@
 import { posix } from "node:path";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { askedEgress } from "../../model/ipv6-egress.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
 import { PIN_LABEL } from "../../model/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { type Connection, RpcError } from "../connection.js";
 import { dockerWarnings } from "../docker-warnings.js";
-import { listNetworks } from "../objects.js";
+import { listNetworks, listNodes } from "../objects.js";
 import { unknownToOlderLeader } from "../older-leader.js";
 import { outdatedError, unlessOutdated } from "./pins.js";
 import { bindWarnings } from "./unpinned-warnings.js";
@@ -69,10 +71,17 @@ async function askLeader(
     if (isRollback && error instanceof RpcError) return { warnings: [error.message] };
     throw error;
   });
-  if (answer) return answer.warnings;
+  // A leader of 0.3.0 answers, although it does not know this label.
+  const isNewEgress = askedEgress(spec.task) && !askedEgress(current?.spec?.task);
+  if (answer && !(isNewEgress && (await lacksEgress(connection)))) return answer.warnings;
   if (unknown === undefined) return [];
   if (isRollback) return [outdatedError(unknown).message];
   throw outdatedError(unknown);
+}
+
+async function lacksEgress(connection: Connection): Promise<boolean> {
+  const managers = (await listNodes(connection)).filter(({ role }) => role === NodeRole.MANAGER);
+  return managers.some(({ description }) => description && !hasFeature(description, "ipv6-egress"));
 }
 
 function concernsVolumes(spec: ServiceSpec | undefined): boolean {

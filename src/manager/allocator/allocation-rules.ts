@@ -9,6 +9,7 @@ import type {
 } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { askedTarget } from "../../model/http-targets.js";
+import { withEgressDecision } from "../../model/ipv6-egress.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { withPublishLabel } from "../../model/publish-rows.js";
@@ -141,11 +142,12 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         // The tasks of a service are alike, so none of them can have a chosen address.
         return attachmentOf(network, take(networkId, service ? {} : { chosen }), aliases);
       });
+      const cluster = read.all("cluster")[0]?.spec;
       return {
         allocation: attachments,
         write: (current) =>
           stateOf(current) === TaskState.NEW && isWanted(current)
-            ? allocated(current, service, attachments, now())
+            ? withEgressDecision(allocated(current, service, attachments, now()), cluster)
             : undefined,
       };
     },

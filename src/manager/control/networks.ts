@@ -11,6 +11,7 @@ import type {
 import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../../model/default-encryption.js";
+import { withEgressMark } from "../../model/ipv6-egress.js";
 import { isLanNetwork } from "../../model/lan-networks.js";
 import { leavesEncryptionOpen } from "../../model/network-encryption.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
@@ -51,18 +52,19 @@ async function createNetwork(
   return { network: store.view((read) => read.get("network", id)) };
 }
 
-/** Validates a new network. @returns it with the cluster's default encryption @throws StatusError */
+/** Validates a new network. @returns it with the cluster's defaults @throws StatusError */
 export function admitNetwork(asked: NetworkSpec, read: StoreReader, selfId = ""): NetworkSpec {
   if (isLanNetwork(asked)) {
     checkNewNetwork(asked, read);
     checkManagerReleases(read, selfId, "lan-networks", `the network driver ${asked.driverConfig?.name}`);
     return asked;
   }
-  const setting = encryptionDefaultOf(read.all("cluster")[0]?.spec);
+  const cluster = read.all("cluster")[0]?.spec;
+  const setting = encryptionDefaultOf(cluster);
   if (setting === "pending" && leavesEncryptionOpen(asked.driverConfig?.options)) {
     throw failedPrecondition('setup has not chosen the encryption of networks yet: run "tsctl setup" again');
   }
-  const spec = withDefaultEncryption(asked, setting);
+  const spec = withEgressMark(withDefaultEncryption(asked, setting), cluster);
   checkNewNetwork(spec, read);
   return spec;
 }

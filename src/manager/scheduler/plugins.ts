@@ -12,6 +12,7 @@ import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { needsRouteRules } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
+import { askedEgress } from "../../model/ipv6-egress.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networks.js";
@@ -90,6 +91,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (task.serviceAnnotations?.labels[PIN_LABEL] !== undefined) needed.push(DIRECTORIES);
   // It would start the task without its passwords.
   if (hasSecretVariables(task.spec)) needed.push({ type: "Feature", name: "secret-env" satisfies Feature });
+  // It would give the task no way out by IPv6.
+  if (askedEgress(task.spec)) needed.push({ type: "Feature", name: "ipv6-egress" satisfies Feature });
   // It would give the task a network of its own.
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
   // It would look for a registry.

@@ -1,7 +1,9 @@
 /** Decides whether a service may be a sidecar, or stay an owner. The functions are pure. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privileges.js";
 import { serviceRouting } from "../../model/http-routes.js";
+import { askedEgress } from "../../model/ipv6-egress.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { stepsOf } from "../../model/pre-start.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
@@ -44,6 +46,7 @@ function* ofSidecar(spec: ServiceSpec): Iterable<string> {
     networks: serviceNetworks(spec).length,
     "HTTPS routes": serviceRouting(spec),
     "DNS settings": dnsConfig && [dnsConfig.nameservers, dnsConfig.search, dnsConfig.options].flat().length,
+    "IPv6 settings": askedEgress(spec.task) !== undefined,
     "extra hosts": hosts.length,
     "network sysctls": Object.keys(sysctls).some((name) => name.startsWith("net.")),
   };

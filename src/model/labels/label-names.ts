@@ -15,8 +15,9 @@ export const LABEL_NAMES: readonly Label[] = [
     com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token.`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
-  ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.network-encryption`),
-  ...named({ places: ["network"], isInternal: true }, `tswarm.encrypted-by-default`),
+  ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.default-ipv6-egress tswarm.network-encryption`),
+  ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),
+  ...named({ places: ["network"], isInternal: true }, `tswarm.ipv6-egress-by-default tswarm.encrypted-by-default`),
   ...named({ places: ["service"], restrictsAccess: true, reserves: /^(?:com\.)?tswarm[._-]publish/i },
     `tswarm.publish-on`),
   ...named({ places: ["service"], reserves: /^tswarm\.http\./ }, `tswarm.http.host tswarm.http.port tswarm.http.path
@@ -29,7 +30,6 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service", "mount", "volume"] }, `tswarm.volume.scope`),
   ...named({ places: ["service", "mount"], reserves: /^tswarm\.backup/ }, `tswarm.backup.schedule
     tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.live`),
-  ...named({ places: ["container"], restrictsAccess: true }, `tswarm.network-of`),
   ...named({ places: ["service"], reserves: /^tswarm\.schedule(?:\.|$)/ }, `tswarm.schedule tswarm.schedule.time-zone
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
     tswarm.schedule.keep tswarm.schedule.timeout`),

@@ -76,6 +76,7 @@ export const FEATURES = [
   "notifications",
   "restarts",
   "pseudo-ipv4",
+  "ipv6-egress",
   "lan-networks",
   "sidecars",
   "native-ipv6",

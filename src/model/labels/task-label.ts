@@ -13,6 +13,8 @@ export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 /** A sidecar's task gets this label with its node. Its value is the id of the task in whose sandbox it runs. */
 export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
+/** The label of a task that may connect to IPv6 addresses outside of the cluster; its value says on which hosts. */
+export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
 
 /**
  * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its

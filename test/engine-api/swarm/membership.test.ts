@@ -97,7 +97,7 @@ test("the settings of a swarm, its tokens and its unlock key", async (t) => {
     DataPathPort: 4789,
     RootRotationInProgress: false,
   });
-  t.like(before.Spec, { Name: "default", Labels: {}, TaskDefaults: {} });
+  t.like(before.Spec, { Name: "default", Labels: { "tswarm.default-ipv6-egress": "true" }, TaskDefaults: {} });
   t.deepEqual((await user.ask("GET /swarm/unlockkey")).body, { UnlockKey: "" });
 
   const query = { version: String(before.Version.Index), rotateWorkerToken: "true" };

@@ -41,6 +41,8 @@ export async function runResyncs(options: ResyncLoopOptions): Promise<never> {
     const latestMs = performance.now() + MAX_DELAY_MS;
     while (performance.now() < Math.min(flushedMs() + QUIET_MS, latestMs)) await sleep(QUIET_MS);
     flush();
+    // The routes of the host decide what is wanted too, and no change announces them.
+    onProblems(plane.flush());
     const startedMs = performance.now();
     const problems: DataPlaneProblem[] = [];
     const watch = (sandboxId: string, work: () => readonly DataPlaneProblem[]) => {

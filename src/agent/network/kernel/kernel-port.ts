@@ -1,4 +1,5 @@
 /** The kernel as the data plane uses it: one synchronous interface to the layers below. */
+
 import type { IpsecDrift, IpsecWanted } from "../../../../ipsec/index.js";
 import type { LoadBalancer } from "../../../../ipvs/load-balancer.js";
 import type { TrafficPath } from "../../../../netns/host-firewall/traffic-paths.js";
@@ -14,6 +15,7 @@ import type {
 } from "../data-plane/data-plane-protocol.js";
 import type { Repairs } from "../data-plane/repairs.js";
 import type { TunnelNeeds } from "../encryption/tunnel-wanted.js";
+import type { HostReachReader } from "./host-reach.js";
 
 /** The part of the node's links that a pass reconciles. */
 export type OverlayScope =
@@ -131,6 +133,7 @@ export interface KernelPort {
   canIsolatePorts(): boolean;
   /** Returns the sockets of the host's programs on the loopback, except for those on 127.0.0.1. */
   loopbackPrograms?(protocol: "tcp" | "udp"): readonly { readonly address: string; readonly port: number }[];
+  readonly hostReach?: Pick<HostReachReader, "read">;
   readonly overlay: OverlayPort;
   /** The WireGuard device; absent where the kernel has no WireGuard. */
   readonly tunnel?: TunnelPort;

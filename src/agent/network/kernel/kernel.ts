@@ -18,6 +18,7 @@ import { openTunnelPort } from "../encryption/tunnel-port.js";
 import { BRIDGE_SUBNETS, freeSubnet } from "../gateway-addresses.js";
 import { DriftWatch } from "./drift-watch.js";
 import { hostFirewallPort } from "./host-firewall-port.js";
+import { HostReachReader } from "./host-reach.js";
 import type { IpsecPort, KernelPort } from "./kernel-port.js";
 import { loopbackPrograms } from "./loopback-programs.js";
 import { NodeBalancer } from "./node-balancer.js";
@@ -42,6 +43,9 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
   let current = allFacts();
   const { nodeId } = options;
   const hasNftables = facts.packetFilter === "nftables";
+  const hostReach = new HostReachReader(options.tunnelAddress);
+  // From now on it remembers whether the host has had IPv4.
+  hostReach.read(false);
   const namespaces = new OpenNamespaces();
   const watch = new DriftWatch(nodeId, namespaces, () => hasNftables || current.loadBalancer === "nftables");
   return {
@@ -49,6 +53,7 @@ export function openKernel(options: DataPlaneOptions, debug?: KernelPort["debug"
       return current;
     },
     canIsolatePorts: () => !bridgedFramesAreFiltered(),
+    hostReach,
     loopbackPrograms: loopbackPrograms(),
     debug,
     repairs,

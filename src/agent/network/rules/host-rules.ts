@@ -65,7 +65,22 @@ function ipv6Rules({ ipv6, ...input }: HostRulesInput): PacketRule[] {
     }),
   );
   const rules = [...tunnels(input.vxlanPort), ...noWayOut, ...bridgeRules({ ...input, ...ipv6 }, "ip6")];
-  return pairedRules(rules.map(sparingRelay));
+  return pairedRules([...linkScope(input.bridge), ...rules.map(sparingRelay)]);
+}
+
+/** The bridge's link-local address and groups serve neighbour discovery alone. Programs of the host take whoever reaches them there for a neighbour. */
+function linkScope(inInterface: string): PacketRule[] {
+  const rule = (name: string, match: PacketRule["match"], kind: "accept" | "drop"): PacketRule => ({
+    key: `bridge/${name}`,
+    hook: "input",
+    match: { inInterface, ...match },
+    action: { kind },
+  });
+  return [
+    rule("neighbours", { icmp6: "neighbour-discovery" }, "accept"),
+    rule("link-local", { destination: "fe80::/10" }, "drop"),
+    rule("groups", { destination: "ff00::/8" }, "drop"),
+  ];
 }
 
 function sparingRelay(rule: PacketRule): PacketRule {

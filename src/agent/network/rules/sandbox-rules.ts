@@ -1,8 +1,10 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
+
 import type { PacketMatch, PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
 import type { PublishedPort } from "../local-task.js";
+import type { HostReach } from "../wanted/ipv6-egress.js";
 import { gatewayMarkRule, HAS_RETURN_MARK, RESTORE_MARK, RETURN_NODES_MAX, returnMarkRules } from "./mesh-return.js";
 import { pairedRules } from "./paired-rules.js";
 
@@ -12,7 +14,13 @@ export interface SandboxRulesInput {
   /** The interface and bare address on the ingress network; absent for a task that has neither published ports nor routes. */
   readonly ingress?: { readonly interfaceName: string; readonly address: string; readonly subnet: string };
   /** The interface and bare address on the gateway bridge, and the bridge's subnet. */
-  readonly gateway?: { readonly interfaceName: string; readonly address: string; readonly subnet?: string };
+  readonly gateway?: {
+    readonly interfaceName: string;
+    readonly address: string;
+    readonly subnet?: string;
+    /** What the task can connect to through it; absent unless the interface has IPv6. */
+    readonly reach?: HostReach;
+  };
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
   /** The port of a routed task to which the proxies connect. */
@@ -27,7 +35,33 @@ export interface SandboxRulesInput {
 type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
 
 export function sandboxRules(input: SandboxRulesInput): PacketRules {
-  return [...resolverRules(), ...portRules(input), ...(input.hasNativePorts ? nativePortRules(input) : [])];
+  const native = input.hasNativePorts ? nativePortRules(input) : [];
+  return [...resolverRules(), ...portRules(input), ...native, ...unreachableRules(input)];
+}
+
+/**
+ * Refuses the connections for which the host has no route, so that programs try the other family at once. The host's own ICMP errors are limited to a few
+ * a second, and a program that misses one waits for its next attempt.
+ */
+function unreachableRules({ gateway }: SandboxRulesInput): PacketRule[] {
+  return (["ip", "ip6"] as const).flatMap((family): PacketRule[] => {
+    const destinations = gateway?.reach?.[family] ?? "all";
+    if (!gateway || destinations === "all") return [];
+    const key = `reach/${family}`;
+    const match = { outInterface: gateway.interfaceName, connectionState: ["new"] } as const;
+    // The bridge may not have existed when the routes were read.
+    const bridge = family === "ip" && gateway.subnet !== undefined ? [gateway.subnet] : [];
+    const accepted = [...new Set([...bridge, ...destinations])].map(
+      (destination): PacketRule => ({
+        key: `${key}/${destination}`,
+        family,
+        hook: "output",
+        match: { ...match, destination },
+        action: { kind: "accept" },
+      }),
+    );
+    return [...accepted, { key, family, hook: "output", match, action: { kind: "reject" } }];
+  });
 }
 
 /** The proxies connect over IPv4, so a task has IPv6 on the ingress network only for its ports. */

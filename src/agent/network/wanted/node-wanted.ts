@@ -24,7 +24,7 @@ import type { LocalAttachment, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 import type { RowTable } from "../rows/row-table.js";
 import { gatewayReturnRoute, ingressGateways, returnRoutes } from "../rules/mesh-return.js";
-import { hasIpv6Egress } from "./ipv6-egress.js";
+import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6 } from "./ipv6-support.js";
 
 export const INGRESS_SANDBOX = "ingress";
@@ -40,6 +40,8 @@ export interface NodeNetworkState {
   readonly hasIpv6: boolean;
   /** Whether the ingress network carries IPv6 on this node, for native ports. */
   readonly hasMeshIpv6?: boolean;
+  /** What the host can reach; absent while no task has a way out by IPv6, or native ports. */
+  readonly hostReach?: HostReach | undefined;
   readonly networks: ReadonlyMap<string, NetworkFacts>;
   readonly tasks: ReadonlyMap<string, LocalTask>;
   /** This node's ingress sandbox; absent until the manager has given it an address. */

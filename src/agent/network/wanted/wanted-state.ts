@@ -3,6 +3,7 @@
  * from them. It holds no kernel state and writes none.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
@@ -24,7 +25,7 @@ import { ingressRules } from "../rules/ingress-rules.js";
 import { ingressGateways, keepsClientAddress } from "../rules/mesh-return.js";
 import { pairedRules } from "../rules/paired-rules.js";
 import { sandboxRules } from "../rules/sandbox-rules.js";
-import { hasIpv6Egress } from "./ipv6-egress.js";
+import { type HostReach, hasIpv6Egress } from "./ipv6-egress.js";
 import { carriesIpv6, ipv6Blocker } from "./ipv6-support.js";
 import { isBalancedNatively, takesNativeClients } from "./native-ports.js";
 import {
@@ -44,6 +45,7 @@ import { transportProtocol } from "./virtual-services.js";
 export interface KernelTraits {
   readonly facts: Pick<DataPlaneFacts, "hasIpv6"> & Partial<Pick<DataPlaneFacts, "balancesIpv6">>;
   canIsolatePorts(): boolean;
+  readonly hostReach?: { read(evenWithIpv4: boolean): HostReach | undefined };
   loopbackPrograms?: HostRulesInput["loopbackPrograms"];
 }
 
@@ -61,6 +63,7 @@ export class WantedState {
   readonly #changedTasks = new Map<string, LocalTask | undefined>();
   /** The parts of the node that have IPv6, as of the last call of {@link followIpv6}. */
   #ipv6 = { mesh: false, bridge: false };
+  #hostReach: HostReach | undefined;
 
   constructor(options: DataPlaneOptions, traits: KernelTraits, addresses: GatewayAddresses, keys: NetworkKeyStore) {
     this.#options = options;
@@ -94,11 +97,12 @@ export class WantedState {
 
   /** Decides whether the ingress network and the gateway bridge have IPv6, which they have only while it is used. @returns whether that has changed */
   followIpv6(): boolean {
-    const before = this.#ipv6;
+    const [before, reachBefore] = [this.#ipv6, this.#hostReach];
+    this.#hostReach = this.#readHostReach();
     const mesh = this.#needsMeshIpv6();
     const state = this.#nodeState;
     this.#ipv6 = { mesh, bridge: mesh || [...this.tasks.values()].some((task) => hasGatewayIpv6(task, state)) };
-    return before.mesh !== mesh || before.bridge !== this.#ipv6.bridge;
+    return !isDeepStrictEqual([before, reachBefore], [this.#ipv6, this.#hostReach]);
   }
 
   /** Whether the ingress sandbox balances IPv6 clients. Otherwise the relay serves them on all ports of the routing mesh. */
@@ -180,6 +184,14 @@ export class WantedState {
     return text;
   }
 
+  #readHostReach(): HostReach | undefined {
+    const asking = [...this.tasks.values()].filter(({ ipv6Egress, hasNativePorts }) => ipv6Egress || hasNativePorts);
+    if (asking.length === 0 || !this.#traits.facts.hasIpv6) return undefined;
+    const evenWithIpv4 = asking.some(({ ipv6Egress, hasNativePorts }) => ipv6Egress === "all-hosts" || hasNativePorts);
+    const hostReach = this.#traits.hostReach?.read(evenWithIpv4);
+    return asking.some((task) => task.hasNativePorts || hasIpv6Egress(task, { hostReach })) ? hostReach : undefined;
+  }
+
   #needsMeshIpv6(): boolean {
     const network = this.ingress && this.networks.get(this.ingress.networkId);
     const { hasIpv6 } = this.#traits.facts;
@@ -223,6 +235,7 @@ export class WantedState {
       },
       hasIpv6: this.#traits.facts.hasIpv6,
       hasMeshIpv6: this.#ipv6.mesh,
+      hostReach: this.#hostReach,
       vxlanPort: this.#options.vxlanPort,
       ...(this.#options.tunnelAddress === undefined ? {} : { tunnelAddress: this.#options.tunnelAddress }),
       underlayMtu: this.#options.underlayMtu,
@@ -259,6 +272,7 @@ export class WantedState {
               interfaceName: names.gateway!,
               address: bareAddress(gatewayPrefix),
               subnet: this.#addresses.subnet,
+              ...(this.#hostReach && hasGatewayIpv6(task, this.#nodeState) && { reach: this.#hostReach }),
             },
           }),
       ingressPorts: task.ingressPorts,

@@ -1,0 +1,72 @@
+/** Reads from the routes of the host what its tasks can reach. The thread must be in the host's namespace. */
+import { AF, type Family } from "../../../../ipvs/family.js";
+import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
+import { RouteSocket } from "../../../../native-bindings/route/index.js";
+import { isIpv6 } from "../../../../overlay/ipv6.js";
+import { PAIRED_RANGE } from "../../../../overlay/paired-ipv6.js";
+import { attempt } from "../../../async/attempt.js";
+import { includes, parseRange } from "../../../model/address.js";
+import type { Destinations, HostReach } from "../wanted/ipv6-egress.js";
+
+/** Addresses that stand for the internet, those of a.root-servers.net. Only their routes are looked up; nothing is sent. */
+const OUTSIDE = { ip: "198.41.0.4", ip6: "2001:503:ba3e::2:30" } as const;
+/** The ranges to which a route says nothing about the world around the host. */
+const NOT_OUTSIDE = ["127.0.0.0/8", "::1/128", "fe80::/10", "ff00::/8", PAIRED_RANGE].map((text) => parseRange(text)!);
+/** Each prefix is a rule in every sandbox. A host with more counts as reaching all, and refuses the rest itself. */
+const MAX_PREFIXES = 64;
+/** A burst of changes shares one reading. */
+const MAX_AGE_MS = 1000;
+
+export class HostReachReader {
+  readonly #hasIpv6Tunnels: boolean;
+  /** It stays true, so that tasks gain no way out by IPv6 when a VPN or a DHCP lease takes the IPv4 route away. */
+  #hadIpv4 = false;
+  #last: HostReach | undefined;
+  #readMs = Number.NEGATIVE_INFINITY;
+
+  constructor(tunnelAddress = "") {
+    this.#hasIpv6Tunnels = isIpv6(tunnelAddress);
+  }
+
+  /** @param evenWithIpv4 false when only a host without IPv4 is of interest; any other is then not read, and the result may be undefined */
+  read(evenWithIpv4: boolean): HostReach | undefined {
+    if (this.#hadIpv4 && !evenWithIpv4) return undefined;
+    if (performance.now() - this.#readMs < MAX_AGE_MS) return this.#last;
+    this.#readMs = performance.now();
+    // The kernel interrupts a dump when routes change, and the next resync reads again.
+    this.#last = attempt(() => this.#read(), NetlinkError) ?? this.#last;
+    return this.#last;
+  }
+
+  #read(): HostReach {
+    using socket = RouteSocket.open();
+    const leadsOut = (family: Family) => attempt(() => socket.routeTo({ destination: OUTSIDE[family] }), NetlinkError);
+    this.#hadIpv4 ||= leadsOut("ip") !== undefined;
+    const ip6 = leadsOut("ip6") ? "all" : prefixesOf(socket, "ip6");
+    // A network that is cut off from the internet has no default route of either family.
+    const lacksIpv4 = !this.#hadIpv4 && (ip6 === "all" || this.#hasIpv6Tunnels);
+    return lacksIpv4 ? { ip: prefixesOf(socket, "ip"), ip6 } : { ip6 };
+  }
+}
+
+/** Lists the destinations of all tables, among them the host's own addresses, but none that another one includes. */
+function prefixesOf(socket: RouteSocket, family: Family): Destinations {
+  const routes = socket
+    .routes({ family: AF[family] })
+    .filter(({ type = "unicast" }) => type === "unicast" || type === "local");
+  const ranges = [...new Set(routes.map(({ destination }) => destination))]
+    .flatMap((text) => {
+      const range = parseRange(text);
+      return range ? [{ text, range }] : [];
+    })
+    .sort((a, b) => a.range.length - b.range.length);
+  const covered = [...NOT_OUTSIDE];
+  const prefixes: string[] = [];
+  for (const { text, range } of ranges) {
+    if (covered.some((wider) => includes(wider, range))) continue;
+    if (range.length === 0 || prefixes.length === MAX_PREFIXES) return "all";
+    covered.push(range);
+    prefixes.push(text);
+  }
+  return prefixes.sort();
+}

@@ -1,0 +1,13 @@
+/** The settings that let tasks connect to IPv6 addresses. A leader that does not know them gives new tasks no way out, which opens nothing. */
+import { IPV6_EGRESS as LIMIT } from "../../model/docker-limits.js";
+import { askedEgress, egressSettingOf, IPV6_EGRESS_LABELS } from "../../model/ipv6-egress.js";
+import type { Feature } from "../feature.js";
+import { checkManagers } from "../manager-support.js";
+
+export const IPV6_EGRESS: Feature = {
+  labels: IPV6_EGRESS_LABELS,
+  use: { capability: "ipv6-egress", byService: ({ spec }) => askedEgress(spec?.task) && LIMIT },
+  checkCluster(read, spec, before, selfId = "") {
+    if (egressSettingOf(spec) && !egressSettingOf(before)) checkManagers(read, selfId, "ipv6-egress", "IPv6 egress");
+  },
+};
