@@ -68,8 +68,13 @@ const LAYERS: readonly Layer[] = [
     reason: "the store does not depend on the controllers that use it",
   },
   {
+    folder: "src/firewall",
+    imports: [...KERNEL, ...BASE, "src/model"],
+    reason: "agents, doctor and the migration judge the rules of a host with the same code",
+  },
+  {
     folder: "src/agent",
-    imports: [...KERNEL, "src/host", ...BASE, "src/model", "src/security"],
+    imports: [...KERNEL, "src/host", "src/firewall", ...BASE, "src/model", "src/security"],
     reason: "agents and managers communicate by gRPC only: an agent knows only its own tasks",
   },
   {
@@ -116,6 +121,7 @@ const LAYERS: readonly Layer[] = [
   {
     folder: "src/migrate",
     imports: [
+      "src/firewall",
       ...KERNEL,
       "src/host",
       ...BASE,
@@ -136,6 +142,7 @@ const LAYERS: readonly Layer[] = [
     imports: [
       "src/migrate",
       "src/packages",
+      "src/firewall",
       ...KERNEL,
       "src/host",
       ...BASE,

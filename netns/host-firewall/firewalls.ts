@@ -47,12 +47,14 @@ const NAT_PRIORITY = -100;
 const UNUSED_INDEX = 0xffff_ffff;
 
 /**
- * Reads the IPv4 firewalls at one hook, without our own rules. A Docker engine's firewall is returned as it will be after the rules
+ * Reads the firewalls at one hook, without our own rules. A Docker engine's firewall is returned as it will be after the rules
  * for the bridge are added.
  * @throws PacketFilterError, NetlinkError
  */
-export function firewallsAt(hook: Hook, bridge: string): readonly ObservedFirewall[] {
-  return firewallsOf(readRuleset("ip", bridge), (table) => withOurs(table, bridge)).filter((one) => one.hook === hook);
+export function firewallsAt(hook: Hook, bridge: string, family: Family = "ip"): readonly ObservedFirewall[] {
+  return firewallsOf(readRuleset(family, bridge), (table) => withOurs(table, bridge)).filter(
+    (one) => one.hook === hook,
+  );
 }
 
 /**

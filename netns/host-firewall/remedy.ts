@@ -19,7 +19,7 @@ export function remedy(
   if (table === "inet firewalld" || chains.has("FORWARD_direct")) {
     return `firewall-cmd --permanent ${words.firewalld} && firewall-cmd --reload`;
   }
-  if (chains.has("ufw-user-forward")) return `ufw ${words.ufw}`;
+  if (chains.has("ufw-user-forward") || chains.has("ufw6-user-forward")) return `ufw ${words.ufw}`;
   if (program === "nft") return `nft insert rule ${table} ${chain} ${words.nft} accept`;
   return `${program}${table === "filter" ? "" : ` -t ${table}`} -I ${chain} ${words.iptables} -j ACCEPT`;
 }

@@ -1,5 +1,6 @@
 /** Checks the paths that a node's packets take through the host's firewalls, and finds the rules that block them. */
 import { isIPv4 } from "node:net";
+import { AF_INET6 } from "../../native-bindings/libc.js";
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluate.js";
 import { firewallsAt, type ObservedFirewall } from "./firewalls.js";
@@ -62,8 +63,8 @@ interface Way {
   readonly packets: (outer: string) => readonly Packet[];
 }
 
-function probePaths(traffic: NodeTraffic): readonly ProbePath[] {
-  const { bridge, vxlanPort, managerPort, esp, wireguardPort, nodes, managerClients = nodes } = traffic;
+/** Only the packets of published ports are translated. */
+function bridgePaths(bridge: string): readonly ProbePath[] {
   return [
     {
       name: "to tasks",
@@ -85,6 +86,13 @@ function probePaths(traffic: NodeTraffic): readonly ProbePath[] {
         { inInterface: bridge, outInterface: outer, protocol: "tcp", state: "established", translated: true },
       ],
     },
+  ];
+}
+
+function probePaths(traffic: NodeTraffic): readonly ProbePath[] {
+  const { bridge, vxlanPort, managerPort, esp, wireguardPort, nodes, managerClients = nodes } = traffic;
+  return [
+    ...bridgePaths(bridge),
     portPath("tunnels", "VXLAN traffic from other nodes", toPort("udp", vxlanPort, nodes)),
     ...(esp ? [espPath(nodes)] : []),
     ...(wireguardPort === undefined
@@ -130,6 +138,30 @@ export function checkTrafficPaths(traffic: NodeTraffic): readonly TrafficPath[] 
     describe,
     obstacles: obstaclesOn(path, firewalls[path.hook], outer),
   }));
+}
+
+/**
+ * Checks the paths of the IPv6 packets that the host forwards for tasks, in the network namespace that the calling thread is in.
+ * @throws PacketFilterError, NetlinkError
+ */
+export function checkForwardedIpv6(
+  bridge: string,
+  { hasNativePorts, hasOutbound }: { readonly hasNativePorts: boolean; readonly hasOutbound: boolean },
+): readonly (Omit<TrafficPath, "name"> & { readonly name: string })[] {
+  const [outer, firewalls] = [uplinks(bridge, "ip6"), firewallsAt("forward", bridge, "ip6")];
+  const isUsed = ({ translated }: Packet) => (translated ? hasNativePorts : hasOutbound);
+  return bridgePaths(bridge).map(({ name, describe, ...way }) => {
+    const packets = (link: string) =>
+      way
+        .packets(link)
+        .filter(isUsed)
+        .map((packet) => ({ ...packet, family: "ip6" as const }));
+    return {
+      name: `IPv6 ${name}`,
+      describe: describe.replace("published ports", "native ports"),
+      obstacles: obstaclesOn({ ...way, packets }, firewalls, outer),
+    };
+  });
 }
 
 /**
@@ -203,11 +235,13 @@ export function describeBlockingRule({ program, table }: ObservedFirewall, { cha
 }
 
 /** Names of the links through which other hosts are reached. */
-function uplinks(bridge: string): readonly string[] {
+function uplinks(bridge: string, family: "ip" | "ip6" = "ip"): readonly string[] {
   using socket = RouteSocket.open();
   const links = socket.links();
   const inner = new Set([bridge, "lo", ...guestBridges(links, socket.routes())]);
-  const withAddress = new Set(socket.addresses().map(({ linkIndex }) => linkIndex));
+  const addresses =
+    family === "ip" ? socket.addresses() : socket.addresses({ family: AF_INET6 }).filter(({ scope }) => !scope);
+  const withAddress = new Set(addresses.map(({ linkIndex }) => linkIndex));
   return links
     .filter(({ name, index, up }) => up && withAddress.has(index) && !inner.has(name))
     .map(({ name }) => name);

@@ -43,6 +43,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/limited-certificate-upgrade",
     "cluster/manager-life",
     "cluster/names-restart",
+    "cluster/native-firewall",
     "cluster/net-check",
     "cluster/native-ports",
     "cluster/network-faults",

@@ -1,18 +1,19 @@
-/** Finds what users should know about HTTP routes before a service is created or changed. */
+/** Finds what users should know about HTTP routes and native ports before a service is created or changed. */
 import { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../api/generated/tswarm/v1/planner.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/http-routes.js";
+import { newNativePorts } from "../model/native-ports.js";
 import { type Connection, RpcError } from "./connection.js";
 import { Status } from "./rpc/status.js";
 import type { ServiceChange } from "./volumes/check-service.js";
 
 /**
- * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routed services.
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routed services and new native ports.
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
-  if (!hasHost(change.spec)) return [];
+  if (!hasHost(change.spec) && newNativePorts(change.spec, change.current?.spec).length === 0) return [];
   const answer = await tryChange(connection, change);
   return answer.refusals.length > 0 ? [] : (answer.routes?.warnings ?? []);
 }

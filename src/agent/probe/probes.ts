@@ -7,7 +7,7 @@ import { RouteSocket } from "../../../native-bindings/index.js";
 import { echo } from "../../../netns/echo.js";
 import { connectTcp, inNamespace, openNamespace, openUdpSocket } from "../../../netns/index.js";
 import { ETHERNET_MTU } from "../../../overlay/mtu.js";
-import { sandboxNamespace } from "../../../overlay/names.js";
+import { GATEWAY_BRIDGE, sandboxNamespace } from "../../../overlay/names.js";
 import {
   NetworkProbeService,
   type Probe,
@@ -15,6 +15,7 @@ import {
   ProbeOutcome,
   type ProbeResult,
 } from "../../api/generated/tswarm/v1/probe.js";
+import { nativePortChanges, observeIpv6Host } from "../../firewall/native-ports.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { clientAddresses, halfClosedSeconds, outlivesLateSegment, udpFlowDestinations } from "./conntrack-probes.js";
@@ -45,6 +46,10 @@ export function probeAccess(nodeId: string, ping: GossipPing = () => undefined):
     unaryHandler(NetworkProbeService.run, async ({ probes }) => {
       if (probes.length > MAX_PROBES) throw invalidArgument(`too many probes: ${probes.length} (limit: ${MAX_PROBES})`);
       return { results: await runProbes(probes, (sandboxId) => sandboxNamespace(nodeId, sandboxId), ping) };
+    }),
+    unaryHandler(NetworkProbeService.checkNativePorts, async ({ ports }) => {
+      if (ports.length > MAX_PROBES) throw invalidArgument(`too many ports: ${ports.length} (limit: ${MAX_PROBES})`);
+      return { changes: await nativePortChanges(observeIpv6Host(GATEWAY_BRIDGE), ports) };
     }),
   ];
 }

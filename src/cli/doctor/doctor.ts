@@ -41,7 +41,8 @@ export const doctor: Action = async (invocation) => {
   const { checkFirewall, checkGossipFirewall, checkProxyFirewall } = await import("./firewall.js");
   const { otherNodes } = await import("./other-nodes.js");
   const others = await otherNodes(invocation, info, named);
-  const firewall = checkFirewall(info, others);
+  const { checkIpv6Firewall } = await import("./native-ipv6.js");
+  const firewall = [...checkFirewall(info, others), ...(await checkIpv6Firewall(info?.forwardedIpv6))];
   const { checkGossip } = await import("./gossip.js");
   const engineSocket = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
   const engine = engineSocket === "off" ? undefined : await askEngine(engineSocket);

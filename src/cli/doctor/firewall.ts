@@ -62,7 +62,7 @@ function checkIncoming(
   }
 }
 
-function judgePath({
+export function judgePath({
   name,
   describe,
   obstacles,

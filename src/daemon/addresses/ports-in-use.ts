@@ -4,9 +4,12 @@ import type { TakenPorts } from "../../agent/attachments/node-ports.js";
 import type { ClusterView } from "../../agent/cluster-view.js";
 import { PROXY_PORTS } from "../../agent/ingress/proxy-ports.js";
 import type { ProxiedPorts } from "../../agent/ipv6-clients/port-proxy.js";
+import { HostReachReader } from "../../agent/network/kernel/host-reach.js";
 import { hostListeningPorts, hostServicePorts } from "../../agent/network/kernel/listening-ports.js";
 import type { LocalTask } from "../../agent/network/local-task.js";
+import { hasIpv6Egress } from "../../agent/network/wanted/ipv6-egress.js";
 import { transportProtocol } from "../../agent/network/wanted/virtual-services.js";
+import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
 import { formatListeners } from "../../model/host-listeners.js";
 import { rowPorts } from "../../model/publish-rows.js";
 
@@ -18,13 +21,16 @@ export interface PortSources {
   /** Returns the state of the ingress proxy, which is not one of them either; undefined on a node without one. */
   readonly ingress?: () => { readonly isRunning: boolean } | undefined;
   readonly dataPathPort: number;
+  readonly tunnelAddress?: string;
 }
 
 export class PortsInUse {
   readonly #sources: PortSources;
+  readonly #hostReach: HostReachReader;
 
   constructor(sources: PortSources) {
     this.#sources = sources;
+    this.#hostReach = new HostReachReader(sources.tunnelAddress);
   }
 
   /** The ports that tasks and services have published. */
@@ -36,6 +42,23 @@ export class PortsInUse {
       publishedPort,
     }));
     return [...mesh, ...tasks().flatMap(({ hostPorts }) => hostPorts)];
+  }
+
+  /** What the host passes on over IPv6. */
+  get forwardedIpv6(): ForwardedIpv6 {
+    const { view, tasks } = this.#sources;
+    const mesh = [...view().services.values()]
+      .flatMap((row) => (row.hasNativeIpv6 ? rowPorts(row) : []))
+      .map((port) => ({ ...port, targetPort: port.publishedPort }));
+    const own = tasks().flatMap(({ hasNativePorts, hostPorts }) => (hasNativePorts ? hostPorts : []));
+    return {
+      nativePorts: [...mesh, ...own].map(({ protocol, publishedPort, targetPort, addresses = [] }) => ({
+        ...{ protocol, publishedPort, targetPort },
+        addresses: [...addresses],
+      })),
+      relayedPorts: this.#proxiedPorts("tcp"),
+      hasOutbound: tasks().some((task) => this.#hasOutbound(task)),
+    };
   }
 
   /** The ports that a standalone container cannot publish. */
@@ -67,12 +90,19 @@ export class PortsInUse {
 
   #withoutProxied(protocol: "tcp" | "udp", ports: Iterable<number>): number[] {
     const ofIngress = protocol === "tcp" && this.#sources.ingress?.()?.isRunning ? PROXY_PORTS : [];
-    const { [protocol]: open, bound = [] } = this.#sources.proxied();
-    const proxied = [
-      ...open,
-      ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port),
-      ...ofIngress,
-    ];
+    const proxied = [...this.#proxiedPorts(protocol), ...ofIngress];
     return [...ports].filter((port) => !proxied.includes(port));
+  }
+
+  #hasOutbound(task: LocalTask): boolean {
+    return (
+      task.ipv6Egress !== undefined &&
+      hasIpv6Egress(task, { hostReach: this.#hostReach.read(task.ipv6Egress === "all-hosts") })
+    );
+  }
+
+  #proxiedPorts(protocol: "tcp" | "udp"): number[] {
+    const { [protocol]: open, bound = [] } = this.#sources.proxied();
+    return [...open, ...bound.filter((one) => one.protocol === protocol).map(({ port }) => port)];
   }
 }

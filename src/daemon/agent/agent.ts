@@ -101,7 +101,7 @@ export class Agent {
   readonly #calls: CallServer;
   readonly #link: LinkClient;
   readonly #ipv6Clients: Ipv6Clients;
-  readonly #ports: PortsInUse;
+  readonly ports: PortsInUse;
   readonly #logs: LogListener;
   readonly #disk: DiskPressure;
   readonly #anonymous: AnonymousData;
@@ -161,7 +161,7 @@ export class Agent {
       return {
         ...result,
         items: [...result.items, ...names],
-        paths: [...result.paths, ...this.#ports.hidden(request.serviceId)],
+        paths: [...result.paths, ...this.ports.hidden(request.serviceId)],
       };
     });
     this.#gossip = new AgentGossip({
@@ -203,14 +203,14 @@ export class Agent {
       tasks: () => this.#network.tasks,
       log,
     });
-    this.#ports = new PortsInUse({
+    this.ports = new PortsInUse({
       view: () => directory.view(),
       tasks: () => this.#network.tasks,
       proxied: () => this.#ipv6Clients.ports,
       ingress: () => this.proxy.state,
-      dataPathPort: settings.dataPathPort,
+      ...{ dataPathPort: settings.dataPathPort, tunnelAddress: underlay.address },
     });
-    const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.#ports };
+    const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.ports };
     this.proxy = agentProxy(options, { ...neighbours, gossip: this.#gossip, keeper: this.#names.keeper });
     this.#disk = new DiskPressure(stateDir);
     const { noHostAccess = false } = containers;
@@ -225,7 +225,7 @@ export class Agent {
     this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
     const clusterImages = new ClusterImages(stateDir, () => this.#managers.ofSession(true), log);
     const engine = agentContainers(options, {
-      ...{ volumes, clusterImages, network: this.#network, ports: this.#ports, ipv6Clients: this.#ipv6Clients },
+      ...{ volumes, clusterImages, network: this.#network, ports: this.ports, ipv6Clients: this.#ipv6Clients },
       tasks: () => this.#worker.tasks(),
       connect: () => this.#managers.ofSession(),
     });
@@ -258,7 +258,7 @@ export class Agent {
     let ingress: PeerNetwork["ingress"];
     const transferNode: TransferNode = {
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, identity: options.identity, isUnit: isUnitProcess() },
-      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.#ports.published }),
+      network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.ports.published }),
       tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
     };
@@ -478,7 +478,7 @@ export class Agent {
     const { settings, version, underlay, tlsInfo } = this.#options;
     return describeAgent({
       ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
-      ...{ executors: this.#executors, listeners: this.#ports.hostListeners, diskPressure: this.#disk.check() },
+      ...{ executors: this.#executors, listeners: this.ports.hostListeners, diskPressure: this.#disk.check() },
       ...{ anonymousData: this.#anonymous.report, noHostAccess: settings.containers.noHostAccess },
       faultyDisks: this.host.disks.faults,
     });

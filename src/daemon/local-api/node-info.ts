@@ -60,6 +60,7 @@ export async function nodeInfo(
     networkProblems: [...node.networkProblems],
     knowsPeers: node.agent?.knowsPeers ?? false,
     hostReport: node.agent?.host.report().host,
+    forwardedIpv6: node.agent?.ports.forwardedIpv6,
     proxy: node.agent?.proxy.state,
     encryptions: [...node.encryptions],
     engine: node.engineLabels[ENGINE_LABEL] ?? "",

@@ -79,14 +79,26 @@ export function checkChanges(
   return { refusals, routes: { warnings } };
 }
 
-/** Creates the methods of tswarm.v1.Planner that need nothing but the store. */
+async function checkAndAdvise(request: CheckChangesRequest, context: ControlContext): Promise<CheckChangesResponse> {
+  const { store, features, leaderPart } = context;
+  const answer = store.view((read) => checkChanges(request, read, context));
+  if (answer.refusals.length > 0) return answer;
+  const changes = store.view((read) =>
+    request.services.map(({ id, spec }) => ({ spec, before: read.get("service", id)?.spec })),
+  );
+  const warnings = [...(answer.routes?.warnings ?? [])];
+  for (const feature of features.all) {
+    const leader = feature.adviseOn && leaderPart?.(feature);
+    if (leader) warnings.push(...(await feature.adviseOn!(changes, leader)));
+  }
+  return { ...answer, routes: { warnings } };
+}
+
+/** Creates the methods of tswarm.v1.Planner that need no scheduler. */
 export function checkMethods(context: ControlContext): Methods {
   const { store, log } = context;
   return {
     compareSecret: unary((request: CompareSecretRequest) => store.view((read) => compareSecret(request, read)), log),
-    checkChanges: unary(
-      (request: CheckChangesRequest) => store.view((read) => checkChanges(request, read, context)),
-      log,
-    ),
+    checkChanges: unary((request: CheckChangesRequest) => checkAndAdvise(request, context), log),
   };
 }

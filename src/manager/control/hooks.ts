@@ -93,11 +93,19 @@ export interface DryRun {
   attempt(service: Service, check: () => void): void;
 }
 
+/** A service's specification, and the stored one that it would replace. */
+export interface SpecChange {
+  readonly spec: ServiceSpec | undefined;
+  readonly before: ServiceSpec | undefined;
+}
+
 export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly use?: FeatureUse;
   readonly admission?: readonly AdmissionStep<Leader>[];
   /** Returns the warnings about a deployment as a whole. */
   reviewDryRun?(run: DryRun): readonly string[];
+  /** Returns further warnings about a dry run that nothing refuses. It may ask nodes. */
+  adviseOn?(changes: readonly SpecChange[], leader: Leader): Promise<readonly string[]>;
   /** Removes the feature's records of a service. */
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;

@@ -2,12 +2,18 @@
 
 import { NATIVE_PORTS } from "../../model/docker-limits.js";
 import { hasNativeIpv6, hasNativeMeshPort, NATIVE_IPV6_LABELS } from "../../model/native-ipv6.js";
+import type { SpecChange } from "../control/hooks.js";
 import { CHOSEN } from "../control/hooks.js";
-import type { Feature } from "../feature.js";
+import type { Feature, LeaderPart } from "../feature.js";
 import { serviceName } from "../names.js";
 import { checkNativeNetworks, checkNativeNodes } from "./checks.js";
+import { firewallAdvice } from "./firewall-advice.js";
 
-export const NATIVE_IPV6: Feature = {
+interface Adviser extends LeaderPart {
+  advise(changes: readonly SpecChange[]): Promise<readonly string[]>;
+}
+
+export const NATIVE_IPV6: Feature<Adviser> = {
   labels: NATIVE_IPV6_LABELS,
   use: {
     capability: "native-ipv6",
@@ -19,6 +25,15 @@ export const NATIVE_IPV6: Feature = {
         isRefusal: false,
       })),
   },
+  leader: ({ store, caller }) => ({
+    advise: (changes) =>
+      firewallAdvice(
+        changes,
+        store.view((read) => read.all("node")),
+        caller,
+      ),
+  }),
+  adviseOn: (changes, leader) => leader.advise(changes),
   admission: [
     { paths: CHOSEN, check: checkNativeNodes },
     { paths: CHOSEN, check: checkNativeNetworks },

@@ -11,6 +11,7 @@ const MANAGER = { protocol: "tcp", port: 2377 } as const;
 /** Firewall managers, recognised by the names of their chains. The commands for nf_tables and iptables are tried in traffic-paths.test.ts. */
 const KEEPERS = {
   ufw: { program: "iptables-nft", table: "filter", chains: new Map([["ufw-user-forward", []]]) },
+  "ufw for IPv6": { program: "ip6tables-nft", table: "filter", chains: new Map([["ufw6-user-forward", []]]) },
   firewalld: { program: "nft", table: "inet firewalld", chains: new Map() },
   "firewalld on iptables": { program: "iptables", table: "filter", chains: new Map([["FORWARD_direct", []]]) },
 };
@@ -18,6 +19,7 @@ const KEEPERS = {
 const COMMANDS: readonly (readonly [keeper: keyof typeof KEEPERS, opening: AllowedTraffic, command: string])[] = [
   ["ufw", OUT, "ufw route allow out on tswarm0"],
   ["ufw", IN, "ufw route allow in on tswarm0"],
+  ["ufw for IPv6", OUT, "ufw route allow out on tswarm0"],
   ["ufw", VXLAN, "ufw allow 4789/udp"],
   ["firewalld", IN, "firewall-cmd --permanent --zone=trusted --add-interface=tswarm0 && firewall-cmd --reload"],
   ["firewalld", MANAGER, "firewall-cmd --permanent --add-port=2377/tcp && firewall-cmd --reload"],

@@ -34,14 +34,15 @@ export const socketModes: SecurityProbe = {
 
 export const listeners: SecurityProbe = {
   name: "listen addresses",
-  describe: "only the manager's port and the gossip port are open to other hosts",
+  describe: "only the manager's port, the gossip port and published ports are open to other hosts",
   remedy: "start tswarmd and the manager without additional listeners, or block their ports in the host's firewall",
   probe: async ({ info, agent, manager }) => {
     if (!info || (!agent && !manager))
       return info ? unknown("cannot inspect the processes: run tsctl as root") : undefined;
     const exposed = (agent?.listeners ?? []).filter(isExposed);
     const gossip = exposed.filter((address) => address.endsWith(`:${GOSSIP_PORT}`));
-    const ofAgent = exposed.filter((address) => !gossip.includes(address));
+    const isRelay = (address: string) => info.forwardedIpv6?.relayedPorts.some((port) => address.endsWith(`]:${port}`));
+    const ofAgent = exposed.filter((address) => !gossip.includes(address) && !isRelay(address));
     const ofManager = (manager?.listeners ?? []).filter(isExposed);
     if (ofAgent.length > 0) return warn(`the agent listens at ${ofAgent.join(", ")}`);
     if (ofManager.length > 1) return warn(`the manager listens at ${ofManager.join(", ")}`);

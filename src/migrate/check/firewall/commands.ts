@@ -3,10 +3,10 @@ import { DOCKER_USER } from "../../../../netns/host-firewall/docker-user-plan.js
 import type { ObservedFirewall } from "../../../../netns/host-firewall/firewalls.js";
 import { remedy } from "../../../../netns/host-firewall/remedy.js";
 import { quote } from "../../../agent/shell.js";
+import { type Clients, joinSpans } from "../../../firewall/clients.js";
+import type { Outcome, Passage } from "../../../firewall/outcome.js";
 import { formatIp, rangeOf } from "../../../model/address.js";
-import { type Clients, joinSpans } from "./clients.js";
 import type { PublishedPort } from "./facts.js";
-import type { Outcome, Passage } from "./outcome.js";
 
 /** IPv4 connections to a published port. The rules name no address of a task, since those change. */
 export interface Connections {

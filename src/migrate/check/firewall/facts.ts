@@ -1,22 +1,12 @@
 /** What the check of a host's firewall starts from. */
 import type { Ruleset } from "../../../../netns/host-firewall/firewalls.js";
+import type { Entrance, Target } from "../../../firewall/outcome.js";
 
 export const DOCKER_BRIDGE = "docker_gwbridge";
 
 export interface Bridge {
   readonly name: string;
   readonly subnet: string;
-}
-
-/** An address of the host, with the interface by which clients reach it. */
-export interface Entrance {
-  readonly link: string;
-  readonly address: string;
-}
-
-/** Where the host forwards the connections to a published port. */
-export interface Target extends Entrance {
-  readonly port: number;
 }
 
 export interface PublishedPort {

@@ -1,8 +1,8 @@
 /** Says what a move to tswarm changes in the effect of a host's firewall, and what keeps it as it is. It reads only the sets that rules look up. */
 import { groupBy } from "../../../async/get-or-add.js";
+import type { Clients } from "../../../firewall/clients.js";
 import { type Finding, refusal, warning } from "../findings.js";
 import { lineWithUse, type RuleUse, ruleUses } from "./bridge-uses.js";
-import type { Clients } from "./clients.js";
 import { closeIpv6Commands, isFirewalld, portRanges } from "./commands.js";
 import { type Bridge, DOCKER_BRIDGE, type FirewallFacts, type PublishedPort } from "./facts.js";
 import { type PortChange, portChanges } from "./port-changes.js";

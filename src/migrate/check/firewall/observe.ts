@@ -1,12 +1,9 @@
 /** Reads this host's firewall, its published ports and its bridges. It changes nothing. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { AF_INET6 } from "../../../../native-bindings/libc.js";
-import { RouteSocket } from "../../../../native-bindings/route/index.js";
 import { DOCKER_USER } from "../../../../netns/host-firewall/docker-user-plan.js";
 import { type Ruleset, readRuleset } from "../../../../netns/host-firewall/firewalls.js";
 import { nftRuleTexts } from "../../../../netns/host-firewall/nftables-text.js";
-import { guestBridges } from "../../../../netns/host-firewall/other-bridges.js";
 import { findIptables } from "../../../../netns/packet-filter/iptables-command.js";
 import { nftablesGeneration, tableNames } from "../../../../netns/packet-filter/iptables-read.js";
 import { wordAfter } from "../../../../netns/packet-filter/iptables-save.js";
@@ -16,8 +13,9 @@ import { hostRoutes } from "../../../../overlay/underlay.js";
 import { BRIDGE_SUBNETS, freeSubnet, savedGatewaySubnet } from "../../../agent/network/gateway-addresses.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../../async/attempt.js";
+import { hostEntrances } from "../../../firewall/native-ports.js";
 import { readIfExists } from "../../../host/missing-file.js";
-import { bareAddress, scopeOf } from "../../../model/address.js";
+import { bareAddress } from "../../../model/address.js";
 import { TASK_LABEL } from "../../../model/labels/spec-labels.js";
 import { networkOfNode, predefinedNetwork } from "../../../model/node-local-networks.js";
 import { PROTOCOLS } from "../../../model/ports.js";
@@ -110,18 +108,9 @@ export function observeKernel(bridge: string): Pick<FirewallFacts, "rules" | "en
     const hasRules = (["ip", "ip6"] as const).some((family) => tableNames(flavour, family).has("filter"));
     if (hasRules && typeof found === "string") throw new PacketFilterError(found);
   }
-  using socket = RouteSocket.open();
-  const links = socket.links();
-  const inner = [bridge, "lo", ...guestBridges(links, socket.routes())];
-  const entrances = [...socket.addresses(), ...socket.addresses({ family: AF_INET6 })].flatMap(
-    ({ linkIndex, address }) => {
-      const link = links.find(({ index }) => index === linkIndex)?.name;
-      return link && !inner.includes(link) && scopeOf(address) === "global" ? { link, address } : [];
-    },
-  );
   return {
     rules: { ip: readRuleset("ip", bridge, nftRuleTexts), ip6: readRuleset("ip6", bridge, nftRuleTexts) },
-    entrances,
+    entrances: hostEntrances(bridge),
   };
 }
 

@@ -2,12 +2,21 @@
 import type { FirewallRule } from "../../../../netns/host-firewall/evaluate.js";
 import { firewallsOf, type ObservedFirewall, withOurs } from "../../../../netns/host-firewall/firewalls.js";
 import { type SavedTable, wordAfter } from "../../../../netns/packet-filter/iptables-save.js";
+import { type ClientRange, type Clients, clientsOf } from "../../../firewall/clients.js";
+import {
+  closingRule,
+  type Entrance,
+  familyOf,
+  isMoreOpen,
+  type Outcome,
+  outcomeOf,
+  rangesOn,
+  unclearRules,
+} from "../../../firewall/outcome.js";
 import { formatIp, type IpRange, rangeOf } from "../../../model/address.js";
 import type { RuleUse } from "./bridge-uses.js";
-import { type ClientRange, type Clients, clientsOf } from "./clients.js";
 import { closeCommands, openCommands } from "./commands.js";
-import type { Bridge, Entrance, FirewallFacts, PublishedPort } from "./facts.js";
-import { closingRule, familyOf, isMoreOpen, type Outcome, outcomeOf, rangesOn, unclearRules } from "./outcome.js";
+import type { Bridge, FirewallFacts, PublishedPort } from "./facts.js";
 
 export type PortChange = { readonly port: PublishedPort } & (
   | {

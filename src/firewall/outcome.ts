@@ -1,21 +1,26 @@
 /** Follows a client's first packet to a published port through all firewalls of a host. The module is pure. */
-import {
-  type FirewallRule,
-  type ProbePacket,
-  type Trace,
-  tracePacket,
-} from "../../../../netns/host-firewall/evaluate.js";
-import type { ObservedFirewall } from "../../../../netns/host-firewall/firewalls.js";
-import { describeBlockingRule } from "../../../../netns/host-firewall/traffic-paths.js";
-import type { IpFamily, IpRange } from "../../../model/address.js";
+import { type FirewallRule, type ProbePacket, type Trace, tracePacket } from "../../netns/host-firewall/evaluate.js";
+import type { ObservedFirewall } from "../../netns/host-firewall/firewalls.js";
+import { describeBlockingRule } from "../../netns/host-firewall/traffic-paths.js";
+import type { IpFamily, IpRange } from "../model/address.js";
 import { addressesIn, type ClientRanges, clientRanges } from "./clients.js";
-import type { Entrance, PublishedPort, Target } from "./facts.js";
+
+/** An address of the host, with the interface by which clients reach it. */
+export interface Entrance {
+  readonly link: string;
+  readonly address: string;
+}
+
+/** Where the host forwards the connections to a published port. */
+export interface Target extends Entrance {
+  readonly port: number;
+}
 
 /** The way to a port, at one time. */
 export interface Path {
   readonly firewalls: readonly ObservedFirewall[];
   readonly entrance: Entrance;
-  readonly port: PublishedPort;
+  readonly port: { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number };
   /** Undefined where a program of the host takes the connection. */
   readonly target: Target | undefined;
 }

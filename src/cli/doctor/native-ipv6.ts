@@ -1,0 +1,50 @@
+/** Checks the host's rules for the IPv6 packets that it forwards: those of native ports, and of tasks' outbound connections. */
+import { DOCKER_USER } from "../../../netns/host-firewall/docker-user-plan.js";
+import { checkForwardedIpv6 } from "../../../netns/host-firewall/traffic-paths.js";
+import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import type { ForwardedIpv6 } from "../../api/generated/tswarm/v1/node.js";
+import type { NativePort } from "../../api/generated/tswarm/v1/probe.js";
+import { type Ipv6Host, nativePortChanges, observeIpv6Host } from "../../firewall/native-ports.js";
+import { nativePortsText } from "../../model/native-ports.js";
+import { judgePath } from "./firewall.js";
+import type { SecurityResult } from "./security/probe.js";
+
+/** @returns nothing on a host that forwards no IPv6 for its tasks */
+export async function checkIpv6Firewall(forwarded: ForwardedIpv6 | undefined): Promise<readonly SecurityResult[]> {
+  const { nativePorts = [], hasOutbound = false } = forwarded ?? {};
+  if (nativePorts.length === 0 && !hasOutbound) return [];
+  try {
+    const paths = checkForwardedIpv6(GATEWAY_BRIDGE, { hasNativePorts: nativePorts.length > 0, hasOutbound });
+    return [...paths.map(judgePath), ...(nativePorts.length > 0 ? [await checkNativePorts(nativePorts)] : [])];
+  } catch (error) {
+    const reason = (error as Error).message;
+    return [{ name: "IPv6", describe: "the host's IPv6 rules", state: "unknown", reason, remedy: "run tsctl as root" }];
+  }
+}
+
+async function checkNativePorts(ports: readonly NativePort[]): Promise<SecurityResult> {
+  const check = { name: "native ports", describe: "whether native ports bypass rules of the input chain" };
+  const host = observeIpv6Host(GATEWAY_BRIDGE);
+  const changes = await nativePortChanges(host, ports);
+  const open = ports.filter((_, at) => changes[at]!.bypassedRule !== "");
+  if (open.length === 0)
+    return { ...check, state: "pass", reason: "they bypass no rule of the input chain", remedy: "" };
+  const rules = [...new Set(changes.flatMap(({ bypassedRule }) => bypassedRule || []))];
+  return {
+    ...check,
+    state: "warn",
+    reason:
+      `IPv6 clients reach ${nativePortsText(open)} through the forward chain, past ${rules.join("; ")}. ` +
+      "If that is intended, allow them in the input chain too. The fix stops all IPv6 clients",
+    remedy: open.map((port) => closeCommand(host, port)).join(" && "),
+  };
+}
+
+/** A drop in one firewall is enough. An engine moves its own chain to the front again, so the rule goes there. */
+function closeCommand({ firewalls }: Ipv6Host, { protocol, publishedPort }: NativePort): string {
+  const engine = firewalls.find(
+    ({ program, table, chains }) => program !== "nft" && table === "filter" && chains.has(DOCKER_USER),
+  );
+  const start = engine ? `${engine.program} -I ${DOCKER_USER}` : "ip6tables -I FORWARD";
+  return `${start} -o ${GATEWAY_BRIDGE} -p ${protocol} -m conntrack --ctorigdstport ${publishedPort} --ctdir ORIGINAL -j DROP`;
+}

@@ -1,0 +1,80 @@
+/** Compares what the host's IPv6 rules do with the clients of a port when it is relayed, past the input chain, and when it is native, past the forward chain. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { AF_INET6 } from "../../native-bindings/libc.js";
+import { RouteSocket } from "../../native-bindings/route/index.js";
+import { firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "../../netns/host-firewall/firewalls.js";
+import { nftRuleTexts } from "../../netns/host-firewall/nftables-text.js";
+import { guestBridges } from "../../netns/host-firewall/other-bridges.js";
+import { PacketFilterError } from "../../netns/packet-filter/rules.js";
+import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
+import type { NativePort, NativePortChange } from "../api/generated/tswarm/v1/probe.js";
+import { scopeOf } from "../model/address.js";
+import { coversAddress } from "../model/host-address.js";
+import { closingRule, type Entrance, isMoreOpen, outcomeOf, type Path, rangesOn } from "./outcome.js";
+
+export interface Ipv6Host {
+  readonly firewalls: readonly ObservedFirewall[];
+  readonly entrances: readonly Entrance[];
+  /** The gateway bridge, with an address that stands for those of its sandboxes. */
+  readonly bridge: Entrance;
+}
+
+/** Reads the network namespace that the calling thread is in. @throws PacketFilterError, NetlinkError */
+export function observeIpv6Host(bridge: string): Ipv6Host {
+  using socket = RouteSocket.open();
+  const entrances = hostEntrances(bridge).filter(({ address }) => address.includes(":"));
+  const index = socket.links().find(({ name }) => name === bridge)?.index;
+  const own = socket.addresses().find(({ linkIndex }) => linkIndex === index)?.address ?? "0.0.0.1";
+  const rules = entrances.length > 0 ? readRuleset("ip6", bridge, ruleTexts) : undefined;
+  return {
+    firewalls: rules ? firewallsOf(rules, (table) => withOurs(table, bridge)) : [],
+    entrances,
+    bridge: { link: bridge, address: pairedIpv6(own) },
+  };
+}
+
+/** A host need not have nft(8). Its rules are then named by their numbers. */
+function ruleTexts(...table: Parameters<typeof nftRuleTexts>): ReturnType<typeof nftRuleTexts> {
+  try {
+    return nftRuleTexts(...table);
+  } catch (error) {
+    if (error instanceof PacketFilterError) return new Map();
+    throw error;
+  }
+}
+
+/** Returns the addresses of both families at which other hosts reach this one. @throws NetlinkError */
+export function hostEntrances(bridge: string): readonly Entrance[] {
+  using socket = RouteSocket.open();
+  const links = socket.links();
+  const inner = [bridge, "lo", ...guestBridges(links, socket.routes())];
+  return [...socket.addresses(), ...socket.addresses({ family: AF_INET6 })].flatMap(({ linkIndex, address }) => {
+    const link = links.find(({ index }) => index === linkIndex)?.name;
+    return link && !inner.includes(link) && scopeOf(address) === "global" ? { link, address } : [];
+  });
+}
+
+/** Returns a change for each port. Other work runs between them, since a long ruleset takes milliseconds for each. */
+export async function nativePortChanges(host: Ipv6Host, ports: readonly NativePort[]): Promise<NativePortChange[]> {
+  const changes: NativePortChange[] = [];
+  for (const port of ports) changes.push(await nextTurn(changeOf(host, port)));
+  return changes;
+}
+
+function changeOf({ firewalls, entrances, bridge }: Ipv6Host, native: NativePort): NativePortChange {
+  const { publishedPort, targetPort, addresses } = native;
+  const protocol = native.protocol as Path["port"]["protocol"];
+  const isOpenAt = ({ link, address }: Entrance) =>
+    addresses.length === 0 || addresses.some((one) => coversAddress(one, { interfaceName: link, address }));
+  const change = { bypassedRule: "", closingRule: "" };
+  for (const entrance of entrances.filter(isOpenAt)) {
+    const relayed: Path = { firewalls, entrance, port: { protocol, port: publishedPort }, target: undefined };
+    const forwarded: Path = { ...relayed, target: { ...bridge, port: targetPort } };
+    for (const { sample } of rangesOn([relayed, forwarded], []).all) {
+      const [before, after] = [outcomeOf(relayed, sample), outcomeOf(forwarded, sample)];
+      if (isMoreOpen(after, before)) change.bypassedRule ||= closingRule(before);
+      if (after.state === "closed" && before.state !== "closed") change.closingRule ||= closingRule(after);
+    }
+  }
+  return change;
+}
