@@ -1,6 +1,4 @@
 /** The label by which IPv6 clients reach the published ports of a service through the kernel, instead of the agents' relay. The module is pure. */
-import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
-import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_PublishMode as PublishMode } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
@@ -30,11 +28,4 @@ export function hasNativeIpv6(spec: PortsSpec | undefined): boolean {
 export function hasNativeMeshPort(spec: PortsSpec | undefined): boolean {
   const ports = asksForNativeIpv6(spec) ? (spec?.endpoint?.ports ?? []) : [];
   return ports.some(({ publishMode }) => publishMode === PublishMode.INGRESS);
-}
-
-/** Returns a task's IPv6 address on the ingress network, which only such a port gives it. @param address its IPv4 address there */
-export function meshAddress6({ serviceAnnotations, endpoint }: Task, address: string): string | undefined {
-  return hasNativeMeshPort({ annotations: serviceAnnotations, endpoint: endpoint?.spec })
-    ? pairedIpv6(address)
-    : undefined;
 }

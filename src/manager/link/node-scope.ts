@@ -10,7 +10,7 @@ import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { type Endpoint, EndpointKind } from "../../api/generated/tswarm/v1/link.js";
 import { canonicalIp } from "../../model/address.js";
 import { isSamePort, taskTarget } from "../../model/http-targets.js";
-import { meshAddress6 } from "../../model/native-ipv6.js";
+import { meshAddress6 } from "../../model/mesh-address.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
 import type { StoreReader } from "../../store/tables.js";
 
