@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AF, kernelFamilies } from "../../../ipvs/family.js";
+import { bytesToIp, ipToBytes } from "../../../native-bindings/address-text.js";
 import { type ConntrackEntry, ConntrackSocket, type Tuple } from "../../../native-bindings/index.js";
 import { connectOver, connectTcp, inNamespace, listenTcp, portOf, tcpDescriptor } from "../../../netns/index.js";
 import { sendLateSegment } from "../../../netns/late-segment.js";
@@ -101,10 +102,10 @@ export async function halfClosedSeconds(namespace: number): Promise<number | und
   }
 }
 
-/** Returns the addresses to which the namespace forwards datagrams for a port. */
+/** Returns the addresses to which the namespace forwards datagrams for a port. One of IPv6 is named by the IPv4 address with which it ends. */
 export function udpFlowDestinations(namespace: number, port: number): readonly string[] {
   const entries = entriesOf(namespace, { protocol: IPPROTO_UDP, destinationPort: port });
-  return [...new Set(entries.map(({ reply }) => reply.source))].sort();
+  return [...new Set(entries.map(({ reply }) => bytesToIp(ipToBytes(reply.source).subarray(-4))))].sort();
 }
 
 /**

@@ -2,7 +2,6 @@
  * Plans the probes that show whether networks, published ports, virtual addresses and names work, from the cluster's state. These functions are pure.
  */
 
-import { pairedIpv6 } from "../../../../overlay/paired-ipv6.js";
 import type { Network, Node, Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
@@ -127,8 +126,7 @@ class Planner {
     const own = tasks.filter(({ serviceId }) => serviceId === service.id);
     const [stopped, others] = [own.filter(isToStop), own.filter((task) => !isToStop(task))];
     const taken = new Set(addressesOf(others));
-    const gone = addressesOf(stopped).filter((address) => !taken.has(address));
-    const addresses = hasNativeIpv6(service.spec) ? [...gone, ...gone.map(pairedIpv6)] : gone;
+    const addresses = addressesOf(stopped).filter((address) => !taken.has(address));
     if (addresses.length === 0 || others.length === 0) return;
     for (const { protocol, publishMode, publishedPort } of servicePorts(service)) {
       if (protocol !== Protocol.UDP || publishMode === PublishMode.HOST || publishedPort === 0) continue;
