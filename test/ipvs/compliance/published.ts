@@ -1,7 +1,7 @@
 /** Published ports: packets that come from outside to a namespace like the ingress sandbox. */
 import type { ExecutionContext } from "ava";
 import type { LoadBalancer, VirtualService } from "../../../ipvs/load-balancer.js";
-import { inNamespace, writeSysctl } from "../../../netns/index.js";
+import { inNamespace } from "../../../netns/index.js";
 import { ask, Conversation, codeOf, outcome, spread, UdpCaller } from "./clients.js";
 import { Meter, threeDatagrams } from "./counters.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
@@ -10,8 +10,8 @@ import type { FamilyFixture } from "./family-fixture.js";
 import { type TestHost, TestNetwork } from "./test-network.js";
 
 const ADDRESSES = {
-  ip: { INGRESS: "10.77.0.2", OUTSIDE: "10.88.0.9", hostBits: 32 },
-  ip6: { INGRESS: "fd00:77::2", OUTSIDE: "2001:db8::9", hostBits: 128 },
+  ip: { INGRESS: "10.77.0.2", ROUTER: "10.88.0.1", OUTSIDE: "10.88.0.9", hostBits: 32 },
+  ip6: { INGRESS: "fd00:77::2", ROUTER: "2001:db8::1", OUTSIDE: "2001:db8::9", hostBits: 128 },
 } as const;
 
 interface Mesh extends AsyncDisposable {
@@ -20,20 +20,12 @@ interface Mesh extends AsyncDisposable {
   apply(...wanted: readonly VirtualService[]): void;
 }
 
-/** Creates a client in another subnet that can reach only the ingress, and backends that reply through the ingress. */
+/** Creates a client on another link of the ingress, and backends that reply through the ingress. */
 async function openMesh(driver: DriverUnderTest, { family, prefixLength, WEB }: FamilyFixture): Promise<Mesh> {
-  const { INGRESS, OUTSIDE, hostBits } = ADDRESSES[family];
+  const { INGRESS, ROUTER, OUTSIDE, hostBits } = ADDRESSES[family];
   const network = new TestNetwork();
   const ingress = network.host("ingress", `${INGRESS}/${prefixLength}`);
-  writeSysctl(ingress.namespace, family === "ip" ? "net/ipv4/ip_forward" : "net/ipv6/conf/all/forwarding", 1);
-  // When it forwards, it asks for neighbours from a link-local address.
-  if (family === "ip6") ingress.carry("fe80::2/64");
-  // Client and backends share a link here, so the ingress must not send ICMP redirects that would let them bypass it.
-  writeSysctl(ingress.namespace, "net/ipv4/conf/all/send_redirects", 0);
-  writeSysctl(ingress.namespace, "net/ipv4/conf/eth0/send_redirects", 0);
-  ingress.route(`${OUTSIDE}/${hostBits}`);
-  const client = network.host("client", `${OUTSIDE}/${hostBits}`);
-  client.route(`${INGRESS}/${hostBits}`);
+  const client = network.hostBehind(ingress, [`${ROUTER}/${prefixLength}`, `${OUTSIDE}/${prefixLength}`], "eth1");
   for (const [index, address] of WEB.slice(0, 2).entries()) {
     const web = network.host(`web-${index + 1}`, `${address}/${prefixLength}`, { [`${OUTSIDE}/${hostBits}`]: INGRESS });
     await (await web.serveTcp(8080)).serveUdp(5353);
