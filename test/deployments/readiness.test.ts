@@ -195,7 +195,11 @@ test.serial(
     const members = () => tasks(cluster, "quorum").map(({ id }) => id);
     await cluster.until("both have started", () => members().filter(listens).length === 2);
     const first = members();
-    t.deepEqual([...lookUp("tasks.quorum"), ...lookUp("member-1")], []);
+    t.deepEqual(lookUp("tasks.quorum"), []);
+    t.is(lookUp("member-1").length, 1);
+    await cluster.until("why names the label", () =>
+      cluster.outcome(["why", "quorum"]).stdout.includes("tsctl service update --dns-starting-tasks quorum"),
+    );
 
     update("quorum", "--dns-starting-tasks");
     for (const id of first) await cluster.until("it finds the other", () => inTask(id, "test -e /found").status === 0);

@@ -29,6 +29,8 @@ export interface RecordSet {
 export interface NameRecords {
   readonly four: RecordSet;
   readonly six: RecordSet;
+  /** Set when only tasks that start or stop have the name. Whoever else has it comes first. */
+  readonly isFallback?: boolean;
 }
 
 /** The record set without any address. */

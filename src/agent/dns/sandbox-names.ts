@@ -131,20 +131,22 @@ export class SandboxNames {
       const records = this.#lookupInStack(id, key);
       if (records) return records;
     }
+    let fallback: NameRecords | undefined;
     for (const { id } of networks) {
       const records = this.#zone(id).lookup(key);
-      if (records) return records;
+      if (records && !records.isFallback) return records;
+      fallback ??= records;
     }
     for (let dot = key.indexOf("."); dot >= 0; dot = key.indexOf(".", dot + 1)) {
       for (const network of this.#networks) {
         if (network.key.length !== key.length - dot - 1 || !key.endsWith(network.key)) continue;
         const name = key.slice(0, dot);
-        const records =
-          this.#lookupInStack(network.id, name) ?? this.#zone(network.id).lookup(name) ?? this.#own.get(name);
+        const found = this.#lookupInStack(network.id, name) ?? this.#zone(network.id).lookup(name);
+        const records = found && !found.isFallback ? found : (this.#own.get(name) ?? found);
         if (records) return records;
       }
     }
-    return this.#own.get(key);
+    return this.#own.get(key) ?? fallback;
   }
 
   #lookupInStack(networkId: string, key: string): NameRecords | undefined {

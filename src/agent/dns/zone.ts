@@ -5,7 +5,7 @@
  *   1. a service (its name or alias): its virtual address; with DNSRR its active tasks, and where it has no virtual IPv6 address
  *      (or none that is balanced on this node) the IPv6 addresses of its tasks
  *   2. `tasks.` + the name or alias of a service: its active tasks
- *   3. a task's name or alias: the active tasks that have it
+ *   3. a task's name or alias: the active tasks that have it, or else those that stop, or else those that start
  *
  * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
  * Tasks that this node cannot reach are left out, unless a name has no others.
@@ -109,7 +109,7 @@ export class NetworkZone {
     for (const key of serviceKeys(row)) this.#entry(key).services.add(row.serviceId);
     for (const key of taskSetKeys(row)) this.#entry(key).taskSets.add(row.serviceId);
     this.#invalidateService(row);
-    for (const task of this.#publishedStarting(row)) this.#addNames(task);
+    this.#invalidateStarting(row);
     for (const address of [row.virtualAddress, row.virtualAddress6]) {
       if (address !== "") this.#serviceByAddress.set(address, row);
     }
@@ -119,7 +119,7 @@ export class NetworkZone {
     const row = this.#services.get(serviceId);
     if (!row) return;
     this.#services.delete(serviceId);
-    for (const task of this.#publishedStarting(row)) this.#removeNames(task);
+    this.#invalidateStarting(row);
     for (const key of serviceKeys(row)) this.#leave(key, "services", serviceId);
     for (const key of taskSetKeys(row)) this.#leave(key, "taskSets", serviceId);
     for (const address of [row.virtualAddress, row.virtualAddress6]) {
@@ -134,9 +134,9 @@ export class NetworkZone {
     this.#endpoints.set(endpoint.id, endpoint);
     this.#taskByAddress.set(endpoint.address, endpoint);
     if (endpoint.address6 !== "") this.#taskByAddress.set(endpoint.address6, endpoint);
-    if (!isActive(endpoint) && endpoint.state !== EndpointState.ENDPOINT_CONNECTED) return;
-    if (this.#isPublished(endpoint)) this.#addNames(endpoint);
-    if (endpoint.serviceId === "") return;
+    if (endpoint.state === EndpointState.ENDPOINT_UNKNOWN) return;
+    this.#addNames(endpoint);
+    if (endpoint.serviceId === "" || isStopping(endpoint)) return;
     const tasks = getOrAdd(this.#tasks, endpoint.serviceId, () => new Map());
     tasks.set(endpoint.id, endpoint);
     this.#invalidateTasks(endpoint.serviceId);
@@ -160,14 +160,25 @@ export class NetworkZone {
     return [...(this.#tasks.get(serviceId)?.values() ?? [])];
   }
 
-  /** Returns whether a starting or active task is found by its own names and by `tasks.`. */
+  /** Returns whether a task is found by `tasks.`, and by its own names whoever else has them. */
   #isPublished(task: Endpoint): boolean {
-    return isActive(task) || this.#services.get(task.serviceId)?.publishesStartingTasks === true;
+    return isActive(task) || (!isStopping(task) && this.#services.get(task.serviceId)?.publishesStartingTasks === true);
   }
 
-  /** Returns the tasks that have names only because of this row. */
-  #publishedStarting({ serviceId, publishesStartingTasks }: ServiceRow): readonly Endpoint[] {
-    return publishesStartingTasks ? this.#tasksOf(serviceId).filter((task) => !isActive(task)) : [];
+  /** Drops the records of the task names on which this row has an influence. */
+  #invalidateStarting({ serviceId, publishesStartingTasks }: ServiceRow): void {
+    if (!publishesStartingTasks) return;
+    for (const key of this.#tasksOf(serviceId).flatMap((task) => [...endpointKeys(task)])) this.#entry(key);
+  }
+
+  /** Chooses among the tasks that have one name. A successor has its address long before it starts, so the task that it follows comes first. */
+  #namesakes(tasks: readonly Endpoint[]): readonly Endpoint[] {
+    const started = new Set(tasks.filter((task) => isActive(task) || isStopping(task)).map(slotKey));
+    const published = tasks.filter(
+      (task) => isActive(task) || (this.#isPublished(task) && !started.has(slotKey(task))),
+    );
+    const ranks = [published, tasks.filter(isStopping), tasks].filter((rank) => rank.length > 0);
+    return ranks.find((rank) => rank.some(({ isUnreachable }) => !isUnreachable)) ?? ranks[0] ?? [];
   }
 
   #addNames(task: Endpoint): void {
@@ -182,6 +193,7 @@ export class NetworkZone {
     const four = new AddressCollector(4);
     const six = new AddressCollector(6);
     const active = (serviceId: string) => this.#tasksOf(serviceId).filter(isActive);
+    let isFallback = false;
     if (entry.services.size > 0) {
       for (const serviceId of entry.services) {
         const row = this.#services.get(serviceId)!;
@@ -196,13 +208,15 @@ export class NetworkZone {
       const tasks =
         entry.taskSets.size > 0
           ? [...entry.taskSets].flatMap((id) => this.#tasksOf(id)).filter((task) => this.#isPublished(task))
-          : [...entry.endpoints].map((id) => this.#endpoints.get(id)!);
+          : this.#namesakes([...entry.endpoints].map((id) => this.#endpoints.get(id)!));
+      isFallback = !tasks.some((task) => this.#isPublished(task));
       four.addTasks(tasks, ({ address }) => address);
       six.addTasks(tasks, ({ address6 }) => address6);
     }
     if (four.addresses.size + six.addresses.size === 0) return NO_ADDRESSES;
     const isUnserved = entry.services.size > 0 && ![...entry.services].some((id) => this.#tasks.has(id));
-    return { four: isUnserved ? { ...four.records(), isUnserved } : four.records(), six: six.records() };
+    const records = { four: isUnserved ? { ...four.records(), isUnserved } : four.records(), six: six.records() };
+    return isFallback ? { ...records, isFallback } : records;
   }
 
   #entry(key: string): NameEntry {
@@ -270,6 +284,15 @@ export function buildZone(
 
 function isActive({ state }: Endpoint): boolean {
   return state === EndpointState.ENDPOINT_ACTIVE;
+}
+
+function isStopping({ state }: Endpoint): boolean {
+  return state === EndpointState.ENDPOINT_DRAINING;
+}
+
+/** The tasks of a global service have no slot number, and follow each other on their node. */
+function slotKey({ serviceId, slot, nodeId }: Endpoint): string {
+  return `${serviceId} ${slot || nodeId}`;
 }
 
 function serviceKeys(row: ServiceRow): Set<string> {

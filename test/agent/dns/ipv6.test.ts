@@ -80,7 +80,7 @@ const EVERYWHERE: readonly Expected[] = [
   { name: "web", type: TYPE.MX, addresses: [] },
   { name: "tasks.nosuch", rcode: 3 },
   { name: "example.com", forward: true },
-  { name: "web.5.t5", forward: true },
+  { name: "web.5.t5", addresses: ["fd00:1::15"], ttlSeconds: 5 },
   // An ANY query is answered with only one address family.
   { name: "web", type: TYPE.ANY, addresses: ["10.0.1.2"], ttlSeconds: 600 },
   // Reverse lookups.

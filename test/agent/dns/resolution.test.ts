@@ -51,9 +51,9 @@ const table: readonly Expected[] = [
   { name: "web", type: TYPE.AAAA, addresses: [] },
   { name: "web", type: TYPE.MX, addresses: [] },
   { name: "tasks.web", type: TYPE.AAAA, addresses: [] },
-  // Tasks that are starting or draining do not resolve, but a task can resolve its own names before other tasks can.
-  { name: "web.5.t5", forward: true },
-  { name: "host-4", forward: true },
+  // Tasks that are starting or draining keep their own names.
+  { name: "web.5.t5", addresses: ["10.0.1.15"], ttlSeconds: 5 },
+  { name: "host-4", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "web.4.t4", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "my-host", addresses: ["10.0.1.14"], ttlSeconds: 5 },
   { name: "my-host.shop", addresses: ["10.0.1.14"], ttlSeconds: 5 },

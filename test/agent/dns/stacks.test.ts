@@ -3,6 +3,7 @@ import test from "ava";
 import { CLASS_IN, TYPE } from "../../../src/agent/dns/constants.js";
 import { SandboxNames } from "../../../src/agent/dns/sandbox-names.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
+import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
 import { serviceRow } from "../network/rows.js";
 import { rows, task } from "./sandbox.js";
 
@@ -51,3 +52,18 @@ for (const [stack, key, expected] of CASES) {
     t.is(found.kind === "addresses" ? found.records.addresses.join(" ") + note : found.kind, expected);
   });
 }
+
+test("a task that starts takes its host name from nobody", (t) => {
+  const starting = { taskAliases: ["cache", "node", "lone"], state: EndpointState.ENDPOINT_CONNECTED };
+  const table = new ZoneTable({ balancesIpv6: false });
+  const cache = serviceRow({ serviceId: "s5", networkId: "n2", name: "cache", virtualAddress: "10.0.2.5" });
+  table.reconcile(rows([cache], [task(1, starting)]));
+  const attachments = [{ networkId: "n1", addressPrefix: "10.0.1.19/24" }];
+  const asker = { id: "t9", name: "app.1.t9", hostname: "node", attachments };
+  const names = new SandboxNames(asker, [SHARED, OWN], (id) => table.zone(id));
+  const answers = ["cache", "node", "node.a-shared", "lone"].map((key) => {
+    const found = names.resolve({ key, type: TYPE.A, class: CLASS_IN });
+    return found.kind === "addresses" && found.records.addresses.join();
+  });
+  t.deepEqual(answers, ["10.0.2.5", "10.0.1.19", "10.0.1.19", "10.0.1.11"]);
+});

@@ -158,7 +158,7 @@ test("rows with a missing or invalid address produce no record", (t) => {
   t.is(zone.lookup("web.1.t1"), undefined);
 });
 
-test("a service may publish its starting tasks by their own names and tasks., but never by its own", (t) => {
+test("a service may publish its starting tasks by tasks., but never by its own", (t) => {
   const zone = buildZone({ services: new Map(), endpoints: new Map() }, "n1", { balancesIpv6: true });
   zone.putEndpoint(task(1));
   zone.putEndpoint(task(2, { state: EndpointState.ENDPOINT_CONNECTED }));
@@ -167,8 +167,38 @@ test("a service may publish its starting tasks by their own names and tasks., bu
     zone.putService(serviceRow({ resolution: ServiceResolution.SERVICE_DNSRR, publishesStartingTasks }));
     return ["web", "tasks.web", "host-2", "web.2.t2", "host-3"].map((name) => zone.lookup(name)?.four.addresses.join());
   };
-  const without = ["10.0.1.11", "10.0.1.11", undefined, undefined, undefined];
+  const without = ["10.0.1.11", "10.0.1.11", "10.0.1.12", "10.0.1.12", "10.0.1.13"];
   t.deepEqual(answers(false), without);
-  t.deepEqual(answers(true), ["10.0.1.11", "10.0.1.11,10.0.1.12", "10.0.1.12", "10.0.1.12", undefined]);
+  t.deepEqual(answers(true), ["10.0.1.11", "10.0.1.11,10.0.1.12", "10.0.1.12", "10.0.1.12", "10.0.1.13"]);
   t.deepEqual(answers(false), without);
 });
+
+const { ENDPOINT_CONNECTED: STARTS, ENDPOINT_ACTIVE: SERVES, ENDPOINT_DRAINING: STOPS } = EndpointState;
+const LOST = { isUnreachable: true };
+
+/** Task 1 is of slot 1, and task 2 its successor, unless a case says otherwise. The last two columns are the tasks without the label, and with it. */
+const namesakes: readonly (readonly [string, Partial<Endpoint>, Partial<Endpoint>, string, string])[] = [
+  ["a successor waits", { state: SERVES }, { state: STARTS }, "1", "1"],
+  ["a task stops, and its successor waits", { state: STOPS }, { state: STARTS }, "1", "1"],
+  ["a task stops, and its successor serves", { state: STOPS }, { state: SERVES }, "2", "2"],
+  ["a task has ended", { state: EndpointState.ENDPOINT_UNKNOWN }, { state: STARTS }, "2", "2"],
+  ["a task is unreachable, and its successor starts", { state: SERVES, ...LOST }, { state: STARTS }, "2", "2"],
+  ["both are unreachable", { state: SERVES, ...LOST }, { state: STARTS, ...LOST }, "1", "1"],
+  ["another slot starts", { state: SERVES }, { state: STARTS, slot: 2 }, "1", "12"],
+  ["two slots start", { state: STARTS }, { state: STARTS, slot: 2 }, "12", "12"],
+];
+for (const [title, first, second, ...wanted] of namesakes) {
+  test(`a host name that two tasks have, when ${title}`, (t) => {
+    const zone = buildZone({ services: new Map(), endpoints: new Map() }, "n1", { balancesIpv6: true });
+    zone.putEndpoint(task(1, { taskAliases: ["db"], slot: 1, ...first }));
+    zone.putEndpoint(task(2, { taskAliases: ["db"], slot: 1, ...second }));
+    const answers = [false, true].map((publishesStartingTasks) => {
+      zone.putService(serviceRow({ publishesStartingTasks }));
+      return zone
+        .lookup("db")
+        ?.four.addresses.map((address) => address.at(-1))
+        .join("");
+    });
+    t.deepEqual(answers, wanted);
+  });
+}

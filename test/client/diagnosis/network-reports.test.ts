@@ -1,5 +1,6 @@
 import test from "ava";
 import { Network, type Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import {
   FailingNameServer_Failure as Failure,
   type MissedName,
@@ -136,5 +137,24 @@ for (const [title, reported, problem = /^$/] of HOSTS) {
     );
     t.true(texts.length <= 1);
     t.regex(texts.join(), problem);
+  });
+}
+
+for (const [title, state, label, name, isNamed] of [
+  ["start, and ask for each other", TaskState.STARTING, "false", "tasks.shop_db", true],
+  ["have the label", TaskState.STARTING, "true", "tasks.shop_db", false],
+  ["run by now", TaskState.RUNNING, "false", "tasks.shop_db", false],
+  ["ask for the virtual IP", TaskState.STARTING, "false", "shop_db", false],
+] as const) {
+  test(`missed names: tasks that ${title}`, (t) => {
+    const plain = on("shop_db", ["shop_back"]);
+    const annotations = { ...plain.spec!.annotations!, labels: { "tswarm.dns.starting-tasks": label } };
+    const db = { ...plain, spec: { ...plain.spec!, annotations } };
+    const own = task(db);
+    const tasks = [{ ...own, status: { ...own.status!, state } }];
+    const miss = { serviceId: db.id, taskId: own.id, name, count: 9, firstAgeMs: 30_000, lastAgeMs: 3000 };
+    const problems = problemsOf([{ missedNames: [miss] }], { services: [db], tasks });
+    const { command } = problems.find(({ key }) => key.endsWith("missed-name")) ?? {};
+    t.is(command, isNamed ? "tsctl service update --dns-starting-tasks shop_db" : undefined);
   });
 }

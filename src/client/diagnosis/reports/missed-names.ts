@@ -1,11 +1,13 @@
 /** Finds the services that look up another service, and get no address of a task. A name that no service has is never shown. This module is pure. */
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { MissedName } from "../../../api/generated/tswarm/v1/network_report.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
-import { hasEnded } from "../../../model/task-states.js";
+import { DNS_STARTING_TASKS_LABEL, publishesStartingTasks } from "../../../model/service-traffic.js";
+import { hasEnded, stateOf } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { byName, networkName, serviceName } from "../../objects.js";
 import { changedMs, type ServiceCase } from "../facts.js";
@@ -70,16 +72,17 @@ function problemOf(the: ServiceCase, miss: MissedName, candidates: readonly Hold
   const closest = candidates.filter((one) => distance(service, one) === least);
   const holder = closest.find((one) => !isStopped(one.service)) ?? closest[0]!;
   if (least === UNRELATED && closest.some((one) => one.service !== holder.service)) return undefined;
-  const advice = least === 0 ? scaleAdvice(the, holder) : networkAdvice(the, holder);
+  const isOwn = least === 0 && holder.service === service;
+  const advice = isOwn ? peersAdvice(the, miss) : least === 0 ? scaleAdvice(holder) : networkAdvice(the, holder);
   // Discovery, as by Prometheus, asks for the tasks of a stopped service for ever.
-  const mayBeOptional = least === UNRELATED || (least === 0 && miss.name.startsWith("tasks."));
+  const mayBeOptional = least === UNRELATED || (least === 0 && !isOwn && miss.name.startsWith("tasks."));
   if (!advice || !((!mayBeOptional && isRetried(snapshot, miss)) || precedesFailure(the, miss))) return undefined;
   return {
     key: `service/${service.id}/missed-name`,
     severity: "warning",
     subject: serviceSubject(service),
     explains: [service.id],
-    summary: `it cannot reach ${serviceName(holder.service)}`,
+    summary: isOwn ? "its tasks cannot find each other" : `it cannot reach ${serviceName(holder.service)}`,
     cause: `it looks up the name ${miss.name}, but service ${serviceName(holder.service)} ${advice.cause}`,
     command: advice.command,
     sinceMs: nowMs - miss.firstAgeMs,
@@ -130,8 +133,18 @@ function distance(asker: Service, { service, name, network }: Holder): number {
   return name === serviceName(service) ? 4 : UNRELATED;
 }
 
-function scaleAdvice(the: ServiceCase, { service }: Holder): Advice | undefined {
-  if (!isStopped(service) || service === the.service) return undefined;
+/** Members that need each other to become healthy wait for ever, because `tasks.NAME` lists none of them. */
+function peersAdvice({ snapshot, service }: ServiceCase, { name }: MissedName): Advice | undefined {
+  const isAnyRunning = snapshot.tasksByService.get(service.id)?.some((task) => stateOf(task) === TaskState.RUNNING);
+  if (!name.startsWith("tasks.") || isAnyRunning || publishesStartingTasks(service.spec)) return undefined;
+  return {
+    cause: `lists only running tasks there, and has none. The label ${DNS_STARTING_TASKS_LABEL}=true lists them from their start`,
+    command: tsctl("service update --dns-starting-tasks", serviceName(service)),
+  };
+}
+
+function scaleAdvice({ service }: Holder): Advice | undefined {
+  if (!isStopped(service)) return undefined;
   return { cause: "is scaled to 0", command: tsctl("service scale", `${serviceName(service)}=1`) };
 }
 
