@@ -159,6 +159,7 @@ const MANAGER: readonly Folder[] = [
     "restarts",
     "ipv6-egress",
     "lan-networks",
+    "lifecycle-hooks",
     "load-balancing",
     "local-view",
     "native-ipv6",
@@ -185,7 +186,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
+      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
     reason: "one list names the features",
   },
   {

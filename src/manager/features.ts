@@ -12,6 +12,7 @@ import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
 import { IPV6_EGRESS } from "./ipv6-egress/feature.js";
 import { LAN_NETWORKS } from "./lan-networks/feature.js";
+import { LIFECYCLE_HOOKS } from "./lifecycle-hooks/feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { LOCAL_VIEW } from "./local-view/feature.js";
 import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
@@ -44,6 +45,7 @@ export const FEATURES: Features = combineFeatures([
   BACKUPS,
   DNS_CHALLENGES,
   PRE_START,
+  LIFECYCLE_HOOKS,
   SIDECARS,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,

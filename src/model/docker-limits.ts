@@ -21,6 +21,7 @@ import {
   STRATEGY_LABEL,
 } from "./labels/spec-labels.js";
 import { hasOwnSettings, isLanNetwork } from "./lan-networks.js";
+import { hasHooks } from "./lifecycle-hooks.js";
 import { driverChoiceOf } from "./load-balancing.js";
 import { NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { encryptionOf } from "./network-encryption.js";
@@ -71,6 +72,7 @@ export const IPV6_EGRESS = harmful(
   "Docker's tasks connect by IPv4 only",
 );
 export const SIDECAR = harmful("node", "the network of another service", "Docker gives the task a network of its own");
+export const LIFECYCLE_HOOK = harmful("node", "a post_start or pre_stop hook", "Docker's nodes do not run it");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
 export const NATIVE_PORTS = harmful("node", `the label ${NATIVE_IPV6_LABEL}`, "Docker gives tasks no IPv6 on ports");
 
@@ -138,6 +140,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
     yield harmful("node", RIGHTS[right], "Docker's nodes start the container without it");
   }
   if (ownerName(task) !== undefined) yield SIDECAR;
+  if (hasHooks(task)) yield LIFECYCLE_HOOK;
   if (askedEgress(task)) yield IPV6_EGRESS;
   if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (hasOwnedTmpfs(mounts)) yield OWNED_TMPFS;

@@ -3,6 +3,7 @@
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
 import { BACKUP_LABEL } from "./backups/labels.js";
+import { isHookLabel } from "./lifecycle-hooks.js";
 import { PRE_START_LABEL } from "./pre-start.js";
 import { formatDuration } from "./text/duration.js";
 import { withoutUrlPasswords } from "./text/url-passwords.js";
@@ -37,9 +38,10 @@ export class Fields {
 
   setLabels(prefix: string, labels: Options = {}): void {
     for (const [key, value] of Object.entries(labels)) {
-      // Pre-start steps have environment variables, and a dump command logs in to its database.
+      // Pre-start steps and hooks have environment variables, and a dump command logs in to its database.
       if (key === PRE_START_LABEL) this.hide("pre-start", value);
-      else if (key === BACKUP_LABEL.dump || SECRET_LABEL.test(key)) this.hide(`${prefix} ${key}`, value);
+      else if (key === BACKUP_LABEL.dump || isHookLabel(key) || SECRET_LABEL.test(key))
+        this.hide(`${prefix} ${key}`, value);
       else this.set(`${prefix} ${key}`, value || '""');
     }
   }

@@ -1,5 +1,6 @@
 /** Keeps environment values and volume options out of errors: an engine quotes the options of a mount, and a health check may print anything. Pure. */
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { HOOK_KEYS, hooksOf } from "./lifecycle-hooks.js";
 import { stepsOf } from "./pre-start.js";
 import { withoutUrlPasswords } from "./text/url-passwords.js";
 import { containerOf, readWorkload } from "./workload.js";
@@ -25,7 +26,10 @@ export function withoutValues(
   const { env, mounts } = readWorkload(spec).settings;
   const options = mounts.flatMap(({ volumeOptions }) => Object.values(volumeOptions?.driverConfig?.options ?? {}));
   const settings = [...env, ...options.flatMap((option) => option.split(","))];
-  const values = [...more, ...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
+  const ofHooks = HOOK_KEYS.flatMap((key) => hooksOf(spec, key)).flatMap((hook) =>
+    Object.values(hook.environment ?? {}),
+  );
+  const values = [...more, ...ofHooks, ...options, ...settings.flatMap((setting) => /=(.*)/s.exec(setting)?.[1] ?? [])];
   const known = `${name} ${containerOf(spec)?.image ?? ""} ${HIDDEN}`;
   // An error may quote a value's lines one by one.
   const cleaned = values

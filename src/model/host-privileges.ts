@@ -3,6 +3,7 @@
  * scheduler and the agents. Never throws: labels that cannot be read are reported as a problem.
  */
 import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL, type Privilege, PULL_LABEL } from "./labels/spec-labels.js";
+import { hasPrivilegedHook } from "./lifecycle-hooks.js";
 
 export interface HostDevice {
   readonly hostPath: string;
@@ -19,6 +20,8 @@ export interface GpuRequest {
 
 export interface HostPrivileges {
   readonly privileged: boolean;
+  /** Set when a hook runs with all privileges, which a node must allow as it does for a container. */
+  readonly privilegedHook?: true;
   readonly devices: readonly HostDevice[];
   /** Devices by their names in the Container Device Interface, such as "nvidia.com/gpu=all"; absent when there are none. */
   readonly cdiDevices?: readonly string[];
@@ -48,7 +51,8 @@ export function readHostPrivileges(labels: Labels): HostPrivileges {
   const devices = labels[DEVICES_LABEL] ?? "";
   const gpus = labels[GPUS_LABEL] ?? "";
   const pull = labels[PULL_LABEL] ?? "";
-  if (privileged === "" && devices === "" && gpus === "" && pull === "") return NONE;
+  const privilegedHook = hasPrivilegedHook(labels);
+  if (privileged === "" && !privilegedHook && devices === "" && gpus === "" && pull === "") return NONE;
   const bad = (label: string, expected: string): HostPrivileges => ({
     ...NONE,
     problem: `label ${label}: ${JSON.stringify(labels[label])} is not ${expected}`,
@@ -65,6 +69,7 @@ export function readHostPrivileges(labels: Labels): HostPrivileges {
   if (pull !== "" && !PULL_POLICIES.includes(pull)) return bad(PULL_LABEL, "always, missing or never");
   return {
     privileged: privileged === "true",
+    ...(privilegedHook && { privilegedHook }),
     devices: read as HostDevice[],
     ...(cdiDevices.length > 0 && { cdiDevices }),
     ...(request && { gpus: request }),
@@ -77,9 +82,10 @@ export function mayAdministerNetwork(isPrivileged: boolean, capabilities: readon
 }
 
 /** Returns the privileges that a node must allow. */
-export function wantedPrivileges({ privileged, devices, cdiDevices, gpus }: HostPrivileges): readonly Privilege[] {
+export function wantedPrivileges(asked: HostPrivileges): readonly Privilege[] {
+  const { privileged, privilegedHook, devices, cdiDevices, gpus } = asked;
   return [
-    ...(privileged ? (["privileged"] as const) : []),
+    ...(privileged || privilegedHook ? (["privileged"] as const) : []),
     ...(devices.length > 0 || cdiDevices ? (["devices"] as const) : []),
     ...(gpus ? (["gpus"] as const) : []),
   ];

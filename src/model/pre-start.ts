@@ -126,7 +126,7 @@ function readStep(value: unknown, refuse: Refuse): PreStartStep {
   return Object.fromEntries(Object.entries(step).filter(([, one]) => one !== undefined));
 }
 
-function readCommand(value: unknown, refuse: Refuse): readonly string[] | undefined {
+export function readCommand(value: unknown, refuse: Refuse): readonly string[] | undefined {
   if (value === undefined) return undefined;
   if (typeof value === "string") {
     return splitWords(value) ?? refuse("the command has an unterminated quote or a trailing backslash");
@@ -135,13 +135,13 @@ function readCommand(value: unknown, refuse: Refuse): readonly string[] | undefi
   return isWords ? value : refuse("command must be a string or a list of strings");
 }
 
-function readEnvironment(value: unknown, refuse: Refuse): Readonly<Record<string, string>> | undefined {
+export function readEnvironment(value: unknown, refuse: Refuse): Readonly<Record<string, string>> | undefined {
   if (value === undefined) return undefined;
   const isGood = ([name, one]: readonly [string, unknown]): boolean => /^[^=]+$/.test(name) && typeof one === "string";
   if (isMapping(value) && Object.entries(value).every(isGood)) return value as Readonly<Record<string, string>>;
   return refuse('environment must be an object of strings, such as {"MODE": "migrate"}');
 }
 
-function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
+export function isMapping(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

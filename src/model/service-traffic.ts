@@ -5,6 +5,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { durationMs } from "../api/time.js";
+import { hookLimitMs } from "./lifecycle-hooks.js";
 import { readDuration } from "./text/duration.js";
 
 export const DRAIN_TIMEOUT_LABEL = "tswarm.drain-timeout";
@@ -28,9 +29,9 @@ export function drainTimeoutMs(service: ServiceSpec | undefined): number {
   return parseDrainTimeout(service?.annotations?.labels[DRAIN_TIMEOUT_LABEL] ?? "") ?? DEFAULT_DRAIN_TIMEOUT_MS;
 }
 
-/** Returns how long a task may wait for its connections before its stop signal. One without networks has no other task that could serve for it. */
-export function drainAllowanceMs({ networks }: Task, timeoutMs = DEFAULT_DRAIN_TIMEOUT_MS): number {
-  return networks.length > 0 ? timeoutMs : 0;
+/** Returns how long a task may wait for its hooks and connections before its stop signal. One without networks has no other task that could serve for it. */
+export function drainAllowanceMs({ networks, spec }: Task, timeoutMs = DEFAULT_DRAIN_TIMEOUT_MS): number {
+  return hookLimitMs(spec, "pre_stop") + (networks.length > 0 ? timeoutMs : 0);
 }
 
 export function publishesStartingTasks(service: ServiceSpec | undefined): boolean {

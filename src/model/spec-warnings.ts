@@ -2,8 +2,10 @@
 import type { Network } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { labelFaults, labelsOfService } from "./labels/label-faults.js";
+import { unguardedCheckWarning } from "./postgres-checks.js";
 import { openingWarnings } from "./publish-opening.js";
 import { settingsWithoutEffect } from "./without-effect.js";
+import { containerOf } from "./workload.js";
 
 /**
  * Returns a line for each warning that is new.
@@ -18,5 +20,7 @@ export function specWarnings(
   const ofLabels = labelFaults(labelsOfService(spec), labelsOfService(before)).map(({ text }) => text);
   const known = before ? settingsWithoutEffect(before, networks) : [];
   const ignored = settingsWithoutEffect(spec, networks).filter((text) => !known.includes(text));
-  return [...new Set(ofLabels), ...openingWarnings(before, spec), ...ignored];
+  const [wasSaid, ofCheck] = [before, spec].map((one) => unguardedCheckWarning(containerOf(one?.task)));
+  const ofHealth = ofCheck === undefined || ofCheck === wasSaid ? [] : [ofCheck];
+  return [...new Set(ofLabels), ...openingWarnings(before, spec), ...ignored, ...ofHealth];
 }

@@ -3,6 +3,7 @@
 import type { ConfigSpec, NetworkSpec, SecretSpec, ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Platform } from "../api/generated/docker/swarmkit/v1/types.js";
 import { STACK_IMAGE_LABEL } from "../model/labels/stack-labels.js";
+import type { HookKey } from "../model/lifecycle-hooks.js";
 
 export { STACK_LABEL } from "../model/labels/stack-labels.js";
 /** The label with the image of a service as the file has it, before its digest was looked up. */
@@ -61,7 +62,15 @@ export interface Build {
 }
 
 export interface NewKey {
-  readonly key: "network_mode" | "shm_size" | "tmpfs" | "oom_score_adj" | "volumes_from" | "volume_driver" | "runtime";
+  readonly key:
+    | "network_mode"
+    | "shm_size"
+    | "tmpfs"
+    | "oom_score_adj"
+    | "volumes_from"
+    | "volume_driver"
+    | "runtime"
+    | HookKey;
   /** The paths at which `tmpfs` mounts. */
   readonly targets?: readonly string[];
   /** Why a new service cannot have the key, with its place in the file. The specification is without it then. */

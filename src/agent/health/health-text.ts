@@ -35,7 +35,8 @@ export function reportedText(text: string, spec: TaskSpec | undefined): string {
   return hasSecretVariables(spec) ? withoutOutput(text) : text;
 }
 
-function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
+/** Says how a command has ended, as a predicate that {@link withoutOutput} understands. */
+export function describeResult({ status, output }: CheckResult, timeoutMs: number): string {
   const how = status === undefined ? `took longer than ${secondsText(timeoutMs)}` : `exited with status ${status}`;
   const line = oneLine(output, MAX_OUTPUT);
   return line ? `${how}: ${line}` : how;

@@ -2,8 +2,10 @@
  * Runs a task's health checks one at a time, and derives its health by Docker's rules. It reports once when the task first becomes healthy, and once when it
  * becomes unhealthy, which ends the checks.
  */
+
+import { aborted } from "../../async/timeout.js";
 import type { Clock } from "../clock.js";
-import type { HealthMonitor, HealthOptions, TaskController } from "../runtime/contract.js";
+import type { HealthMonitor, HealthOptions, TaskController, TaskExit } from "../runtime/contract.js";
 import type { HealthTimes } from "./health-spec.js";
 import { type CheckResult, notYetText, unhealthyText } from "./health-text.js";
 
@@ -126,6 +128,24 @@ export class HealthWatch implements HealthMonitor {
 
 /** The status of a check that could not be run; a shell uses it for a command that exists but is not executable. */
 const CANNOT_RUN = 126;
+
+/**
+ * Waits for what happens first to a running task.
+ * @returns its exit; why it is unhealthy; null when `change` was aborted; or undefined when `up` has resolved
+ */
+export function firstEvent(
+  controller: TaskController,
+  watch: HealthMonitor | undefined,
+  change: AbortSignal,
+  up?: Promise<void>,
+): Promise<TaskExit | string | null | undefined> {
+  return Promise.race([
+    controller.wait(),
+    aborted(change).then(() => null),
+    ...(watch ? [watch.unhealthy] : []),
+    ...(up ? [up.then(() => undefined)] : []),
+  ]);
+}
 
 /** Owns the health monitor of one task, from the task's start or adoption until its end. */
 export class TaskHealth {

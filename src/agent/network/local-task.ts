@@ -157,7 +157,7 @@ export function readTask(
       }));
   const http = ingressIds.size > 0 ? askedTarget(task) : undefined;
   const { hostname, dns, capabilityAdd } = readWorkload(task.spec).settings;
-  const { privileged } = readHostPrivileges(containerOf(task.spec)?.labels ?? {});
+  const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(task.spec)?.labels ?? {});
   const stack = task.serviceAnnotations?.labels[STACK_LABEL];
   const sysctls = Object.keys(containerOf(task.spec)?.sysctls ?? {}).map(sysctlPath);
   const lans = lanNetworksOf(task);
@@ -176,7 +176,7 @@ export function readTask(
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
       ...(dns.search.length > 0 && { searchDomains: dns.search }),
       ...(sysctls.includes(UNPRIVILEGED_PORT_START) && { setsPortStart: true }),
-      ...(mayAdministerNetwork(privileged, capabilityAdd) && { administersNetwork: true }),
+      ...(mayAdministerNetwork(privileged || privilegedHook, capabilityAdd) && { administersNetwork: true }),
       ...(lans.length > 0 && { lan: { hasGateway: lans.some(({ spec }) => !spec?.internal) } }),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),

@@ -93,6 +93,8 @@ export interface ExecSpec {
   readonly dir: string;
   /** The user who runs the command; empty for that of the task. */
   readonly user: string;
+  /** Whether a command in a container has all capabilities. */
+  readonly privileged?: boolean | undefined;
   /** Whether the command reads input from the client; otherwise its standard input is empty. */
   readonly stdin: boolean;
   /** The size of the command's terminal. When absent, the command has no terminal, and its standard error is separate from its output. */

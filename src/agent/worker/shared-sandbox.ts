@@ -47,6 +47,12 @@ export class SharedSandbox {
     return this.isSidecar && this.#owner?.isOpen !== true;
   }
 
+  /** Whether this is a sidecar whose owner has ended. */
+  get isOrphaned(): boolean {
+    const owner = this.#owner;
+    return this.isSidecar && (!owner || owner.#phase === "dead");
+  }
+
   get isOpen(): boolean {
     return this.#phase === "open" && this.#mayLend;
   }
@@ -88,8 +94,7 @@ export class SharedSandbox {
 
   /** Kills a sidecar whose owner has ended. If that fails, the ordinary stop that follows reports why. */
   async killIfOrphaned(): Promise<void> {
-    const owner = this.#owner;
-    if (this.isSidecar && (!owner || owner.#phase === "dead")) await this.#self.controller()?.terminate().catch(ignore);
+    if (this.isOrphaned) await this.#self.controller()?.terminate().catch(ignore);
   }
 
   /** Notes that nothing of the task runs any more. */

@@ -2,8 +2,8 @@
  * Drives one task through its life cycle: it asks the state machine what comes next, has the executor and the network do it, and
  * reports the result.
  *
- * The order is connect → start → healthy, where there is a check → activate → RUNNING is reported. To stop: drain → stop signal,
- * grace period, kill → withdraw → release. When the task ends by itself: withdraw at once → the end is reported → the sandbox
+ * The order is connect → start → post_start → healthy, where there is a check → activate → RUNNING is reported. To stop: pre_stop → drain →
+ * stop signal, grace period, kill → withdraw → release. When the task ends by itself: withdraw at once → the end is reported → the sandbox
  * lingers for a while, so that its kernel answers late packets with resets.
  *
  * The managers start the replacement of an exclusive task as soon as they hear of its end. So such a task gets a final state only when
@@ -13,18 +13,18 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
-import { withEngineWarning } from "../../model/engine-warnings.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { ownerName } from "../../model/sidecars.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../clock.js";
-import { reportedText, withoutOutput } from "../health/health-text.js";
-import { TaskHealth } from "../health/health-watch.js";
+import { withoutOutput } from "../health/health-text.js";
+import { firstEvent, TaskHealth } from "../health/health-watch.js";
 import { type HealthMonitor, PreparationLostError, type TaskController, TaskError } from "../runtime/contract.js";
-import { withPortNote } from "./port-watch.js";
+import { HookRunner } from "./hook-runner.js";
 import { RetryTimeout } from "./retry-timeout.js";
 import { SandboxLifecycle } from "./sandbox-lifecycle.js";
 import { SharedSandbox } from "./shared-sandbox.js";
+import { limitProgress, reportedStep, uncertainEndError } from "./status-texts.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import { exitError, stepStatus, type TaskRuntimeStatus, taskRuntimeStatus, taskStatus } from "./task-status.js";
 import {
@@ -44,6 +44,7 @@ export class TaskManager {
   readonly #sandbox: SandboxLifecycle;
   readonly #shared: SharedSandbox;
   readonly #health: TaskHealth;
+  readonly #hooks: HookRunner;
   readonly #retries: RetryTimeout;
   #task: Task;
   #controller: TaskController | undefined;
@@ -77,6 +78,7 @@ export class TaskManager {
     this.#label = taskLabel(task);
     this.#facts = taskRuntimeStatus(task.status);
     this.#health = new TaskHealth(dependencies.clock, (reason) => this.#notYetHealthy(reason));
+    this.#hooks = new HookRunner(dependencies, () => this.#task, this.#amend.bind(this));
     this.#retries = new RetryTimeout(dependencies.clock);
     this.#sandbox = new SandboxLifecycle(
       dependencies.network,
@@ -84,7 +86,7 @@ export class TaskManager {
       task.id,
       this.#label,
       this.#state >= TaskState.STARTING,
-      () => this.#setStatus(stepStatus(this.#task.status)),
+      () => this.#amend({}),
     );
     this.#shared = new SharedSandbox(task, dependencies.shared ?? new Map(), {
       controller: () => this.#controller,
@@ -140,6 +142,7 @@ export class TaskManager {
     this.#detached = true;
     this.#sandbox.detach();
     this.#health.end();
+    this.#hooks.detach();
     this.#controller?.detach();
     this.#wake();
   }
@@ -208,10 +211,7 @@ export class TaskManager {
       } catch (error) {
         // No manager waits for the end of a task that it has withdrawn. The removal ends what is left.
         if (this.#removing) return;
-        const { message } = error as Error;
-        const cause = final.err === "" || final.err.endsWith(message) ? "" : ` (${final.err})`;
-        const err = `may still be running, so it is not replaced yet: ${message}${cause}`;
-        this.#setStatus({ ...stepStatus(this.#task.status), err });
+        this.#amend({ err: uncertainEndError(final, (error as Error).message) });
         await this.#backOff(failures, change);
       }
     }
@@ -246,6 +246,7 @@ export class TaskManager {
           if (this.#isPreparationLost && (await this.#prepare(controller)) === INTERRUPTED) return INTERRUPTED;
           if (this.#shared.isSidecar && !(await this.#shared.borrow())) return await this.#awaitOwner(change);
           if (!this.#health.isWatched) await this.#deps.starts.run(() => this.#start(controller));
+          if (this.#hooks.has("post_start") && !(await this.#postStart(controller))) return INTERRUPTED;
           return await this.#awaitHealthy(controller, change);
         case "wait":
           return await this.#wait(controller, change);
@@ -258,8 +259,8 @@ export class TaskManager {
       this.#isPreparationLost ||= error instanceof PreparationLostError;
       const { message } = error as Error;
       // Retries often fail for the same reason again and again, which is logged only once.
-      if (message !== this.#task.status?.err)
-        this.#deps.log(`task ${this.#task.id}: ${call} failed: ${withoutValues(message, this.#task.spec)}`, "warning");
+      const line = `task ${this.#task.id}: ${call} failed: ${withoutValues(withoutOutput(message), this.#task.spec)}`;
+      if (message !== this.#task.status?.err) this.#deps.log(line, "warning");
       return { kind: error instanceof TaskError && error.fatal ? "fatal" : "temporary", error: message };
     }
   }
@@ -277,22 +278,16 @@ export class TaskManager {
 
   /** Prepares what the task needs. That may take long. */
   async #prepare(controller: TaskController): Promise<CallOutcome> {
-    const cancellation = new AbortController();
-    this.#cancellation = cancellation;
-    let reportedAtMs = Number.NEGATIVE_INFINITY;
-    const progress = (text: string) => {
-      const now = this.#deps.clock.steady();
-      if (cancellation.signal.aborted || now - reportedAtMs < PROGRESS_INTERVAL_MS) return;
-      reportedAtMs = now;
-      this.#setStatus({ ...stepStatus(this.#task.status), message: `preparing: ${text}` });
-    };
+    this.#cancellation = new AbortController();
+    const { signal } = this.#cancellation;
+    const say = (text: string) => this.#amend({ message: `preparing: ${text}` });
     try {
-      await controller.prepare(cancellation.signal, progress);
+      await controller.prepare(signal, limitProgress(this.#deps.clock, signal, say));
       if (this.#isPreparationLost) this.#setStatus({ state: this.#state, message: "starting", err: "" });
       this.#isPreparationLost = false;
       return { kind: "done" };
     } catch (error) {
-      if (cancellation.signal.aborted) return INTERRUPTED;
+      if (signal.aborted) return INTERRUPTED;
       throw error;
     } finally {
       this.#cancellation = undefined;
@@ -324,6 +319,16 @@ export class TaskManager {
     if (this.#facts?.warning) this.#deps.log(`${this.#label}: Docker warns: ${this.#facts.warning}`, "warning");
   }
 
+  /** Runs the task's `post_start`. @returns whether the task is still wanted @throws TaskError when it has failed, and the task was stopped */
+  async #postStart(controller: TaskController): Promise<boolean> {
+    this.#cancellation = new AbortController();
+    const failure = this.#isUnwanted ? "" : await this.#hooks.run("post_start", controller, this.#cancellation.signal);
+    if (failure === "") return !this.#isUnwanted;
+    await this.#stop(controller, true);
+    this.#sandbox.ended();
+    throw new TaskError(failure, true);
+  }
+
   /** Waits until the task is healthy. One with a health check gets no traffic, and does not count as running, before that. */
   async #awaitHealthy(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
     const watch = this.#health.watch(controller, "starting");
@@ -353,7 +358,7 @@ export class TaskManager {
     if (!this.#sandbox.connected) {
       if ((await controller.isRunning()) && !this.#shared.isSidecar) this.#sandbox.adopt(() => this.#task);
       // The runtime has answered, so an error that said why it could not does not apply any more.
-      this.#setStatus({ ...stepStatus(this.#task.status), err: "" });
+      this.#amend({ err: "" });
     }
     return (await this.#awaitExit(controller, this.#health.watch(controller, "healthy"), change)) ?? INTERRUPTED;
   }
@@ -369,12 +374,7 @@ export class TaskManager {
     change: AbortSignal,
     up?: Promise<void>,
   ): Promise<CallOutcome | undefined> {
-    const result = await Promise.race([
-      controller.wait(),
-      aborted(change).then(() => null),
-      ...(watch ? [watch.unhealthy] : []),
-      ...(up ? [up.then(() => undefined)] : []),
-    ]).catch((error: unknown) => {
+    const result = await firstEvent(controller, watch, change, up).catch((error: unknown) => {
       // Only a TaskError means that the task is over; any other error means that the runtime cannot tell at present.
       if (error instanceof TaskError) {
         this.#health.end();
@@ -401,6 +401,9 @@ export class TaskManager {
   async #stop(controller: TaskController, isBrief = false): Promise<void> {
     this.#health.end();
     this.#shared.watchEnd();
+    // A primary hands over while it can be reached. A task that may have a replacement already must not wait.
+    const isUrgent = (this.#isOverForManagers && this.#isExclusive) || this.#shared.isOrphaned;
+    if (this.#hooks.has("pre_stop") && !isUrgent) await this.#hooks.run("pre_stop", controller);
     // A task that is still starting is in rotation if it was told to stop just as it was activated.
     if (this.#state === TaskState.RUNNING || this.#wasActivated) await this.#sandbox.drain(this.#task, isBrief);
     await (this.#shared.isSidecar ? this.#shared.killIfOrphaned() : this.#shared.stopSidecars());
@@ -452,17 +455,18 @@ export class TaskManager {
 
   /** Reports why the task is not healthy yet, while it is starting. */
   #notYetHealthy(reason: string): void {
-    const now = stepStatus(this.#task.status);
-    if (now.state === TaskState.STARTING) this.#setStatus({ ...now, err: reason });
+    if (this.#state === TaskState.STARTING) this.#amend({ err: reason });
+  }
+
+  #amend(change: Partial<StepStatus>): void {
+    this.#setStatus({ ...stepStatus(this.#task.status), ...change });
   }
 
   #setStatus(next: StepStatus): void {
     if (this.#detached) return;
     if (next.state >= TaskState.COMPLETE) this.#shared.ended();
-    const warning = next.state === TaskState.RUNNING ? this.#facts?.warning : undefined;
-    const message = warning ? withEngineWarning(next.message, warning) : next.message;
-    const err = reportedText(next.err, this.#task.spec);
-    const step = withPortNote({ ...next, message, err }, this.#sandbox.portNote);
+    const err = next.state === TaskState.SHUTDOWN ? next.err || this.#hooks.stopFailure : next.err;
+    const step = reportedStep({ ...next, err }, this.#task, this.#facts?.warning, this.#sandbox.portNote);
     const before = this.#task.status;
     const old = stepStatus(before);
     if (old.state === step.state && old.message === step.message && old.err === step.err) return;
@@ -486,12 +490,8 @@ export class TaskManager {
 
 /** A single shared error, because creating one each time would cost more than everything else that a change involves. */
 const CHANGED = new Error("the task's desired state changed");
-/**
- * The backoff starts at this attempt when a removal fails: what is being removed may be busy for a while, so a retry every 100 ms is of no use.
- */
+/** The backoff starts at this attempt when a removal fails: what is being removed may be busy for a while, so a retry every 100 ms is of no use. */
 const REMOVAL_BACKOFF_ATTEMPT = 4;
-/** Progress is reported no more often than this, because each report is an entry in the managers' log. */
-const PROGRESS_INTERVAL_MS = 5000;
 const OWNER_POLL_MS = 200;
 
 function ignore(): void {}

@@ -7,6 +7,7 @@ import {
   type UpdateConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../api/generated-json/tswarm/v1/process.js";
+import { type HookKey, hooksOf, withoutHookEntries } from "../../model/lifecycle-hooks.js";
 import { secretVariablesOf, variableEntries } from "../../model/secret-variables.js";
 import { PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
 import type { NameOf } from "../names.js";
@@ -33,6 +34,7 @@ export function runtimeSections(task: TaskSpec | undefined): Section[] {
   const workload = readWorkload(task);
   const { dns, ...settings } = workload.settings;
   const fromSecrets = Object.entries(secretVariablesOf(task)).map(([name, source]) => `${name} from secret ${source}`);
+  const hookLines = (key: HookKey) => hooksOf(task, key).map(({ command }) => command.map(quote).join(" "));
   return [
     ["Runtime", workload.runtime],
     ["Problem", (workload.kind === "other" && workload.problem) || ""],
@@ -41,7 +43,9 @@ export function runtimeSections(task: TaskSpec | undefined): Section[] {
     ["Directory", settings.dir],
     ["User", [settings.user, ...settings.groups].filter(Boolean).join(" ")],
     ["Hostname", settings.hostname],
-    ["Environment", [...variableEntries({}, settings.env), ...fromSecrets]],
+    ["Environment", [...variableEntries({}, withoutHookEntries(settings.env)), ...fromSecrets]],
+    ["After the start", hookLines("post_start")],
+    ["Before the stop", hookLines("pre_stop")],
     ["Stop signal", settings.stopSignal],
     ["Stop grace period", settings.stopGracePeriod ? formatDuration(settings.stopGracePeriod) : ""],
     ["Health check", healthText(settings.healthcheck)],

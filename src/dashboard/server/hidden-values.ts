@@ -11,6 +11,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { stepValues, withoutValues } from "../../model/hidden-values.js";
+import { isHookLabel, readableHooks, writeHooks } from "../../model/lifecycle-hooks.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
@@ -155,7 +156,12 @@ function viewerTaskSpec(spec: TaskSpec): TaskSpec {
 
 function viewerRuntime(spec: TaskSpec): TaskSpec["runtime"] {
   const workload = readWorkload(spec);
-  if (workload.kind === "container") return { $case: "container", value: viewerSettings(workload.spec) };
+  if (workload.kind === "container") {
+    return {
+      $case: "container",
+      value: { ...viewerSettings(workload.spec), labels: viewerHooks(workload.spec.labels) },
+    };
+  }
   if (workload.kind === "process") return processRuntime(viewerSettings(workload.spec));
   const { runtime } = spec;
   // A payload that cannot be read may hold anything, as that of a Docker plugin holds its environment.
@@ -198,6 +204,17 @@ function viewerLabels(labels: Values): Values {
   const { [PRE_START_LABEL]: steps, [BACKUP_LABEL.dump]: dump } = labels;
   const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
   return dump === undefined ? shown : { ...shown, [BACKUP_LABEL.dump]: HIDDEN };
+}
+
+/** The labels with a container's hooks hold their environment. */
+function viewerHooks(labels: Values): Values {
+  const shown = (text: string) =>
+    writeHooks(
+      readableHooks(text).map((hook) => ({ ...hook, environment: hook.environment && hidden(hook.environment) })),
+    );
+  return Object.fromEntries(
+    Object.entries(labels).map(([name, text]) => [name, isHookLabel(name) ? shown(text) : text]),
+  );
 }
 
 function viewerSteps(text: string): string {

@@ -19,6 +19,7 @@ import {
 import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
 import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
+import { isHookLabel, withoutHookEntries } from "../../model/lifecycle-hooks.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
 import { secretVariablesOf, variableEntries, variableLabels } from "../../model/secret-variables.js";
@@ -129,7 +130,7 @@ function stepRuntime(service: Service, step: PreStartStep): TaskSpec["runtime"] 
     Object.entries(secretVariablesOf(task)).filter(([name]) => !Object.hasOwn(step.environment ?? {}, name)),
   );
   if (workload.kind === "process") {
-    const all = variableEntries(fromSecrets, settings.env);
+    const all = variableEntries(fromSecrets, withoutHookEntries(settings.env));
     return processRuntime({ ...workload.spec, ...settings, env: all, command: step.command ?? [] });
   }
   if (workload.kind !== "container") return task.runtime;
@@ -140,7 +141,7 @@ function stepRuntime(service: Service, step: PreStartStep): TaskSpec["runtime"] 
 function stepContainer(container: ContainerSpec, step: PreStartStep): ContainerSpec {
   // Proxies find containers by their labels, and must not find a step.
   const labels = Object.fromEntries(
-    Object.entries(container.labels).filter(([name]) => name.startsWith("com.tswarm.")),
+    Object.entries(container.labels).filter(([name]) => name.startsWith("com.tswarm.") && !isHookLabel(name)),
   );
   delete labels[PRIVILEGED_LABEL];
   if (step.privileged) labels[PRIVILEGED_LABEL] = "true";

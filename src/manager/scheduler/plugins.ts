@@ -16,6 +16,7 @@ import { askedEgress } from "../../model/ipv6-egress.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networks.js";
+import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
@@ -95,6 +96,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (askedEgress(task.spec)) needed.push({ type: "Feature", name: "ipv6-egress" satisfies Feature });
   // It would give the task a network of its own.
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
+  // It would run no hook.
+  if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
   // It would look for a registry.
   if (clusterImagesOfTask(task.spec).length > 0)
     needed.push({ type: "Feature", name: "cluster-images" satisfies Feature });

@@ -74,8 +74,8 @@ function* ofPair(sidecar: ServiceSpec, owner: ServiceSpec, read: StoreReader): I
 }
 
 function administersNetwork({ task }: ServiceSpec): boolean {
-  const { privileged } = readHostPrivileges(containerOf(task)?.labels ?? {});
-  return mayAdministerNetwork(privileged, readWorkload(task).settings.capabilityAdd);
+  const { privileged, privilegedHook = false } = readHostPrivileges(containerOf(task)?.labels ?? {});
+  return mayAdministerNetwork(privileged || privilegedHook, readWorkload(task).settings.capabilityAdd);
 }
 
 /** An owner is not held to these, since one of the two services has to change first. */

@@ -10,7 +10,8 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.dns.starting-tasks tswarm.takes-ssh-port tswarm.load-balancer.algorithm tswarm.ports.ipv6 tswarm.volume.pin
     tswarm.at-most-one tswarm.pre-start`),
   ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
-  ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.pull`),
+  ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.post-start
+    com.tswarm.pre-stop com.tswarm.pull`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
     com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token.`),

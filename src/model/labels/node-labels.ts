@@ -79,6 +79,7 @@ export const FEATURES = [
   "ipv6-egress",
   "lan-networks",
   "sidecars",
+  "lifecycle-hooks",
   "native-ipv6",
 ] as const;
 export type Feature = (typeof FEATURES)[number];

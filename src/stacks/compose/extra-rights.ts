@@ -38,9 +38,12 @@ export function readRightsLabels(service: Field, name: string, notes: ComposeWar
 }
 
 /** Lists the keys by which a service asks for rights. */
-export function rightsKeysOf(service: Field): RightsKey[] {
+export function rightsKeysOf(service: Field, hasPrivilegedHook = false): RightsKey[] {
   const keys = (["privileged", "devices", "security_opt"] as const).filter(
-    (key) => service.get(key) || (key === "devices" && cdiRequests(service).length > 0),
+    (key) =>
+      service.get(key) ||
+      (key === "privileged" && hasPrivilegedHook) ||
+      (key === "devices" && cdiRequests(service).length > 0),
   );
   return gpusOf(service) ? [...keys, "gpus"] : keys;
 }

@@ -21,10 +21,11 @@ export const SERVICE = keys(
   "image build command entrypoint environment env_file labels label_file ports networks volumes tmpfs secrets configs credential_spec healthcheck " +
     "stop_grace_period stop_signal restart logging dns dns_search dns_opt extra_hosts hostname user working_dir tty stdin_open read_only init " +
     "cap_add cap_drop sysctls ulimits isolation oom_score_adj depends_on deploy profiles group_add pids_limit cpus mem_limit mem_reservation " +
-    "memswap_limit mem_swappiness scale gpus pull_policy platform privileged devices security_opt pre_start network_mode shm_size",
+    "memswap_limit mem_swappiness scale gpus pull_policy platform privileged devices security_opt pre_start network_mode shm_size " +
+    "post_start pre_stop",
   "annotations attach blkio_config cgroup cgroup_parent cgroupns_mode container_name cpu_count cpu_percent cpu_period cpu_quota " +
     "cpu_rt_period cpu_rt_runtime cpu_shares cpuset develop device_cgroup_rules domainname expose external_links ipc links mac_address " +
-    "models oom_kill_disable pid post_start pre_stop provider pull_refresh_after runtime storage_opt " +
+    "models oom_kill_disable pid provider pull_refresh_after runtime storage_opt " +
     "use_api_socket userns_mode uts volume_driver volumes_from",
 );
 
@@ -50,6 +51,7 @@ export const PORT = keys("target published protocol mode name host_ip", "app_pro
 export const DEVICE = keys("source target permissions");
 export const GPUS = keys("capabilities count device_ids driver", "options");
 export const STEP = keys("command image user privileged working_dir environment per_replica");
+export const HOOK = keys("command user privileged working_dir environment");
 export const ATTACHMENT = keys(
   "aliases driver_opts",
   "gw_priority interface_name ipv4_address ipv6_address link_local_ips mac_address priority",

@@ -9,6 +9,7 @@ import { readSize } from "../../model/text/amount.js";
 import type { NewKey } from "../stack.js";
 import type { StackContext } from "./container.js";
 import type { Field } from "./field.js";
+import { newHookKeys } from "./lifecycle-hooks.js";
 import { PublishedPorts, readPorts } from "./ports.js";
 import { PROCESS_KEY } from "./process.js";
 import { ownerKey } from "./sidecars.js";
@@ -49,7 +50,7 @@ export function readNewKeys(service: Field, name: string, context: StackContext)
       "has no effect, so the container would lack its isolation: make it the default runtime of some nodes' engines, and use a constraint",
     );
   }
-  return found;
+  return [...found, ...newHookKeys(service, name, context.notes)];
 }
 
 function isSet(field: Field | undefined): boolean {

@@ -46,7 +46,7 @@ function readStep(step: Field, service: string, notes: ComposeWarnings): PreStar
 }
 
 /** Reads the variables in a fixed order, since another text of the label runs the steps again. One without any value stays the service's. */
-function readEnvironment(field: Field | undefined): PreStartStep["environment"] {
+export function readEnvironment(field: Field | undefined): PreStartStep["environment"] {
   if (!field) return undefined;
   const entries = [...field.pairs()].flatMap(([name, pair]) => {
     const value = pair.value ?? pair.field.node.source.variables.get(name);

@@ -8,6 +8,7 @@ import {
 import { CLUSTER_DOMAIN } from "../../model/cluster-images.js";
 import { familiarText, imageProblem, parseImage, withDefaultTag } from "../../model/image-reference.js";
 import { PLATFORMS_LABEL } from "../../model/labels/spec-labels.js";
+import { hasPrivilegedHook } from "../../model/lifecycle-hooks.js";
 import { NETWORK_OF_LABEL } from "../../model/sidecars.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import { type Dependency, IMAGE_LABEL, type NewKey, type StackService } from "../stack.js";
@@ -16,6 +17,7 @@ import { readMode, readPlacement, readResources, readRestart, readUpdate } from 
 import { rightsKeysOf } from "./extra-rights.js";
 import type { Field } from "./field.js";
 import { checkKeys, DEPLOY, LOGGING, SERVICE } from "./keys.js";
+import { readHookLabels } from "./lifecycle-hooks.js";
 import type { NetworkMode } from "./networks.js";
 import { readNewKeys } from "./new-keys.js";
 import { readPorts } from "./ports.js";
@@ -47,7 +49,8 @@ export function readService(name: string, written: Field, context: StackContext)
   if (deploy) checkKeys(deploy, DEPLOY, notes, name, "deploy.");
   const isProcess = service.get(PROCESS_KEY)?.flag() ?? false;
   const platform = service.get("platform")?.text();
-  const container = readContainer(service, name, context);
+  const plain = readContainer(service, name, context);
+  const container = { ...plain, labels: { ...plain.labels, ...readHookLabels(service, name, notes) } };
   warnOfProxyLabels(name, container.labels, deploy, notes);
   const image = isProcess ? undefined : readImage(service, names.ofService(name, service));
   if (isProcess && service.get("build")) notes.ignore("build", name);
@@ -97,7 +100,7 @@ export function readService(name: string, written: Field, context: StackContext)
   };
   for (const text of specWarnings(undefined, spec, networks.internal)) notes.warn(`service ${name}: ${text}`);
   const dependsOn = readDependencies(service.get("depends_on"));
-  const rightsKeys = isProcess ? [] : rightsKeysOf(service);
+  const rightsKeys = isProcess ? [] : rightsKeysOf(service, hasPrivilegedHook(container.labels));
   return {
     name,
     spec,

@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
 import { APPLY_FLAG } from "../../model/ignored-by-docker.js";
+import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { cleanPath } from "../../model/volume-directories.js";
@@ -67,6 +68,9 @@ function hasKey({ key, targets = [] }: NewKey, present: Service, wanted: StackSe
     }
     case "oom_score_adj":
       return containerOf(present.spec?.task)?.oomScoreAdj !== 0;
+    case "post_start":
+    case "pre_stop":
+      return hasHooks(present.spec?.task);
     default:
       return false;
   }

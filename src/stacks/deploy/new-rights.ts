@@ -57,8 +57,9 @@ function rightsOf(spec: ServiceSpec | undefined): readonly Right[] {
   const add = (key: RightsKey, value: string, detail = "", isPrivilege = true): void => {
     rights.push({ key, value, isPrivilege, detail });
   };
-  const { privileged, devices, cdiDevices = [], gpus } = readHostPrivileges(container.labels);
+  const { privileged, privilegedHook, devices, cdiDevices = [], gpus } = readHostPrivileges(container.labels);
   if (privileged) add("privileged", "true");
+  else if (privilegedHook) add("privileged", "true for a hook");
   for (const { hostPath, permissions } of devices) add("devices", hostPath, [...permissions].sort().join(""));
   for (const name of cdiDevices) add("devices", name);
   if (gpus) add("gpus", gpus.count < 0 ? "all" : gpus.ids.join(",") || String(gpus.count));

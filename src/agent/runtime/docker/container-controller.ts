@@ -54,6 +54,7 @@ import type { ContainerTask } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import { creationWarning } from "./creation-warnings.js";
 import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.js";
+import { guardedCheck } from "./guarded-check.js";
 import { withImageNames } from "./image-names.js";
 import type { LogLimits } from "./log-limit.js";
 import { earlierBuilds } from "./recorded-images.js";
@@ -125,7 +126,9 @@ export class ContainerController implements TaskController {
           if (!names.has(one.image)) names.set(one.image, await this.#deps.images.ensure(one, signal, progress));
         }
         signal.throwIfAborted();
-        await this.#deps.creations.run(() => this.#create(withImageNames(this.#task.spec, names)));
+        const spec = withImageNames(this.#task.spec, names);
+        const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
+        await this.#deps.creations.run(() => this.#create({ ...spec, healthcheck }));
       };
       // Somebody may remove the image between the two steps, as `docker image prune` does.
       await pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
@@ -238,6 +241,7 @@ export class ContainerController implements TaskController {
   }
 
   async exec(spec: ExecSpec): Promise<ExecSession> {
+    if (spec.privileged) this.#checkPrivileges();
     return this.#whileRunning((id, firstPid) =>
       execInContainer(this.#deps.client, id, spec, (root) => listedCommand(this.#files.commandsFolder, root, firstPid)),
     );

@@ -39,6 +39,7 @@ export async function execInContainer(
     body: {
       ...{ Cmd: command, Env: env, WorkingDir: dir, User: user, Tty: terminal !== undefined },
       ...{ AttachStdin: stdin, AttachStdout: true, AttachStderr: true },
+      ...(spec.privileged && { Privileged: true }),
     },
   });
   const details = () => client.json<ExecDetails>({ path: `/exec/${id}/json` });

@@ -5,6 +5,7 @@ import type { Problem } from "../problem.js";
 import { ambiguousNameProblems } from "./ambiguous-names.js";
 import { discardedSettingProblems } from "./discarded-settings.js";
 import { diskProblems } from "./disk-problems.js";
+import { failedHookProblems } from "./failed-hooks.js";
 import { hostResourceProblems } from "./host-resources.js";
 import { lostPacketProblems } from "./lost-packets.js";
 import { missedNameProblems } from "./missed-names.js";
@@ -21,6 +22,7 @@ const CHECKS: readonly Check[] = [
   hostResourceProblems,
   taskLimitProblems,
   discardedSettingProblems,
+  failedHookProblems,
   missedNameProblems,
   ambiguousNameProblems,
   nameServerProblems,

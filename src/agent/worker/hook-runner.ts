@@ -1,0 +1,135 @@
+/**
+ * Runs the hooks of one task, one after the other and within a time limit. The task's status message says when they have succeeded, so that the next
+ * agent repeats only those of which that is not on record.
+ */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { aborted } from "../../async/timeout.js";
+import { withoutValues } from "../../model/hidden-values.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/lifecycle-hooks.js";
+import { type CheckResult, describeResult, withoutOutput } from "../health/health-text.js";
+import type { TaskController } from "../runtime/contract.js";
+import type { TaskDependencies } from "./task-dependencies.js";
+import type { StepStatus } from "./task-step.js";
+
+/** How much of the end of a hook's output its error quotes. */
+const MAX_OUTPUT = 380;
+/** A hook dies with its task, and the runtime may report the hook's end this much earlier. */
+const END_NOTICE_MS = 1000;
+/** A shell's exit status for a command that cannot be executed. */
+const CANNOT_RUN = 126;
+
+export class HookRunner {
+  readonly #deps: Pick<TaskDependencies, "clock" | "log" | "refusal">;
+  readonly #task: () => Task;
+  readonly #say: (message: string) => void;
+  /** The failure of each key whose hooks are over; empty after a success. */
+  readonly #results = new Map<HookKey, string>();
+  #running: AbortController | undefined;
+  #isDetached = false;
+
+  /** @param amend changes the task's status */
+  constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
+    this.#deps = dependencies;
+    this.#task = task;
+    this.#say = (message) => amend({ message, err: "" });
+  }
+
+  /** Why `pre_stop` has failed; empty when it has not. */
+  get stopFailure(): string {
+    return this.#results.get("pre_stop") ?? "";
+  }
+
+  /** Whether the task has hooks of this key, and may have been started. */
+  has(key: HookKey): boolean {
+    const { spec, status } = this.#task();
+    return (status?.state ?? TaskState.NEW) >= TaskState.STARTING && hooksOf(spec, key).length > 0;
+  }
+
+  /**
+   * Runs the hooks of a key, once, if the task is running.
+   * @param cancellation kills the hook, which is no failure
+   * @returns why they have failed; empty when they have not
+   * @throws Error when the runtime cannot tell whether the task is running, or the agent is stopping
+   */
+  async run(key: HookKey, controller: TaskController, cancellation?: AbortSignal): Promise<string> {
+    const known = this.#results.get(key);
+    if (known !== undefined) return known;
+    const task = this.#task();
+    const done = `${key} has run`;
+    if (task.status?.message.startsWith(done) || !(await controller.isRunning())) return "";
+    // A task that the node's policy refuses is still stopped, but nothing more is run in it.
+    if ((await this.#deps.refusal?.(task).catch(String)) !== undefined || this.#isDetached) return "";
+    this.#say(`${key} is running`);
+    const over = new AbortController();
+    this.#running = over;
+    const end = () => over.abort();
+    // An error only means that the runtime cannot tell at present.
+    void controller.wait().then(end, () => {});
+    const signal = cancellation ? AbortSignal.any([over.signal, cancellation]) : over.signal;
+    const failure = await this.#runAll(key, controller, signal).finally(end);
+    if (this.#isDetached) throw new Error("the agent is stopping");
+    this.#results.set(key, failure);
+    this.#say(failure === "" ? done : `${key} has failed`);
+    if (failure !== "") {
+      this.#deps.log(`${taskLabel(task)}: ${withoutValues(withoutOutput(failure), task.spec)}`, "warning");
+    }
+    return failure;
+  }
+
+  /** Kills the hook that is running. The next agent runs it again. */
+  detach(): void {
+    this.#isDetached = true;
+    this.#running?.abort();
+  }
+
+  /** @param over aborted when the result no longer matters, as when the task has ended */
+  async #runAll(key: HookKey, controller: TaskController, over: AbortSignal): Promise<string> {
+    const { clock } = this.#deps;
+    const { spec } = this.#task();
+    const limitMs = hookLimitMs(spec, key);
+    const limit = new AbortController();
+    void clock.pause(limitMs, over).then(() => limit.abort());
+    for (const [at, hook] of hooksOf(spec, key).entries()) {
+      const result = await runHook(hook, controller, limit.signal);
+      if (result.status !== 0 && !limit.signal.aborted) await clock.pause(END_NOTICE_MS, over);
+      if (over.aborted) break;
+      if (result.status !== 0) return `task: ${key} hook ${at + 1} ${describeResult(result, limitMs)}`;
+    }
+    return "";
+  }
+}
+
+/** Runs one hook. Once `limit` is aborted, it kills the hook and returns without waiting for the runtime. */
+async function runHook(hook: Hook, controller: TaskController, limit: AbortSignal): Promise<CheckResult> {
+  const { command, user = "", working_dir: dir = "", privileged, environment = {} } = hook;
+  const env = Object.entries(environment).map((pair) => pair.join("="));
+  let output = "";
+  const keepEnd = async (stream: AsyncIterable<string>) => {
+    for await (const text of stream) {
+      output += text;
+      // It is cut between words, because clients hide a value only where all of it is quoted.
+      if (output.length > MAX_OUTPUT) output = output.slice(-MAX_OUTPUT).replace(/^\S*/, "…");
+    }
+  };
+  const execute = async (): Promise<number | undefined> => {
+    if (!controller.exec) throw new Error("the task's runtime cannot run further commands");
+    const session = await controller.exec({ command, env, dir, user, stdin: false, privileged });
+    const close = () => session.close();
+    if (limit.aborted) close();
+    else limit.addEventListener("abort", close, { once: true });
+    try {
+      await Promise.all([session.stdout, session.stderr].map((stream) => keepEnd(stream.setEncoding("utf8"))));
+      return await session.exit;
+    } finally {
+      limit.removeEventListener("abort", close);
+    }
+  };
+  try {
+    const status = await Promise.race([aborted(limit).then(() => undefined), execute()]);
+    return { status, output };
+  } catch (error) {
+    return { status: CANNOT_RUN, output: (error as Error).message };
+  }
+}

@@ -1,0 +1,34 @@
+/** Finds the services in which the last stop of a slot went on after a failure of `pre_stop`. This module is pure. */
+import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { stateOf } from "../../../model/task-states.js";
+import type { ClusterSnapshot } from "../../cluster-snapshot.js";
+import { serviceName } from "../../objects.js";
+import { changedMs, errorText } from "../facts.js";
+import type { Problem } from "../problem.js";
+import { hostOf, serviceSubject, shownTaskName, tsctl } from "../wording.js";
+
+/** For this long a failure is a problem. The task's error keeps it. */
+const RECENT_MS = 3_600_000;
+
+export function failedHookProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
+  return [...snapshot.services.values()].flatMap((service): Problem | [] => {
+    const stopped = (snapshot.tasksByService.get(service.id) ?? [])
+      .filter((task) => stateOf(task) === TaskState.SHUTDOWN && nowMs - changedMs(task) < RECENT_MS)
+      .sort((a, b) => changedMs(b) - changedMs(a));
+    const failed = stopped.find(
+      (task) =>
+        task.status?.err.startsWith("task: pre_stop hook ") &&
+        task === stopped.find(({ slot, nodeId }) => slot === task.slot && (slot > 0 || nodeId === task.nodeId)),
+    );
+    if (!failed) return [];
+    return {
+      key: `service/${service.id}/pre-stop`,
+      severity: "warning",
+      subject: serviceSubject(service),
+      summary: "a task was stopped although its pre_stop had failed",
+      cause: `${shownTaskName(snapshot, failed)} on ${hostOf(snapshot, failed.nodeId)}: ${errorText(snapshot, failed)}`,
+      command: tsctl("service ps --no-trunc", serviceName(service)),
+      sinceMs: changedMs(failed),
+    };
+  });
+}
