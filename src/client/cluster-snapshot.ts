@@ -6,6 +6,7 @@ import type { NotificationTarget } from "../api/generated/tswarm/v1/notification
 import type { ScheduleStatus } from "../api/generated/tswarm/v1/schedules.js";
 import { type ListPinsResponse, VolumePinsService } from "../api/generated/tswarm/v1/volume_pins.js";
 import { getOrAdd } from "../async/get-or-add.js";
+import { STRATEGY_LABEL } from "../model/labels/spec-labels.js";
 import { findBackups } from "./backups/calls.js";
 import type { Connection } from "./connection.js";
 import { unlessFailed } from "./failure.js";
@@ -15,7 +16,7 @@ import { findSchedules } from "./jobs/calls.js";
 import { askIfLeaderless, type Leaderless, nodeAsSeen } from "./leaderless.js";
 import { askForReports, type NodeReports } from "./node-reports.js";
 import { findNotificationTargets } from "./notification-targets.js";
-import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
+import { listClusters, listNetworks, listNodes, listServices, listTasks } from "./objects.js";
 import { NO_PINS, unlessOutdated } from "./volumes/pins.js";
 
 /** The cluster's objects at one moment, by their ids. An object that has not changed is the same object in a later snapshot. */
@@ -39,6 +40,8 @@ export interface ClusterSnapshot {
   readonly images?: readonly ClusterImage[] | undefined;
   /** Undefined where the leader has not answered, or does not know notifications. */
   readonly notifications?: readonly NotificationTarget[] | undefined;
+  /** The placement strategy of services that name none; undefined where it is not known. */
+  readonly strategy?: string | undefined;
   /** What the nodes that were asked have noticed on their hosts. */
   readonly reports: NodeReports;
   /** Set while there is no leader. The nodes then have the states in which they are seen, and all else is out of date. */
@@ -57,6 +60,7 @@ export interface ClusterObjects {
   readonly schedules?: Iterable<ScheduleStatus> | undefined;
   readonly images?: readonly ClusterImage[] | undefined;
   readonly notifications?: readonly NotificationTarget[] | undefined;
+  readonly strategy?: string | undefined;
   readonly reports?: NodeReports;
   readonly leaderless?: Leaderless | undefined;
 }
@@ -75,6 +79,7 @@ export function snapshotOf({
   schedules = [],
   images,
   notifications,
+  strategy,
   reports = new Map(),
   leaderless,
 }: ClusterObjects): ClusterSnapshot {
@@ -99,6 +104,7 @@ export function snapshotOf({
     schedules: new Map([...schedules].map((status) => [status.serviceId, status])),
     images,
     notifications,
+    strategy,
     reports,
   };
 }
@@ -106,20 +112,33 @@ export function snapshotOf({
 /** Lists the cluster's objects once. @param leaderTimeoutMs for what only the leader knows @throws ClientError when the manager does not answer */
 export async function takeSnapshot(connection: Connection, leaderTimeoutMs?: number): Promise<ClusterSnapshot> {
   const [listedNodes, listed] = [listNodes(connection), listServices(connection)];
-  const [nodes, services, tasks, networks, pins, ingress, backups, schedules, images, notifications, reports] =
-    await Promise.all([
-      listedNodes,
-      listed,
-      listTasks(connection),
-      listNetworks(connection),
-      askForPins(connection, leaderTimeoutMs),
-      askForIngress(connection, leaderTimeoutMs),
-      findBackups(connection, leaderTimeoutMs),
-      findSchedules(connection, [], leaderTimeoutMs),
-      listed.then((all) => findUsedImages(connection, all, leaderTimeoutMs)),
-      findNotificationTargets(connection, leaderTimeoutMs),
-      listedNodes.then((all) => askForReports(connection, all, leaderTimeoutMs)),
-    ]);
+  const [
+    nodes,
+    services,
+    tasks,
+    networks,
+    pins,
+    ingress,
+    backups,
+    schedules,
+    images,
+    notifications,
+    strategy,
+    reports,
+  ] = await Promise.all([
+    listedNodes,
+    listed,
+    listTasks(connection),
+    listNetworks(connection),
+    askForPins(connection, leaderTimeoutMs),
+    askForIngress(connection, leaderTimeoutMs),
+    findBackups(connection, leaderTimeoutMs),
+    findSchedules(connection, [], leaderTimeoutMs),
+    listed.then((all) => findUsedImages(connection, all, leaderTimeoutMs)),
+    findNotificationTargets(connection, leaderTimeoutMs),
+    askForStrategy(connection),
+    listedNodes.then((all) => askForReports(connection, all, leaderTimeoutMs)),
+  ]);
   const leaderless = await askIfLeaderless(connection);
   return snapshotOf({
     nodes,
@@ -132,6 +151,7 @@ export async function takeSnapshot(connection: Connection, leaderTimeoutMs?: num
     schedules,
     images,
     notifications,
+    strategy,
     reports,
     leaderless,
   });
@@ -152,6 +172,12 @@ export async function askForIngress(
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<IngressStatus | undefined> {
   return unlessFailed(getIngress(connection, timeoutMs));
+}
+
+/** Reads the cluster's placement strategy; undefined when the manager does not answer. */
+export async function askForStrategy(connection: Connection): Promise<string | undefined> {
+  const clusters = await unlessFailed(listClusters(connection));
+  return clusters && (clusters[0]?.spec?.annotations?.labels[STRATEGY_LABEL] ?? "spread");
 }
 
 function byId<T extends { readonly id: string }>(objects: Iterable<T>): ReadonlyMap<string, T> {

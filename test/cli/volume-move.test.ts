@@ -10,6 +10,7 @@ import {
 } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import type { Terminal } from "../../src/cli/terminal.js";
 import { MoveDisplay } from "../../src/cli/volume/move-display.js";
+import { siblingRefusal } from "../../src/model/sibling-refusal.js";
 import { HOST1, HOST2, taskOf } from "./fixtures.js";
 import { Refusal } from "./peer.js";
 import { DB, MOVE, PIN, USE } from "./pinned-shop.js";
@@ -155,6 +156,21 @@ test("--move-volumes drains after the moves, and then moves what was pinned mean
     changes.map(({ request }) => request.name ?? "drain"),
     ["rows", "drain", "late"],
   );
+  t.is(availability(t), Availability.DRAIN);
+});
+
+test("--move-volumes leaves a member that could only join a sibling, says so, and drains", async (t) => {
+  const { peer } = t.context;
+  script(t, { phase: Phase.DONE });
+  peer.overrides.set("startMove", () => {
+    throw new Refusal(status.FAILED_PRECONDITION, siblingRefusal("rows", ["node host2 has db.2"]));
+  });
+  t.deepEqual(await drain(t), {
+    status: 0,
+    stdout: "host1\n",
+    stderr:
+      'tsctl: warning: volume rows would share a node with another member of its service (node host2 has db.2), so it stays on node host1, and its task waits until that node is active again; to move it anyway, run "tsctl volume move rows --to NODE"\n',
+  });
   t.is(availability(t), Availability.DRAIN);
 });
 

@@ -10,6 +10,7 @@ import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { type Pins, requireSupport } from "../../client/volumes/pins.js";
 import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
+import { isSiblingRefusal } from "../../model/sibling-refusal.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -17,7 +18,7 @@ import { waitForMove } from "../volume/wait-for-move.js";
 
 /**
  * Moves a node's volumes away, and then applies a change that drains it. Until then the node takes tasks, so that a move that fails can restart its
- * service; volumes that were pinned to it in that time are moved last.
+ * service; volumes that were pinned to it in that time are moved last. A volume that could only go to a sibling's node stays, with a warning.
  * @throws CommandError when a move fails, after which the node is as available as it was
  */
 export async function drainWithVolumes(
@@ -33,36 +34,61 @@ export async function drainWithVolumes(
   // A change that cannot be made is refused before anything moves.
   if (node.spec) drain(node.spec);
   printWarnings(invocation.terminal, await leftByDrain(connection, node, true));
-  await moveAll(invocation, connection, node).catch((error: unknown) => {
+  const staying = new Map<string, string>();
+  await moveAll(invocation, connection, node, staying).catch((error: unknown) => {
     throw withOutcome(error, notDrained);
   });
   await changeNode(connection, node, drain);
-  await moveAll(invocation, connection, node).catch(async (error: unknown) => {
+  await moveAll(invocation, connection, node, staying).catch(async (error: unknown) => {
     if (isInterrupt(error)) throw withOutcome(error, `node ${name} is drained`);
     await changeNode(connection, await findNode(connection, node.id), (spec) => ({ ...spec, availability: before }));
     throw withOutcome(error, notDrained);
   });
+  const warnings = [...staying].map(
+    ([volume, refusal]) =>
+      `${refusal}, so it stays on node ${name}, and its task waits until that node is active again; to move it anyway, run "tsctl volume move ${volume} --to NODE"`,
+  );
+  printWarnings(invocation.terminal, warnings);
 }
 
-/** Moves the volumes one after the other, so that only one service is stopped at a time. */
-async function moveAll(invocation: Invocation, connection: Connection, node: Node): Promise<void> {
+/**
+ * Moves the volumes one after the other, so that only one service is stopped at a time.
+ * @param staying gets the volumes that have no node of their own to go to, each with the leader's words
+ */
+async function moveAll(
+  invocation: Invocation,
+  connection: Connection,
+  node: Node,
+  staying: Map<string, string>,
+): Promise<void> {
   const list = () => requireSupport("moving volumes", connection.call(VolumePinsService.listPins, {}));
   const tried = new Set<string>();
   for (;;) {
-    const next = await nextVolume(connection, node, await list());
+    const next = await nextVolume(connection, node, await list(), staying);
     if (next === undefined) return;
     if (tried.has(next)) throw new ClientError(`volume ${next} is pinned to the node again`);
     tried.add(next);
     // A move that is under way already is returned as it is.
     const request = { name: next, toNodeId: "" };
-    const { move } = await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs);
-    if (move) await waitForMove(invocation, connection, move);
+    try {
+      const { move } = await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs);
+      if (move) await waitForMove(invocation, connection, move);
+    } catch (error) {
+      if (!(error instanceof ClientError && isSiblingRefusal(error.message))) throw error;
+      staying.set(next, error.message);
+    }
   }
 }
 
 /** Returns the name of a volume that has yet to move. A pin that has neither a service nor a volume left is passed over. */
-async function nextVolume(connection: Connection, node: Node, pins: Pins): Promise<string | undefined> {
+async function nextVolume(
+  connection: Connection,
+  node: Node,
+  pins: Pins,
+  staying: ReadonlyMap<string, string>,
+): Promise<string | undefined> {
   for (const { name, services } of heldBy(node.id, pins)) {
+    if (staying.has(name)) continue;
     if (services.length > 0) return name;
     const { volumes, problems } = await findVolumes(connection, [node], name);
     if (volumes.length > 0 || problems.length > 0) return name;

@@ -37,6 +37,7 @@ import { routeProblems } from "./route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "./routes.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
+import { spreadProblems } from "./spread-problems.js";
 import { describeLeaderless, isLeaderless } from "./without-leader.js";
 import { nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
@@ -102,6 +103,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...emptyVolumeProblems(snapshot, id),
       ...serviceLabelProblems(service),
       ...anonymousProblems(snapshot, service),
+      ...spreadProblems(the),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),

@@ -171,7 +171,7 @@ type Room = Readonly<Record<"memoryBytes" | "nanoCpus", number>>;
 const knownRooms = new WeakMap<ClusterSnapshot, ReadonlyMap<string, Room>>();
 
 /** Returns what each node has left to reserve. */
-function roomsOf(snapshot: ClusterSnapshot): ReadonlyMap<string, Room> {
+export function roomsOf(snapshot: ClusterSnapshot): ReadonlyMap<string, Room> {
   const roomOf = ({ id, description }: Node): Room => {
     const tasks = (snapshot.tasksByNode.get(id) ?? []).filter(holdsResources);
     const left = (field: keyof Room) => {

@@ -22,6 +22,7 @@ import { foldEffects } from "./reports/fold.js";
 import { routeProblems } from "./route-problems.js";
 import { routesOf } from "./routes.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
+import { spreadProblems } from "./spread-problems.js";
 import { isLeaderless, leaderlessProblems } from "./without-leader.js";
 import { CLUSTER, MAX_ALIKE } from "./wording.js";
 
@@ -59,6 +60,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
       ...routeProblems(the, diagnosis),
       ...serviceLabelProblems(service),
       ...anonymousProblems(snapshot, service),
+      ...spreadProblems(the),
     );
     for (const found of diagnosis.problems) {
       const { blames } = found;

@@ -4,6 +4,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { COLD_START_REASON } from "../../model/cold-start.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
@@ -103,6 +104,7 @@ function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, make
   const held = whyHeldBack(current);
   if (held) return PASSING.test(held) ? undefined : waiting("held", WAIT_GRACE_MS);
   const err = state < TaskState.RUNNING ? current.status?.err : "";
+  if (err === COLD_START_REASON) return undefined;
   if (err && state <= TaskState.PENDING) {
     return waiting(state === TaskState.NEW ? "unallocated" : "unplaced", makesRoom ? STUCK_MS : WAIT_GRACE_MS);
   }

@@ -6,7 +6,7 @@ import { WatchActionKind, type WatchRequest, WatchService } from "../../api/gene
 import { pause } from "../../async/timeout.js";
 import { Wakeup } from "../../async/wakeup.js";
 import { findBackups } from "../backups/calls.js";
-import { askForIngress, askForPins, type ClusterSnapshot } from "../cluster-snapshot.js";
+import { askForIngress, askForPins, askForStrategy, type ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { findUsedImages } from "../image/kept-images.js";
 import { findSchedules } from "../jobs/calls.js";
@@ -38,7 +38,7 @@ const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
 const BACKUPS_INTERVAL_MS = { on: 2000, off: 30_000 };
 /** The problem of a schedule also depends on the managers and the time, which its record does not show. */
 const SCHEDULES_INTERVAL_MS = { on: 2000, off: 30_000 };
-/** The queues of notification targets are not watched. */
+/** The queues of notification targets are not watched, nor is the cluster's placement strategy, which is read with them. */
 const NOTIFICATIONS_INTERVAL_MS = 30_000;
 /** Copies of images come and go without a write. The leader is asked only while a service has such an image. */
 const IMAGES_INTERVAL_MS = 5000;
@@ -139,7 +139,7 @@ export class ClusterMirror {
   async #list(): Promise<void> {
     const connection = this.#connection;
     const listedNodes = listNodes(connection);
-    const [nodes, services, tasks, networks, pins, ingress, backups, schedules, reports] = await Promise.all([
+    const [nodes, services, tasks, networks, pins, ingress, backups, schedules, strategy, reports] = await Promise.all([
       listedNodes,
       listServices(connection),
       listTasks(connection),
@@ -148,6 +148,7 @@ export class ClusterMirror {
       askForIngress(connection),
       findBackups(connection),
       findSchedules(connection),
+      askForStrategy(connection),
       listedNodes.then((all) => askForReports(connection, all)),
     ]);
     this.#objects.setLeaderless(await askIfLeaderless(connection));
@@ -156,6 +157,7 @@ export class ClusterMirror {
     this.#objects.setIngress(ingress);
     this.#objects.setBackups(backups);
     this.#objects.setSchedules(schedules);
+    this.#objects.setStrategy(strategy);
     this.#objects.setReports(reports);
     this.#isListed = true;
     this.#watchProblem = "";
@@ -216,6 +218,8 @@ export class ClusterMirror {
       if (signal.aborted) return;
       const targets = await findNotificationTargets(this.#connection).catch(() => undefined);
       if (this.#objects.setNotifications(targets)) this.#objectsChanged.wake();
+      const strategy = await askForStrategy(this.#connection).catch(() => undefined);
+      if (strategy && this.#objects.setStrategy(strategy)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
     }
   }

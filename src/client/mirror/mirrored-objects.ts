@@ -34,6 +34,7 @@ export class MirroredObjects {
   #schedules: readonly ScheduleStatus[] = [];
   #notifications: readonly NotificationTarget[] = [];
   #images: readonly ClusterImage[] | undefined = [];
+  #strategy: string | undefined;
   #reports: NodeReports = new Map();
   #leaderless: Leaderless | undefined;
 
@@ -50,6 +51,7 @@ export class MirroredObjects {
       schedules: this.#schedules,
       notifications: this.#notifications,
       images: this.#images,
+      strategy: this.#strategy,
       reports: this.#reports,
     });
   }
@@ -73,6 +75,13 @@ export class MirroredObjects {
   setPins(pins: ListPinsResponse | undefined): boolean {
     if (isDeepStrictEqual(pins, this.#pins)) return false;
     this.#pins = pins;
+    return true;
+  }
+
+  /** @returns whether it differs from the known one */
+  setStrategy(strategy: string | undefined): boolean {
+    if (strategy === this.#strategy) return false;
+    this.#strategy = strategy;
     return true;
   }
 

@@ -49,6 +49,7 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       schedules: [...snapshot.schedules.values()].map(viewerSchedule),
       backups: snapshot.backups && viewerBackups(snapshot.backups),
       images: snapshot.images,
+      strategy: snapshot.strategy,
     }),
   );
 }

@@ -19,6 +19,7 @@ import { isWanted } from "../task-life.js";
 import { plannedTasks, stayingUser } from "../volumes/move-start.js";
 import { mayBeWriting } from "../volumes/pin-changes.js";
 import { oldCopyNameOf, PINS } from "../volumes/records.js";
+import { siblingNodes } from "../volumes/siblings.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
@@ -169,13 +170,19 @@ function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Ties
   // The first of a service's volumes that is restored draws the others to its node.
   const preferred = [fromNodeId, ...neighbours.map((pin) => pin.nodeId), PINS.get(read, source)?.nodeId];
   const rank = ({ id }: NodeEntry) => (preferred.includes(id) ? preferred.indexOf(id) : preferred.length);
+  const siblings = nodeId === "" ? siblingNodes(slots, read) : undefined;
+  // The slot is on these nodes already, whoever else is.
+  const own = [fromNodeId, ...neighbours.map((pin) => pin.nodeId)];
   const problems: string[] = [];
+  let hint = "";
   for (const entry of all.sort((a, b) => rank(a) - rank(b) || a.tasks - b.tasks || a.rank - b.rank)) {
-    const problem = refusal(entry);
+    const sibling = own.includes(entry.id) ? undefined : siblings?.get(entry.id);
+    const problem = sibling === undefined ? refusal(entry) : `has ${sibling}`;
     if (problem === undefined) return entry.node!;
+    if (sibling !== undefined) hint = ": add a node, or let two members share one by naming it with --to";
     if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
   }
-  throw failedPrecondition(`volume ${volume} cannot be restored: ${problems.join("; ")}`);
+  throw failedPrecondition(`volume ${volume} cannot be restored: ${problems.join("; ")}${hint}`);
 }
 
 /** A node that was removed has been declared lost already, and one without a copy has nothing to lose. */

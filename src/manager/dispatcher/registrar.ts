@@ -52,6 +52,8 @@ export class Registrar {
   readonly #deadlineTimer: DeadlineTimer;
   /** The agents that speak for the nodes that are held, by node id. */
   readonly #origins = new Map<string, SessionOrigin>();
+  /** When each node first had a session in this term. */
+  readonly #backSinceMs = new Map<string, number>();
   /** Nodes whose identity a cloned machine also claims, each with the function that cancels the expiry of that report. */
   readonly #cloned = new Map<string, () => void>();
   /** What the status messages of ready nodes say of cloned machines and of broken paths, by node id. */
@@ -160,6 +162,11 @@ export class Registrar {
     this.#arm();
   }
 
+  /** Returns when a node first had a session in this term; undefined until it has. */
+  backSince(nodeId: string): number | undefined {
+    return this.#backSinceMs.get(nodeId);
+  }
+
   /** The notes on broken paths, by node id; at first those of the last leader. */
   get pathNotes(): ReadonlyMap<string, string> {
     return this.#pathNotes;
@@ -250,6 +257,7 @@ export class Registrar {
   /** Writes READY for a node that is held: a state that was written while its session began, or before that session was known, is out of date. */
   #markReady(node: Node | undefined): void {
     if (!node || !this.#liveness.holderOf(node.id)) return;
+    if (!this.#backSinceMs.has(node.id)) this.#backSinceMs.set(node.id, this.#options.clock.now());
     const ready = this.#ready(node.id);
     if (node.status?.state !== ready.state || node.status.message !== ready.message) this.#write([ready]);
   }
@@ -263,6 +271,7 @@ export class Registrar {
   #removed(nodeId: string): void {
     this.#liveness.removed(nodeId);
     this.#origins.delete(nodeId);
+    this.#backSinceMs.delete(nodeId);
     this.#pathNotes.delete(nodeId);
     this.#orphans.delete(nodeId);
   }

@@ -44,6 +44,8 @@ export interface LeaderTermOptions extends FeatureContext {
   readonly newCluster?: NewCluster | undefined;
   /** Signs certificates when the cluster does not have the key of its root. */
   readonly external: ExternalSigner;
+  /** Whether this manager has known no leader since it started, as after all hosts were off. */
+  readonly isFirst?: boolean;
 }
 
 export class LeaderTerm implements Term {
@@ -148,7 +150,8 @@ export class LeaderTerm implements Term {
     this.#paths.start();
     const loop = (...reconcilers: ConstructorParameters<typeof ControlLoop>[2]) =>
       new ControlLoop(store, clock, reconcilers, log);
-    const scheduler = new Scheduler(store, clock, { features, awaitsSurveys: true });
+    const backSince = this.#options.isFirst ? (id: string) => this.registrar.backSince(id) : undefined;
+    const scheduler = new Scheduler(store, clock, { features, awaitsSurveys: true, backSince });
     const rebalancer = new Rebalancer({ store, clock, random, scheduler, features });
     this.#planning = { scheduler, rebalancer };
     const work = loop(

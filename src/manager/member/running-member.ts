@@ -83,6 +83,8 @@ export class RunningMember {
   readonly #endLeadership: () => void;
   readonly #endMembers: () => void;
   #leader = NOBODY;
+  /** How many leaders this manager has known since it started, counting itself. */
+  #leaderCount = 0;
   #onChange: () => void = () => {};
 
   constructor(options: RunningMemberOptions) {
@@ -97,7 +99,7 @@ export class RunningMember {
     const parts = features.all.map((feature) => feature.member?.(context));
     this.#parts = parts;
     this.#terms = new Terms(
-      () => new LeaderTerm({ ...options, ...context, external }),
+      () => new LeaderTerm({ ...options, ...context, external, isFirst: this.#leaderCount <= 1 }),
       options.clock,
       (error) => log(`this manager is the leader, but its components failed to start: ${stackOf(error)}`, "warning"),
       () => this.#changed(),
@@ -223,6 +225,7 @@ export class RunningMember {
     this.#terms.see(leadership, LEADERSHIP_LOST);
     if (leadership.leader !== this.#leader) {
       this.#leader = leadership.leader;
+      if (leadership.leader !== NOBODY) this.#leaderCount++;
       this.#options.onLeaderChange();
     }
     this.#changed();

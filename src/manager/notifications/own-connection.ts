@@ -11,6 +11,7 @@ type Answer = (error: { readonly code: number; readonly details: string } | null
 type Handler = (call: CallContextSource & { readonly request: unknown }, answer: Answer) => void;
 
 const LISTS = new Map<string, Kind>([
+  [Control.listClusters.path, "cluster"],
   [Control.listNodes.path, "node"],
   [Control.listServices.path, "service"],
   [Control.listTasks.path, "task"],

@@ -6,6 +6,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { COLD_START_REASON } from "../../model/cold-start.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -16,6 +17,7 @@ import type { Reconciler } from "../loop/control-loop.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { isAttachment, isSchedulable, statusAt } from "../task-life.js";
 import type { ClusterState } from "./cluster-state.js";
+import { type BackSince, ColdStart } from "./cold-start.js";
 import { acceptsTasks, sameFacts } from "./node-entry.js";
 import { Observer } from "./observer.js";
 import { type PendingGroup, rulesOf } from "./pending-group.js";
@@ -49,6 +51,8 @@ export interface SchedulerOptions {
   readonly seed?: number;
   /** Whether a task waits until the nodes have been asked about its volumes, which a PinKeeper does. Otherwise a volume without a pin is new. */
   readonly awaitsSurveys?: boolean;
+  /** Given when the term may follow a cold start, because this manager has known no leader since it started. */
+  readonly backSince?: BackSince | undefined;
 }
 
 export class Scheduler implements Reconciler {
@@ -61,9 +65,10 @@ export class Scheduler implements Reconciler {
   readonly #observer: Observer;
   readonly #rankings: Rankings;
   readonly #awaitsSurveys: boolean;
+  readonly #coldStart: ColdStart | undefined;
   #strategy: Strategy = "spread";
 
-  constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false }: SchedulerOptions) {
+  constructor(store: Store, clock: Clock, { features, seed = 0, awaitsSurveys = false, backSince }: SchedulerOptions) {
     const kinds = [features.binding, features.proxies].flatMap((one) => one?.kind ?? []);
     this.selectors = [...SELECTORS, ...kinds.map((key): Selector => ({ kind: "resource", index: "kind", key }))];
     this.#binding = features.binding;
@@ -73,6 +78,7 @@ export class Scheduler implements Reconciler {
     this.#clock = clock;
     this.#observer = new Observer(seed, features);
     this.#rankings = new Rankings(this.#observer.state);
+    this.#coldStart = backSince && new ColdStart(this.#observer.state, backSince, clock.now());
   }
 
   begin(read: StoreReader): void {
@@ -92,6 +98,7 @@ export class Scheduler implements Reconciler {
     let inFlight: Promise<unknown> = Promise.resolve();
     let waiting: Decision[] = [];
     this.#observer.pending.retell(this.#clock.now());
+    if (this.#coldStart?.takeRetry(this.#clock.now())) this.#observer.pending.retryGroups();
     for (;;) {
       const decisions = this.slice();
       waiting.push(...decisions);
@@ -109,7 +116,9 @@ export class Scheduler implements Reconciler {
       }
       await this.#store.turns.next();
     }
-    return this.#observer.pending.retell(this.#clock.now());
+    const retellAtMs = this.#observer.pending.retell(this.#clock.now());
+    const retryAtMs = this.#coldStart?.retryAtMs;
+    return retryAtMs === undefined ? retellAtMs : Math.min(retryAtMs, retellAtMs ?? retryAtMs);
   }
 
   /**
@@ -210,11 +219,18 @@ export class Scheduler implements Reconciler {
    */
   #placeGroup(group: PendingGroup, decisions: Decision[], budget: WorkBudget, nowMs: number): boolean {
     const { pending, state } = this.#observer;
+    let allowance = this.#beginColdStart(group, decisions, nowMs);
+    if (group.size === 0) return true;
     const { ranking, isOwn } = this.#rankings.choose(group.requirements(this.#strategy), group.rules, group.size);
     if (!ranking.advance(budget)) return false;
     const run = new GroupPlacement(state, ranking, group.rules, isOwn);
     let reason: string | undefined;
     for (let waiting = group.first(); waiting && budget.spend(TASK_WORK); waiting = group.first()) {
+      if (allowance-- <= 0) {
+        reason = COLD_START_REASON;
+        this.#coldStart?.held(nowMs);
+        break;
+      }
       const decision = run.place(waiting.task);
       if (!decision.entry) {
         reason = decision.reason;
@@ -222,6 +238,7 @@ export class Scheduler implements Reconciler {
       }
       decisions.push(decision);
       pending.deleteWaiting(waiting);
+      this.#coldStart?.placedOne(waiting.task, decision.entry.id, nowMs);
     }
     run.end();
     if (reason !== undefined) {
@@ -234,6 +251,22 @@ export class Scheduler implements Reconciler {
     if (!budget.isSpent) return true;
     pending.postpone(group);
     return false;
+  }
+
+  /** Places the service's first replica where a cold start asks for that. @returns how many more tasks of the group may be placed now */
+  #beginColdStart(group: PendingGroup, decisions: Decision[], nowMs: number): number {
+    const coldStart = this.#coldStart;
+    if (!coldStart) return Number.POSITIVE_INFINITY;
+    const waiting = group.first()!;
+    const wanted = group.requirements(this.#strategy);
+    return this.#store.view((read) => {
+      const decision = coldStart.placeFirst(read, waiting.task, wanted, nowMs);
+      if (decision) {
+        decisions.push(decision);
+        this.#observer.pending.deleteWaiting(waiting);
+      }
+      return coldStart.allowance(read, waiting.task, wanted, nowMs);
+    });
   }
 
   /**

@@ -5,6 +5,7 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { VolumeMove, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
+import { siblingRefusal } from "../../model/sibling-refusal.js";
 import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
@@ -17,6 +18,7 @@ import { isWanted } from "../task-life.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
 import { MOVES, oldCopyNameOf, PINS } from "./records.js";
+import { siblingNodes } from "./siblings.js";
 import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
 import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
@@ -194,12 +196,17 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
     throw failedPrecondition(`volume ${name} cannot move: node ${hostnameOf(entry.node)} ${problem}`);
   }
   const others = [...state.entries()].filter(({ id, node }) => node && id !== from.id);
+  const siblings = siblingNodes(group.slots, read);
   const problems: string[] = [];
+  const shared: string[] = [];
   for (const entry of others.sort((a, b) => a.tasks - b.tasks || a.rank - b.rank)) {
-    const problem = refusal(entry);
+    const sibling = siblings.get(entry.id);
+    const problem = sibling === undefined ? refusal(entry) : `has ${sibling}`;
     if (problem === undefined) return entry.node!;
-    if (problems.length < 3) problems.push(`node ${hostnameOf(entry.node)} ${problem}`);
+    const reasons = sibling === undefined ? problems : shared;
+    if (reasons.length < 3) reasons.push(`node ${hostnameOf(entry.node)} ${problem}`);
   }
+  if (shared.length > 0) throw failedPrecondition(siblingRefusal(name, [...shared.sort(), ...problems]));
   throw failedPrecondition(`volume ${name} cannot move anywhere: ${problems.join("; ") || "there is no other node"}`);
 }
 

@@ -84,10 +84,12 @@ export class VolumePlacement {
   #onBest(task: Task, entries: NodeEntry[]): VolumeDecision | undefined {
     if (entries.length > 1) {
       const before = this.#predecessor(task)?.nodeId;
+      const replicas = ({ index }: NodeEntry) => this.#state.replicasOn(task.serviceId, index);
       entries.sort(
         (a, b) =>
           Number(b.id === before) - Number(a.id === before) ||
           a.diskRank - b.diskRank ||
+          replicas(a) - replicas(b) ||
           a.tasks - b.tasks ||
           a.rank - b.rank,
       );

@@ -178,6 +178,19 @@ for (const [title, { wish = {}, before, request = {}, node, risk, warning, refus
   });
 }
 
+test("a member's volume is restored on a sibling's node only when that node is named", async (t) => {
+  const restores = await Restores.of(t, { replicas: 3, volumes: ["data{{.Task.Slot}}"] });
+  const { world } = restores;
+  const [first, second] = world.nodesOf("db");
+  await world.setNode(first!, "down");
+  const nodeFor = async (nodeId = "") => (await restores.ask({ volume: "data1", nodeId })).restore!.nodeId;
+  await t.throwsAsync(nodeFor(), { message: /has db\.2.* naming it with --to$/ });
+  t.is(await nodeFor(second), second!);
+  await world.addNode("d");
+  await world.deploy("busy", { replicas: 5, volumes: [], task: on("d") });
+  t.is(await nodeFor(), "d");
+});
+
 test("the volume is filled while the service runs, and switched when all users have ended", async (t) => {
   const restores = await Restores.of(t, {});
   const { world } = restores;

@@ -8,6 +8,7 @@ import { Allocator } from "../../../src/manager/allocator/allocator.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { ControlLoop } from "../../../src/manager/loop/control-loop.js";
 import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-orchestrator.js";
+import type { BackSince } from "../../../src/manager/scheduler/cold-start.js";
 import { ConstraintEnforcer } from "../../../src/manager/scheduler/constraint-enforcer.js";
 import { Rebalancer } from "../../../src/manager/scheduler/rebalancer.js";
 import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
@@ -32,13 +33,13 @@ export class World {
   /** The highest number of a service's tasks that were down at once, meaning not running or not desired to run. */
   mostDown = 0;
 
-  constructor(t: ExecutionContext, before?: World) {
+  constructor(t: ExecutionContext, before?: World, backSince?: BackSince) {
     const clock = before?.clock ?? new ManualClock();
     const store = before?.store ?? new Store(new MemoryProposer(), clock);
     this.clock = clock;
     this.store = store;
     const random = seededBytes(before ? 2 : 1);
-    const scheduler = new Scheduler(store, clock, { features: FEATURES });
+    const scheduler = new Scheduler(store, clock, { features: FEATURES, backSince });
     this.rebalancer = new Rebalancer({ features: FEATURES, store, clock, random, scheduler });
     const log = (line: string) => this.logged.push(line);
     this.loop = new ControlLoop(
@@ -58,8 +59,8 @@ export class World {
   }
 
   /** Creates the next leader on the same store. This leader's loop must have been stopped. */
-  successor(t: ExecutionContext): World {
-    return new World(t, this);
+  successor(t: ExecutionContext, backSince?: BackSince): World {
+    return new World(t, this, backSince);
   }
 
   async change(body: (tx: Transaction) => void): Promise<void> {

@@ -11,6 +11,7 @@ import {
 import { VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
+import { isSiblingRefusal } from "../../../src/model/sibling-refusal.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { on, VolumeWorld, type Wish } from "./volume-world.js";
 
@@ -90,6 +91,52 @@ test("volumes that share a task move together, and those of other slots stay", a
     ["data2", "wal2", "archive"],
   );
   t.deepEqual([world.nodesOf("db"), world.nodesOf("archive")], [["a", "b"], ["b"]]);
+});
+
+const MEMBERS: Wish = { replicas: 3, volumes: ["data{{.Task.Slot}}"] };
+
+test("a member's volume goes to a sibling's node only when that node is named", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", MEMBERS);
+  const [first, second, third] = world.nodesOf("db");
+  const { message } = await t.throwsAsync(move(world, "", "data1"));
+  t.true(isSiblingRefusal(message), message);
+  t.regex(message, new RegExp(`node ${second} has db\\.2`));
+  await move(world, second, "data1");
+  t.deepEqual(world.nodesOf("db"), [second, second, third]);
+  await move(world, "", "data2");
+  t.deepEqual(world.nodesOf("db"), [second, first, third]);
+});
+
+test("a member's volume prefers a busy node to a sibling's, and avoids one that a sibling is moving to", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", MEMBERS);
+  await world.addNode("d");
+  await world.deploy("busy", { replicas: 5, volumes: [], task: on("d") });
+  world.onStep = () => false;
+  t.is((await move(world, "", "data1"))().toNodeId, "d");
+  await t.throwsAsync(move(world, "", "data2"), { message: /node d has db\.1/ });
+});
+
+test("the node of a slot that was scaled away is free, but not those of a service that is stopped", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", MEMBERS);
+  const third = world.nodesOf("db")[2];
+  await world.deploy("db", { ...MEMBERS, replicas: 0 });
+  await t.throwsAsync(move(world, "", "data1"), { message: /would share a node/ });
+  await world.deploy("db", { ...MEMBERS, replicas: 2 });
+  t.is((await move(world, "", "data1"))().toNodeId, third!);
+});
+
+test("a member whose volume was released starts on a node without a sibling", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", MEMBERS);
+  await world.addNode("d");
+  await world.deploy("busy", { replicas: 5, volumes: [], task: on("d") });
+  await world.setNode(world.nodesOf("db")[0]!, "down");
+  await world.volumes.pins.release("data1");
+  await world.pass(10_000);
+  t.is(world.pin("data1")?.nodeId, "d");
 });
 
 test("a volume moves away from a drained node, and one that no service has used moves too", async (t) => {

@@ -1,0 +1,31 @@
+/** Keeps the members of a service apart: replicas with volumes of their own, which a node's failure must not take together. */
+
+import type { StoreReader } from "../../store/tables.js";
+import { isRestoring, RESTORES } from "../backups/restore-records.js";
+import { serviceName } from "../names.js";
+import { isWanted } from "../task-life.js";
+import { MOVES, PINS } from "./records.js";
+import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
+
+/** Finds the nodes that hold, or are about to get, the volumes of these slots' siblings. @returns a sibling's name by the id of each node */
+export function siblingNodes(slots: readonly SlotUses[], read: StoreReader): ReadonlyMap<string, string> {
+  const restoredTo = new Map(RESTORES.all(read).flatMap((one) => (isRestoring(one) ? [[one.volume, one.nodeId]] : [])));
+  const siblings = new Map<string, string>();
+  for (const service of new Set(slots.map((one) => one.service))) {
+    const own = new Set(slots.filter((one) => one.service === service).map(({ slot }) => slot));
+    const tasks = read.find("task", "service", service.id);
+    const wanted = new Set(tasks.filter(isWanted).map(({ slot }) => slot));
+    // Slots that were scaled away are no members, unless the whole service is stopped.
+    const isMember = (slot: number) => wanted.size === 0 || wanted.has(slot);
+    for (const { slot, uses } of slotsOf(service, read)) {
+      if (own.has(slot) || !isMember(slot)) continue;
+      for (const { name } of uses.filter((use) => use.isPerSlot && isTiedTo(use, service, read))) {
+        const pin = PINS.get(read, name);
+        for (const nodeId of [pin?.nodeId, MOVES.get(read, pin?.moveId ?? "")?.toNodeId, restoredTo.get(name)]) {
+          if (nodeId) siblings.set(nodeId, `${serviceName(service)}.${slot}`);
+        }
+      }
+    }
+  }
+  return siblings;
+}
