@@ -281,7 +281,10 @@ test("rules of IPv6 that nobody wants are seen, and taken away", (t) => {
 test("frontends can be read back from their iptables rules", (t) => {
   const ways = wantedFrontends(services);
   t.deepEqual(frontendsOfRules(chainRules(ways, "ip")), ways);
-  const ways6 = wantedFrontends([web6(300, { [A6]: 1 }, { published: [{ protocol: "tcp", port: 80 }] }), web6(301, {})]);
+  const ways6 = wantedFrontends([
+    web6(300, { [A6]: 1 }, { published: [{ protocol: "tcp", port: 80 }] }),
+    web6(301, {}),
+  ]);
   t.is(ways6.virtualServices.size, 1);
   t.deepEqual(frontendsOfRules(chainRules(ways6, "ip6"), "ip6"), ways6);
   t.deepEqual(frontendsOfRules(new Map()), NO_FRONTENDS);
