@@ -78,6 +78,8 @@ async function checkWayOut(t: ExecutionContext, cluster: Cluster): Promise<void>
   const create = (name: string, ...more: readonly string[]) =>
     cluster.control(["service", "create", "--name", name, "--mode", "global", ...more, "--", ...SERVER]);
   create("bare");
+  // The hosts got their routes after the daemons had started, which follow them within seconds.
+  await cluster.until("the host without IPv4 forwards", () => isForwarding(cluster, "host2"));
   t.deepEqual([isForwarding(cluster, "host1"), isForwarding(cluster, "host2")], [false, true]);
   cluster.control(["network", "create", "--ipv6", "both"]);
   cluster.control(["network", "create", "--ipv6", "--internal", "inner"]);
