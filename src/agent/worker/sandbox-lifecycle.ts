@@ -5,6 +5,7 @@ import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js
 import type { Log } from "../../log/log.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { assignedPorts } from "../../model/publish-rows.js";
+import type { Readiness } from "../../model/readiness.js";
 import { backOffMs, type Clock } from "../clock.js";
 import type { TaskSandbox } from "../runtime/contract.js";
 import { PortWatch } from "./port-watch.js";
@@ -36,6 +37,11 @@ export interface TaskNetwork {
   connect(task: Task, hostname?: string): Promise<TaskSandbox>;
   /** Puts the running task into rotation, in DNS and in the load balancers, once it listens on its ports. Idempotent. */
   activate(task: Task, options?: ActivateOptions): Promise<void>;
+  /**
+   * Tells whether a task that runs gets its service's traffic, from now on or from its activation. Without this call, a new task is "ready", and one
+   * that is adopted stays as it was.
+   */
+  setReadiness?(taskId: string, readiness: Readiness): void;
   /** Takes the task out of rotation; resolves when every node has applied that and its connections have finished, or at the deadlines. */
   drain(task: Task, options?: DrainOptions): Promise<void>;
   /** Withdraws the endpoints of a task that ended by itself, at once. */

@@ -1,0 +1,32 @@
+/**
+ * What a node's checks say of a running task. The note is part of the task's status message, before that on its ports. Managers of every release keep
+ * the message, so its words must not change.
+ */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+
+export type Readiness =
+  /** The task has no primary check, and gets traffic. */
+  | "ready"
+  /** It passes its primary check, and gets traffic. */
+  | "primary"
+  /** It is healthy, but does not pass its primary check, and gets no traffic. */
+  | "standby"
+  /** It fails its health check, but is left running, and gets no traffic. */
+  | "unhealthy";
+
+const NOTE = /; (primary|standby|unhealthy)(?=;|$)/;
+
+export function readinessNote(readiness: Readiness): string {
+  return readiness === "ready" ? "" : `; ${readiness}`;
+}
+
+export function withoutReadinessNote(message: string): string {
+  return message.replace(NOTE, "");
+}
+
+/** Returns undefined for a task that does not run. */
+export function readinessOf({ status }: Pick<Task, "status">): Readiness | undefined {
+  if (status?.state !== TaskState.RUNNING) return undefined;
+  return (NOTE.exec(status.message)?.[1] as Readiness | undefined) ?? "ready";
+}
