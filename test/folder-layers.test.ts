@@ -164,6 +164,7 @@ const MANAGER: readonly Folder[] = [
     "local-view",
     "native-ipv6",
     "publish-addresses",
+    "readiness",
     "schedules",
     "secret-variables",
     "sockets",
@@ -186,7 +187,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
+      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
     reason: "one list names the features",
   },
   {

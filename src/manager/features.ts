@@ -19,6 +19,7 @@ import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
 import { NOTIFICATIONS } from "./notifications/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
+import { READINESS } from "./readiness/feature.js";
 import { RESTARTS } from "./restarts/feature.js";
 import { RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
 import { SECRET_VARIABLES } from "./secret-variables/feature.js";
@@ -46,6 +47,7 @@ export const FEATURES: Features = combineFeatures([
   DNS_CHALLENGES,
   PRE_START,
   LIFECYCLE_HOOKS,
+  READINESS,
   SIDECARS,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,

@@ -26,6 +26,7 @@ import { driverChoiceOf } from "./load-balancing.js";
 import { NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { encryptionOf } from "./network-encryption.js";
 import { PUBLISH_LABEL } from "./publish-label.js";
+import { keepsUnhealthy, ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL, primaryCheckOf } from "./readiness-checks.js";
 import { hasSecretVariables } from "./secret-variables.js";
 import { DNS_STARTING_TASKS_LABEL, DRAIN_TIMEOUT_LABEL, publishesStartingTasks } from "./service-traffic.js";
 import { ownerName } from "./sidecars.js";
@@ -75,6 +76,14 @@ export const SIDECAR = harmful("node", "the network of another service", "Docker
 export const LIFECYCLE_HOOK = harmful("node", "a post_start or pre_stop hook", "Docker's nodes do not run it");
 export const RESTRICTED_PORTS = harmful("node", `the label ${PUBLISH_LABEL}`, "Docker opens ports on all addresses");
 export const NATIVE_PORTS = harmful("node", `the label ${NATIVE_IPV6_LABEL}`, "Docker gives tasks no IPv6 on ports");
+
+const PRIMARY_CHECK = harmful("node", `the label ${PRIMARY_CHECK_LABEL}`, "Docker sends traffic to standbys too");
+const KEPT_UNHEALTHY = harmful("node", `the label ${ON_UNHEALTHY_LABEL}`, "Docker's nodes kill an unhealthy task");
+
+/** Lists the limits of a task that may run without getting traffic. */
+export function readinessLimits(task: TaskSpec | undefined): readonly DockerLimit[] {
+  return [...(primaryCheckOf(task) ? [PRIMARY_CHECK] : []), ...(keepsUnhealthy(task) ? [KEPT_UNHEALTHY] : [])];
+}
 
 /** Lists the limits of a service itself, but for those that the manager's features declare. Its networks have their own. */
 export function serviceLimits(spec: ServiceSpec | undefined): readonly DockerLimit[] {
@@ -141,6 +150,7 @@ function* ofTask(task: TaskSpec | undefined): Iterable<DockerLimit> {
   }
   if (ownerName(task) !== undefined) yield SIDECAR;
   if (hasHooks(task)) yield LIFECYCLE_HOOK;
+  yield* readinessLimits(task);
   if (askedEgress(task)) yield IPV6_EGRESS;
   if (readsSocketOnly(task)) yield READ_ONLY_SOCKET;
   if (hasOwnedTmpfs(mounts)) yield OWNED_TMPFS;

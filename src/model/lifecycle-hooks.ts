@@ -7,7 +7,7 @@ import { attempt } from "../async/attempt.js";
 import { containerLabel, type Label } from "./labels/label.js";
 import { isMapping, readCommand, readEnvironment } from "./pre-start.js";
 import { stopGraceMs } from "./task-limits.js";
-import { readWorkload } from "./workload.js";
+import { containerLabelOf } from "./workload.js";
 
 /** The labels, by their keys in a Compose file. */
 export const HOOK_LABEL = { post_start: "com.tswarm.post-start", pre_stop: "com.tswarm.pre-stop" } as const;
@@ -44,10 +44,7 @@ const MAX_LIMIT_MS = 2 ** 31 - 1;
 
 /** Returns the value of a task's label, or of the entry that stands for it. */
 export function hookText(task: TaskSpec | undefined, key: HookKey): string | undefined {
-  const workload = readWorkload(task);
-  if (workload.kind === "container") return workload.spec.labels[HOOK_LABEL[key]];
-  const prefix = `${HOOK_LABEL[key]}=`;
-  return workload.settings.env.find((text) => text.startsWith(prefix))?.slice(prefix.length);
+  return containerLabelOf(task, HOOK_LABEL[key]);
 }
 
 export function hooksOf(task: TaskSpec | undefined, key: HookKey): readonly Hook[] {
@@ -72,16 +69,6 @@ export function hookLimitMs(task: TaskSpec | undefined, key: HookKey): number {
 
 export function isHookLabel(name: string): boolean {
   return name === HOOK_LABEL.post_start || name === HOOK_LABEL.pre_stop;
-}
-
-/** Returns a process's environment without the entries that stand for its hooks. */
-export function withoutHookEntries(env: readonly string[]): string[] {
-  return env.filter((text) => !isHookLabel(text.split("=", 1)[0]!));
-}
-
-/** Returns the entries that give a process the hooks in a container's labels. */
-export function hookEntries(labels: Labels): string[] {
-  return Object.entries(labels).flatMap(([name, text]) => (isHookLabel(name) ? `${name}=${text}` : []));
 }
 
 /** Returns the value of a label. It has no "{{", which would begin a template in the environment of a process. */

@@ -4,7 +4,7 @@
  */
 import { ContainerSpec, type TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../api/generated/tswarm/v1/process.js";
-import { hookEntries } from "./lifecycle-hooks.js";
+import { labelEntries } from "./process-labels.js";
 import { containerVariables, processVariables, variableEntries } from "./secret-variables.js";
 import { processRuntime, readWorkload, runtimeName } from "./workload.js";
 
@@ -81,8 +81,8 @@ export function restoreRuntime(wanted: TaskSpec, before: TaskSpec | undefined): 
     dnsOptions: options,
   };
   const added = containerVariables(container);
-  const own = process.env.filter((text) => !hookEntries(container.labels).some((one) => nameOf(one) === nameOf(text)));
-  const all = [...own, ...hookEntries(container.labels)];
+  const own = process.env.filter((text) => !labelEntries(container.labels).some((one) => nameOf(one) === nameOf(text)));
+  const all = [...own, ...labelEntries(container.labels)];
   const env = Object.keys(added).length > 0 ? variableEntries({ ...processVariables(process), ...added }, all) : all;
   return { ...wanted, runtime: processRuntime({ ...process, env }) };
 }

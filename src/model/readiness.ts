@@ -1,5 +1,5 @@
 /**
- * What a node's checks say of a running task. The note is part of the task's status message, before that on its ports. Managers of every release keep
+ * What a node's checks say of a running task. The note is part of the task's status message, before those of the engine and on its ports. Managers of every release keep
  * the message, so its words must not change.
  */
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
@@ -23,6 +23,19 @@ export function readinessNote(readiness: Readiness): string {
 
 export function withoutReadinessNote(message: string): string {
   return message.replace(NOTE, "");
+}
+
+/** Returns a message with this note in place of the one that it has. */
+export function withReadinessNote(message: string, readiness: Readiness): string {
+  return withoutReadinessNote(message).replace(/(?=;|$)/, readinessNote(readiness));
+}
+
+/** Begins the error of a standby whose primary check gives no answer. */
+export const PRIMARY_FAULT = "task: the primary check ";
+
+/** Whether the error of a running task only says why it gets no traffic. */
+export function isReadinessError(err: string): boolean {
+  return err.startsWith("task: unhealthy: ") || err.startsWith(PRIMARY_FAULT);
 }
 
 /** Returns undefined for a task that does not run. */

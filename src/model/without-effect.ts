@@ -12,6 +12,7 @@ import { isLanNetwork } from "./lan-networks.js";
 import { algorithmOf } from "./load-balancing.js";
 import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
+import { readinessWithoutEffect } from "./readiness-checks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
 import { serviceNetworks } from "./service-spec.js";
 import { containerOf } from "./workload.js";
@@ -24,7 +25,13 @@ const SPREAD = /^(?:(?:node|engine)\.labels\..+|node\.(?:id|hostname))$/is;
  * @param networks the networks that are known; any other is taken for an ordinary overlay, unless it is named host or bridge
  */
 export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Network[]): readonly string[] {
-  return [...ofNetworks(spec, networks), ...ofAlgorithm(spec), ...ofNativePorts(spec), ...ofTask(spec)];
+  return [
+    ...ofNetworks(spec, networks),
+    ...ofAlgorithm(spec),
+    ...ofNativePorts(spec),
+    ...ofTask(spec),
+    ...readinessWithoutEffect(spec),
+  ];
 }
 
 /** Returns whether {@link settingsWithoutEffect} needs the cluster's networks for a specification. */

@@ -81,6 +81,13 @@ export function containerOf(task: TaskSpec | undefined): ContainerSpec | undefin
   return task?.runtime?.$case === "container" ? task.runtime.value : undefined;
 }
 
+/** Returns the value of a container's label, or of the entry in a process's environment that stands for it. */
+export function containerLabelOf(task: TaskSpec | undefined, name: string): string | undefined {
+  const workload = readWorkload(task);
+  if (workload.kind === "container") return workload.spec.labels[name];
+  return workload.settings.env.find((text) => text.startsWith(`${name}=`))?.slice(name.length + 1);
+}
+
 /** Returns the runtime of a TaskSpec that runs the process. */
 export function processRuntime(process: ProcessSpec): NonNullable<TaskSpec["runtime"]> {
   const value = Buffer.from(ProcessSpec.encode(process).finish());

@@ -1,6 +1,6 @@
 /**
  * Runs a task's health checks one at a time, and derives its health by Docker's rules. It reports once when the task first becomes healthy, and once when it
- * becomes unhealthy, which ends the checks.
+ * becomes unhealthy, which ends the checks unless the task may recover.
  */
 
 import { aborted } from "../../async/timeout.js";
@@ -57,6 +57,7 @@ export class HealthWatch implements HealthMonitor {
   readonly #clock: Clock;
   readonly #stopped = new AbortController();
   readonly #onNotYet: (reason: string) => void;
+  readonly #onHealth: HealthOptions["onHealth"];
   #resolveHealthy!: () => void;
   #resolveUnhealthy!: (reason: string) => void;
 
@@ -64,13 +65,16 @@ export class HealthWatch implements HealthMonitor {
    * Starts the periodic checks.
    * @param phase "healthy" for a task that an earlier agent found healthy
    * @param onNotYet gets a reason in one line after each check, as long as the task has never been healthy
+   * @param onHealth see {@link HealthOptions.onHealth}
    */
   constructor(
     check: HealthCheck,
     clock: Clock,
     phase: "starting" | "healthy",
     onNotYet: (reason: string) => void = () => {},
+    onHealth?: HealthOptions["onHealth"],
   ) {
+    this.#onHealth = onHealth;
     this.#check = check;
     this.#onNotYet = onNotYet;
     this.#clock = clock;
@@ -93,13 +97,19 @@ export class HealthWatch implements HealthMonitor {
     const stopped = this.#stopped.signal;
     const startedMs = this.#clock.steady() - this.#check.runsForMs();
     const now = () => this.#clock.steady() - startedMs;
-    for (let state = begin; ; ) {
+    for (let state: HealthState = begin; ; ) {
       await this.#clock.pause(pauseMs(state, times, now()), stopped);
       if (stopped.aborted) return;
       const beganMs = now();
       const result = await this.#checkOnce();
       if (stopped.aborted) return;
+      const phase: HealthState["phase"] = state.phase;
       state = afterCheck(state, times, result.status === 0, beganMs);
+      if (result.status === 0) this.#onHealth?.(undefined);
+      if (state.phase === "unhealthy" && this.#onHealth) {
+        if (phase === "healthy") this.#onHealth(unhealthyText(state.failures, result, times.timeoutMs));
+        state = { phase, failures: state.failures };
+      }
       if (state.phase === "healthy") this.#resolveHealthy();
       if (state.phase === "starting") this.#onNotYet(notYetText(result, times.timeoutMs));
       if (state.phase === "unhealthy") {
@@ -151,10 +161,12 @@ export function firstEvent(
 export class TaskHealth {
   readonly #clock: Clock;
   readonly #onNotYet: (reason: string) => void;
+  readonly #onHealth: HealthOptions["onHealth"];
   #watch: HealthMonitor | undefined;
 
-  /** Creates the tracker. `onNotYet` is called with the reason after each failed check of a task that has never been healthy. */
-  constructor(clock: Clock, onNotYet: (reason: string) => void) {
+  /** Creates the tracker. The listeners are those of {@link HealthOptions}. */
+  constructor(clock: Clock, onNotYet: (reason: string) => void, onHealth?: HealthOptions["onHealth"]) {
+    this.#onHealth = onHealth;
     this.#clock = clock;
     this.#onNotYet = onNotYet;
   }
@@ -170,7 +182,12 @@ export class TaskHealth {
    * @returns undefined for a task without checks
    */
   watch(controller: TaskController, phase: HealthOptions["phase"]): HealthMonitor | undefined {
-    this.#watch ??= controller.health?.({ clock: this.#clock, phase, onNotYet: this.#onNotYet });
+    this.#watch ??= controller.health?.({
+      clock: this.#clock,
+      phase,
+      onNotYet: this.#onNotYet,
+      onHealth: this.#onHealth,
+    });
     return this.#watch;
   }
 

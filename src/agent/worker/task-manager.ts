@@ -18,13 +18,14 @@ import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { ownerName } from "../../model/sidecars.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../clock.js";
 import { withoutOutput } from "../health/health-text.js";
-import { firstEvent, TaskHealth } from "../health/health-watch.js";
+import { firstEvent } from "../health/health-watch.js";
 import { type HealthMonitor, PreparationLostError, type TaskController, TaskError } from "../runtime/contract.js";
 import { HookRunner } from "./hook-runner.js";
 import { RetryTimeout } from "./retry-timeout.js";
 import { SandboxLifecycle } from "./sandbox-lifecycle.js";
 import { SharedSandbox } from "./shared-sandbox.js";
 import { limitProgress, reportedStep, uncertainEndError } from "./status-texts.js";
+import { TaskChecks } from "./task-checks.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import { exitError, stepStatus, type TaskRuntimeStatus, taskRuntimeStatus, taskStatus } from "./task-status.js";
 import {
@@ -43,7 +44,7 @@ export class TaskManager {
   readonly #label: string;
   readonly #sandbox: SandboxLifecycle;
   readonly #shared: SharedSandbox;
-  readonly #health: TaskHealth;
+  readonly #checks: TaskChecks;
   readonly #hooks: HookRunner;
   readonly #retries: RetryTimeout;
   #task: Task;
@@ -77,7 +78,7 @@ export class TaskManager {
     this.#deps = dependencies;
     this.#label = taskLabel(task);
     this.#facts = taskRuntimeStatus(task.status);
-    this.#health = new TaskHealth(dependencies.clock, (reason) => this.#notYetHealthy(reason));
+    this.#checks = new TaskChecks(dependencies, () => this.#task, this.#amend.bind(this));
     this.#hooks = new HookRunner(dependencies, () => this.#task, this.#amend.bind(this));
     this.#retries = new RetryTimeout(dependencies.clock);
     this.#sandbox = new SandboxLifecycle(
@@ -141,7 +142,7 @@ export class TaskManager {
   detach(): void {
     this.#detached = true;
     this.#sandbox.detach();
-    this.#health.end();
+    this.#checks.end();
     this.#hooks.detach();
     this.#controller?.detach();
     this.#wake();
@@ -245,7 +246,7 @@ export class TaskManager {
           }
           if (this.#isPreparationLost && (await this.#prepare(controller)) === INTERRUPTED) return INTERRUPTED;
           if (this.#shared.isSidecar && !(await this.#shared.borrow())) return await this.#awaitOwner(change);
-          if (!this.#health.isWatched) await this.#deps.starts.run(() => this.#start(controller));
+          if (!this.#checks.isWatched) await this.#deps.starts.run(() => this.#start(controller));
           if (this.#hooks.has("post_start") && !(await this.#postStart(controller))) return INTERRUPTED;
           return await this.#awaitHealthy(controller, change);
         case "wait":
@@ -295,7 +296,7 @@ export class TaskManager {
   }
 
   async #awaitOwner(change: AbortSignal): Promise<CallOutcome> {
-    this.#notYetHealthy(`waits for ${ownerName(this.#task.spec)} to be healthy`);
+    this.#checks.notYet(`waits for ${ownerName(this.#task.spec)} to be healthy`);
     await this.#deps.clock.pause(OWNER_POLL_MS, change);
     return INTERRUPTED;
   }
@@ -331,7 +332,7 @@ export class TaskManager {
 
   /** Waits until the task is healthy. One with a health check gets no traffic, and does not count as running, before that. */
   async #awaitHealthy(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
-    const watch = this.#health.watch(controller, "starting");
+    const watch = this.#checks.watch(controller, "starting");
     if (watch) {
       const outcome = await this.#awaitExit(controller, watch, change, watch.healthy);
       if (outcome) return outcome;
@@ -343,10 +344,11 @@ export class TaskManager {
     if (this.#isUnwanted) return INTERRUPTED;
     if (this.#shared.isSidecar) return { kind: "done" };
     this.#wasActivated = true;
+    this.#checks.serve(controller);
     this.#cancellation = new AbortController();
     const { signal } = this.#cancellation;
     // The task may end while the network waits for it to serve; the next "wait" call reports that.
-    const ended = controller.wait().then(ignore, ignore);
+    const ended = Promise.allSettled([controller.wait()]);
     await Promise.race([
       this.#sandbox.activate(this.#task, { exposesPorts: this.#facts?.exposesPorts, signal }),
       ended,
@@ -355,12 +357,13 @@ export class TaskManager {
   }
 
   async #wait(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
+    this.#checks.serve(controller);
     if (!this.#sandbox.connected) {
       if ((await controller.isRunning()) && !this.#shared.isSidecar) this.#sandbox.adopt(() => this.#task);
       // The runtime has answered, so an error that said why it could not does not apply any more.
       this.#amend({ err: "" });
     }
-    return (await this.#awaitExit(controller, this.#health.watch(controller, "healthy"), change)) ?? INTERRUPTED;
+    return (await this.#awaitExit(controller, this.#checks.watch(controller, "healthy"), change)) ?? INTERRUPTED;
   }
 
   /**
@@ -377,7 +380,7 @@ export class TaskManager {
     const result = await firstEvent(controller, watch, change, up).catch((error: unknown) => {
       // Only a TaskError means that the task is over; any other error means that the runtime cannot tell at present.
       if (error instanceof TaskError) {
-        this.#health.end();
+        this.#checks.end();
         this.#sandbox.ended();
       }
       throw error;
@@ -390,7 +393,7 @@ export class TaskManager {
       // The connections of a program that hangs would never finish.
       await this.#stop(controller, true);
     }
-    this.#health.end();
+    this.#checks.end();
     this.#sandbox.ended();
     const exit = isUnhealthy ? await controller.wait() : result;
     this.#facts = { pid: 0, ...this.#facts, exitCode: exit.code };
@@ -399,13 +402,14 @@ export class TaskManager {
   }
 
   async #stop(controller: TaskController, isBrief = false): Promise<void> {
-    this.#health.end();
+    this.#checks.beginStop(this.controller);
     this.#shared.watchEnd();
     // A primary hands over while it can be reached. A task that may have a replacement already must not wait.
     const isUrgent = (this.#isOverForManagers && this.#isExclusive) || this.#shared.isOrphaned;
     if (this.#hooks.has("pre_stop") && !isUrgent) await this.#hooks.run("pre_stop", controller);
     // A task that is still starting is in rotation if it was told to stop just as it was activated.
     if (this.#state === TaskState.RUNNING || this.#wasActivated) await this.#sandbox.drain(this.#task, isBrief);
+    this.#checks.end();
     await (this.#shared.isSidecar ? this.#shared.killIfOrphaned() : this.#shared.stopSidecars());
     if (this.#detached) throw CHANGED;
     await controller.shutdown();
@@ -453,11 +457,6 @@ export class TaskManager {
     await this.#deps.clock.pause(backOffMs(attempt, this.#deps.random()), change);
   }
 
-  /** Reports why the task is not healthy yet, while it is starting. */
-  #notYetHealthy(reason: string): void {
-    if (this.#state === TaskState.STARTING) this.#amend({ err: reason });
-  }
-
   #amend(change: Partial<StepStatus>): void {
     this.#setStatus({ ...stepStatus(this.#task.status), ...change });
   }
@@ -466,7 +465,9 @@ export class TaskManager {
     if (this.#detached) return;
     if (next.state >= TaskState.COMPLETE) this.#shared.ended();
     const err = next.state === TaskState.SHUTDOWN ? next.err || this.#hooks.stopFailure : next.err;
-    const step = reportedStep({ ...next, err }, this.#task, this.#facts?.warning, this.#sandbox.portNote);
+    if (next.state >= TaskState.COMPLETE) this.#checks.end();
+    const noted = this.#checks.noted({ ...next, err });
+    const step = reportedStep(noted, this.#task, this.#facts?.warning, this.#sandbox.portNote);
     const before = this.#task.status;
     const old = stepStatus(before);
     if (old.state === step.state && old.message === step.message && old.err === step.err) return;
@@ -493,7 +494,5 @@ const CHANGED = new Error("the task's desired state changed");
 /** The backoff starts at this attempt when a removal fails: what is being removed may be busy for a while, so a retry every 100 ms is of no use. */
 const REMOVAL_BACKOFF_ATTEMPT = 4;
 const OWNER_POLL_MS = 200;
-
-function ignore(): void {}
 
 const INTERRUPTED: CallOutcome = { kind: "interrupted" };

@@ -7,7 +7,8 @@ import {
   type UpdateConfig,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ProcessSpec } from "../../api/generated-json/tswarm/v1/process.js";
-import { type HookKey, hooksOf, withoutHookEntries } from "../../model/lifecycle-hooks.js";
+import { type HookKey, hooksOf } from "../../model/lifecycle-hooks.js";
+import { withoutLabelEntries } from "../../model/process-labels.js";
 import { secretVariablesOf, variableEntries } from "../../model/secret-variables.js";
 import { PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
 import type { NameOf } from "../names.js";
@@ -43,7 +44,7 @@ export function runtimeSections(task: TaskSpec | undefined): Section[] {
     ["Directory", settings.dir],
     ["User", [settings.user, ...settings.groups].filter(Boolean).join(" ")],
     ["Hostname", settings.hostname],
-    ["Environment", [...variableEntries({}, withoutHookEntries(settings.env)), ...fromSecrets]],
+    ["Environment", [...variableEntries({}, withoutLabelEntries(settings.env)), ...fromSecrets]],
     ["After the start", hookLines("post_start")],
     ["Before the stop", hookLines("pre_stop")],
     ["Stop signal", settings.stopSignal],

@@ -19,9 +19,9 @@ import {
 import { hasSocketMark, SOCKET_MARK_LABEL } from "../../model/docker-socket.js";
 import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
 import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js";
-import { isHookLabel, withoutHookEntries } from "../../model/lifecycle-hooks.js";
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
+import { isProcessLabel, withoutLabelEntries } from "../../model/process-labels.js";
 import { secretVariablesOf, variableEntries, variableLabels } from "../../model/secret-variables.js";
 import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
 import { directoryOf, isPinnedDirectory, PIN_LABEL } from "../../model/volume-directories.js";
@@ -130,7 +130,7 @@ function stepRuntime(service: Service, step: PreStartStep): TaskSpec["runtime"] 
     Object.entries(secretVariablesOf(task)).filter(([name]) => !Object.hasOwn(step.environment ?? {}, name)),
   );
   if (workload.kind === "process") {
-    const all = variableEntries(fromSecrets, withoutHookEntries(settings.env));
+    const all = variableEntries(fromSecrets, withoutLabelEntries(settings.env));
     return processRuntime({ ...workload.spec, ...settings, env: all, command: step.command ?? [] });
   }
   if (workload.kind !== "container") return task.runtime;
@@ -141,7 +141,7 @@ function stepRuntime(service: Service, step: PreStartStep): TaskSpec["runtime"] 
 function stepContainer(container: ContainerSpec, step: PreStartStep): ContainerSpec {
   // Proxies find containers by their labels, and must not find a step.
   const labels = Object.fromEntries(
-    Object.entries(container.labels).filter(([name]) => name.startsWith("com.tswarm.") && !isHookLabel(name)),
+    Object.entries(container.labels).filter(([name]) => name.startsWith("com.tswarm.") && !isProcessLabel(name)),
   );
   delete labels[PRIVILEGED_LABEL];
   if (step.privileged) labels[PRIVILEGED_LABEL] = "true";

@@ -20,6 +20,7 @@ import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
+import { usesReadiness } from "../../model/readiness-checks.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
 import { ownerName } from "../../model/sidecars.js";
 import { hasOwnedTmpfs } from "../../model/tmpfs-options.js";
@@ -98,6 +99,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
   // It would run no hook.
   if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
+  // It would kill an unhealthy task, and give a standby traffic.
+  if (usesReadiness(task.spec)) needed.push({ type: "Feature", name: "readiness" satisfies Feature });
   // It would look for a registry.
   if (clusterImagesOfTask(task.spec).length > 0)
     needed.push({ type: "Feature", name: "cluster-images" satisfies Feature });

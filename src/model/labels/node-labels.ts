@@ -81,6 +81,7 @@ export const FEATURES = [
   "sidecars",
   "lifecycle-hooks",
   "native-ipv6",
+  "readiness",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

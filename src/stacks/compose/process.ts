@@ -1,7 +1,7 @@
 /** Converts a service of containers in a Compose file into one of processes. */
 import type { ContainerSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ProcessSpec } from "../../api/generated/tswarm/v1/process.js";
-import { hookEntries, isHookLabel } from "../../model/lifecycle-hooks.js";
+import { isProcessLabel, labelEntries } from "../../model/process-labels.js";
 import { containerVariables, SECRET_ENV_LABEL, variableEntries } from "../../model/secret-variables.js";
 import { processRuntime } from "../../model/workload.js";
 import type { Field } from "./field.js";
@@ -24,7 +24,7 @@ export function readProcess(
 ): NonNullable<TaskSpec["runtime"]> {
   for (const key of CONTAINERS_ONLY.split(" ")) if (service.get(key)) notes.ignore(`${key} of a process`, name);
   const labels = Object.keys(service.get("labels")?.labels() ?? {});
-  if (labels.some((label) => !label.startsWith(SECRET_ENV_LABEL) && !isHookLabel(label)))
+  if (labels.some((label) => !label.startsWith(SECRET_ENV_LABEL) && !isProcessLabel(label)))
     notes.ignore("labels of a process", name);
   if (service.get("deploy")?.get("resources")?.get("reservations")?.get("devices")) {
     notes.ignore("deploy.resources.reservations.devices of a process", name);
@@ -39,7 +39,7 @@ export function readProcess(
       // A process has no image whose variable a bare name could leave out.
       env: variableEntries(containerVariables(container), [
         ...env.filter((text) => text.includes("=")),
-        ...hookEntries(container.labels),
+        ...labelEntries(container.labels),
       ]),
       dnsNameservers: dnsConfig?.nameservers,
       dnsSearch: dnsConfig?.search,

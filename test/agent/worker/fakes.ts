@@ -17,6 +17,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/dispatcher.js";
 import { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import type { Readiness } from "../../../src/model/readiness.js";
 
 /** What happened, in order: "connect one", "start one", "RUNNING one". */
 export class Journal {
@@ -56,6 +57,9 @@ export class FakeNetwork implements TaskNetwork {
   }
   async activate(task: Task): Promise<void> {
     this.#call("activate", task.id);
+  }
+  setReadiness(taskId: string, readiness: Readiness): void {
+    this.#call(readiness, taskId);
   }
   async drain(task: Task): Promise<void> {
     this.#call("drain", task.id);

@@ -35,5 +35,5 @@ export async function startWorker(t: ExecutionContext, bed: TaskBed, connect?: F
     await executor.stop();
   };
   t.teardown(stop);
-  return { worker, journal, statuses, stop, executor };
+  return { worker, journal, statuses, stop, executor, network };
 }

@@ -70,13 +70,14 @@ export class ContainerHealthMonitor implements HealthMonitor {
     const { signal } = this.#stopped;
     const container = await this.#source.until((found) => this.#evaluate(found), signal);
     const spec = specOf(container.Config.Healthcheck);
-    if (!spec || isUnhealthy(container)) return;
-    const { clock, onNotYet } = this.#options;
+    const { clock, onNotYet, onHealth } = this.#options;
+    if (!spec || (isUnhealthy(container) && !onHealth)) return;
     const watch = new HealthWatch(
       new ContainerExecCheck(spec, container, clock, this.#source),
       clock,
       this.#phase,
       onNotYet,
+      onHealth,
     );
     signal.addEventListener("abort", () => watch.stop(), { once: true });
     void watch.healthy.then(this.#resolveHealthy);
@@ -99,11 +100,17 @@ export class ContainerHealthMonitor implements HealthMonitor {
       this.#lastCheck = undefined;
       return false;
     }
+    const { onHealth } = this.#options;
     if (isUnhealthy(container)) {
-      this.#resolveUnhealthy(unhealthyText(health.FailingStreak, lastResult(health), spec.times.timeoutMs));
-      return true;
+      const reason = unhealthyText(health.FailingStreak, lastResult(health), spec.times.timeoutMs);
+      if (!onHealth) {
+        this.#resolveUnhealthy(reason);
+        return true;
+      }
+      if (this.#phase === "healthy") onHealth(reason);
     }
     if (health.Status === "healthy") {
+      if (this.#isCurrent(health, spec)) onHealth?.(undefined);
       this.#phase = "healthy";
       this.#resolveHealthy();
     }
@@ -135,6 +142,12 @@ export class ContainerHealthMonitor implements HealthMonitor {
       this.#resolveHealthy();
     });
     void this.healthy.then(() => watch.stop());
+  }
+
+  /** Whether the engine's verdict is not one that it has kept from before it stopped its checks. */
+  #isCurrent({ Log: log }: ContainerHealth, { times }: HealthSpec): boolean {
+    const ageMs = this.#options.clock.now() - Date.parse(log?.at(-1)?.End ?? "");
+    return !this.#source.mayForgetChecks() || ageMs <= times.intervalMs + times.timeoutMs;
   }
 
   #haveChecksStalled({ Log: log }: ContainerHealth, { times }: HealthSpec): boolean {

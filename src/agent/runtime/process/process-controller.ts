@@ -106,9 +106,9 @@ export class ProcessController implements TaskController {
     this.#commands = new TaskCommands({ task, supervision, cgroups: this.#cgroups, starter, isConfined });
   }
 
-  health({ clock, phase, onNotYet }: HealthOptions): HealthMonitor | undefined {
+  health({ clock, phase, onNotYet, onHealth }: HealthOptions): HealthMonitor | undefined {
     const check = this.healthCheck();
-    return check && new HealthWatch(check, clock, phase, onNotYet);
+    return check && new HealthWatch(check, clock, phase, onNotYet, onHealth);
   }
 
   /** Returns the task's health check, which runs whenever the caller asks for it. */

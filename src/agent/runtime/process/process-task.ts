@@ -2,7 +2,7 @@
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
-import { withoutHookEntries } from "../../../model/lifecycle-hooks.js";
+import { withoutLabelEntries } from "../../../model/process-labels.js";
 import { variableEntries } from "../../../model/secret-variables.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { readWorkload } from "../../../model/workload.js";
@@ -66,7 +66,7 @@ export function readProcessTask(task: Task): ProcessTask {
     id: task.id,
     label,
     command: [program, ...args],
-    env: parseEnvironment([...variableEntries({}, withoutHookEntries(spec.env)), ...resourceVariables(task)], fail),
+    env: parseEnvironment([...variableEntries({}, withoutLabelEntries(spec.env)), ...resourceVariables(task)], fail),
     secretVariables: readSecretVariables(task, fail),
     dir: spec.dir || "/",
     user: spec.user,

@@ -1,0 +1,99 @@
+/** Runs a task's primary check again and again, one at a time, and says which role follows from it. */
+import { PRIMARY_FAULT } from "../../model/readiness.js";
+import type { PrimaryCheck } from "../../model/readiness-checks.js";
+import type { Clock } from "../clock.js";
+import { TaskError } from "../runtime/contract.js";
+import { type CheckResult, describeResult } from "./health-text.js";
+
+/** How long a task keeps its role while its runtime is away. An engine that restarts may leave its containers running. */
+const RUNTIME_GRACE_MS = 60_000;
+/** A shell's exit statuses for a command that it cannot execute, and for one that it cannot find. */
+const CANNOT_RUN = 126;
+const NOT_FOUND = 127;
+const TIMED_OUT: CheckResult = { status: undefined, output: "" };
+
+export interface PrimaryWatchOptions {
+  readonly clock: Clock;
+  /** Runs one check, which the signal kills. @throws Error when the runtime cannot run it */
+  readonly run: (signal: AbortSignal) => Promise<CheckResult>;
+  /**
+   * Called after each check that decides the role.
+   * @param fault says why the check gave no answer, as when its program is missing; empty when it gave one
+   */
+  readonly onRole: (role: "primary" | "standby", fault: string) => void;
+}
+
+export class PrimaryWatch {
+  readonly #check: PrimaryCheck;
+  readonly #options: PrimaryWatchOptions;
+  readonly #stopped = new AbortController();
+  #retries: number;
+  /** The check that has not ended yet, even if it has timed out. It resolves with undefined while the runtime is away. */
+  #running: { readonly result: Promise<CheckResult | undefined>; readonly kill: AbortController } | undefined;
+
+  /** Starts the first check at once. */
+  constructor(check: PrimaryCheck, options: PrimaryWatchOptions) {
+    this.#check = check;
+    this.#options = options;
+    this.#retries = check.retries;
+    void this.#run();
+  }
+
+  /** From now on one failure is enough, because the task is expected to give up its role. */
+  expectHandOver(): void {
+    this.#retries = 1;
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    this.#running?.kill.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, onRole } = this.#options;
+    const { signal } = this.#stopped;
+    let failures = 0;
+    let answeredMs = clock.steady();
+    for (; !signal.aborted; await clock.pause(this.#check.intervalMs, signal)) {
+      const result = await this.#checkOnce();
+      if (signal.aborted) return;
+      if (result) answeredMs = clock.steady();
+      else if (clock.steady() - answeredMs < RUNTIME_GRACE_MS) continue;
+      failures = result?.status === 0 ? 0 : failures + 1;
+      if (failures === 0) onRole("primary", "");
+      else if (failures >= this.#retries) onRole("standby", faultText(result, this.#check.timeoutMs));
+    }
+  }
+
+  /** Runs a check. While an earlier one resists being killed, it waits for that one instead. */
+  async #checkOnce(): Promise<CheckResult | undefined> {
+    this.#running ??= this.#begin();
+    const { result, kill } = this.#running;
+    const done = new AbortController();
+    const limit = this.#options.clock.pause(this.#check.timeoutMs, done.signal).then(() => TIMED_OUT);
+    const first = await Promise.race([result, limit]);
+    done.abort();
+    if (first === TIMED_OUT) kill.abort();
+    return first;
+  }
+
+  #begin() {
+    const kill = new AbortController();
+    const result = this.#options
+      .run(kill.signal)
+      .catch((error: Error) =>
+        error instanceof TaskError && error.fatal ? { status: CANNOT_RUN, output: error.message } : undefined,
+      )
+      .finally(() => {
+        this.#running = undefined;
+      });
+    return { result, kill };
+  }
+}
+
+function faultText(result: CheckResult | undefined, timeoutMs: number): string {
+  if (!result) return `${PRIMARY_FAULT}cannot be started`;
+  const { status } = result;
+  const isAnswer = status !== undefined && status !== CANNOT_RUN && status !== NOT_FOUND;
+  return isAnswer ? "" : PRIMARY_FAULT + describeResult(result, timeoutMs);
+}

@@ -1,0 +1,139 @@
+/**
+ * Runs the health check and the primary check of one task, and tells the network and the task's status whether it is to get traffic. The next agent
+ * continues from that status.
+ */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { isReadinessError, type Readiness, readinessOf, withReadinessNote } from "../../model/readiness.js";
+import { keepsUnhealthy, type PrimaryCheck, primaryCheckOf, usesReadiness } from "../../model/readiness-checks.js";
+import { ownerName } from "../../model/sidecars.js";
+import { execCheck } from "../health/exec-check.js";
+import { withoutOutput } from "../health/health-text.js";
+import { TaskHealth } from "../health/health-watch.js";
+import { PrimaryWatch } from "../health/primary-watch.js";
+import { type TaskController, TaskError } from "../runtime/contract.js";
+import type { TaskDependencies } from "./task-dependencies.js";
+import type { StepStatus } from "./task-step.js";
+
+export class TaskChecks extends TaskHealth {
+  readonly #deps: Pick<TaskDependencies, "clock" | "log" | "network">;
+  readonly #task: () => Task;
+  readonly #amend: (change: Partial<StepStatus>) => void;
+  readonly #isUsed: boolean;
+  readonly #isSidecar: boolean;
+  readonly #check: PrimaryCheck | undefined;
+  #watch: PrimaryWatch | undefined;
+  #role: Exclude<Readiness, "unhealthy">;
+  /** Why the primary check gives no answer; empty when it gives one. */
+  #fault = "";
+  /** Why the task is unhealthy; undefined when it is not. */
+  #illness: string | undefined;
+  /** What this agent has told the network last. */
+  #told: Readiness | undefined;
+  #hasBegun = false;
+
+  /** @param amend changes the task's status */
+  constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
+    const { spec, status } = task();
+    const onChange = (reason: string | undefined) => this.#setIllness(reason);
+    super(dependencies.clock, (reason) => this.notYet(reason), keepsUnhealthy(spec) ? onChange : undefined);
+    this.#deps = dependencies;
+    this.#task = task;
+    this.#amend = amend;
+    this.#isUsed = usesReadiness(spec);
+    this.#isSidecar = ownerName(spec) !== undefined;
+    this.#check = this.#isSidecar ? undefined : primaryCheckOf(spec);
+    const recorded = readinessOf({ status });
+    const err = isReadinessError(status?.err ?? "") ? status!.err : "";
+    if (!this.#check) this.#role = "ready";
+    else this.#role = recorded === "primary" ? "primary" : "standby";
+    if (recorded === "unhealthy") this.#illness = err;
+    else this.#fault = err;
+  }
+
+  /** Reports why the task is not healthy yet, while it is starting. */
+  notYet(reason: string): void {
+    if (this.#task().status?.state === TaskState.STARTING) this.#amend({ err: reason });
+  }
+
+  /** Must be called before the task is put into rotation, also when it is adopted. */
+  serve(controller: TaskController): void {
+    if (!this.#isUsed) return;
+    this.#hasBegun = true;
+    // The record of an earlier agent may lag behind what it has told the network, so only a check gives a task traffic.
+    if (this.#readiness === "standby" || this.#readiness === "unhealthy") this.#tell();
+    const check = this.#check;
+    if (!check) return;
+    const exec = controller.exec?.bind(controller) ?? cannotExec;
+    this.#watch ??= new PrimaryWatch(check, {
+      clock: this.#deps.clock,
+      run: (signal) => execCheck({ exec }, check.command, signal),
+      onRole: (role, fault) => {
+        this.#role = role;
+        this.#fault = fault;
+        this.#report();
+      },
+    });
+  }
+
+  /**
+   * Ends the health checks of a task that begins to stop. The primary check goes on, because the task may hand over while it has connections.
+   * @param controller undefined when nothing may be run in the task
+   */
+  beginStop(controller: TaskController | undefined): void {
+    super.end();
+    if (controller && !this.#hasBegun && this.#task().status?.state === TaskState.RUNNING) this.serve(controller);
+    this.#watch?.expectHandOver();
+  }
+
+  override end(): void {
+    super.end();
+    this.#watch?.stop();
+    this.#watch = undefined;
+  }
+
+  /** Returns a status with what the checks say of a running task. */
+  noted(step: StepStatus): StepStatus {
+    if (!this.#isUsed) return step;
+    const { state, message, err } = step;
+    if (state !== TaskState.RUNNING) return { ...step, message: withReadinessNote(message, "ready") };
+    const isOwn = err === "" || isReadinessError(err);
+    return {
+      state,
+      message: withReadinessNote(message, this.#readiness),
+      err: isOwn ? (this.#illness ?? this.#fault) : err,
+    };
+  }
+
+  get #readiness(): Readiness {
+    return this.#illness === undefined ? this.#role : "unhealthy";
+  }
+
+  #setIllness(reason: string | undefined): void {
+    // Later failures do not replace the reason, because each status is an entry in the managers' log.
+    this.#illness = reason === undefined ? undefined : this.#illness || reason;
+    // That a task is healthy does not confirm the role that an earlier agent has recorded.
+    if (this.#told !== undefined || this.#readiness !== "primary") this.#report();
+  }
+
+  #report(): void {
+    const before = this.#told;
+    this.#tell();
+    if (before !== undefined && before !== this.#told) {
+      const what = this.#illness ? withoutOutput(this.#illness) : `is ${this.#told} now`;
+      this.#deps.log(`${taskLabel(this.#task())}: ${what}`);
+    }
+    this.#amend({});
+  }
+
+  #tell(): void {
+    if (this.#told === this.#readiness) return;
+    this.#told = this.#readiness;
+    if (!this.#isSidecar) this.#deps.network.setReadiness?.(this.#task().id, this.#told);
+  }
+}
+
+async function cannotExec(): Promise<never> {
+  throw new TaskError("the task's runtime cannot run further commands", true);
+}
