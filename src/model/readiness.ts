@@ -38,8 +38,17 @@ export function isReadinessError(err: string): boolean {
   return err.startsWith("task: unhealthy: ") || err.startsWith(PRIMARY_FAULT);
 }
 
+export function withoutReadinessError(err: string): string {
+  return isReadinessError(err) ? "" : err;
+}
+
 /** Returns undefined for a task that does not run. */
 export function readinessOf({ status }: Pick<Task, "status">): Readiness | undefined {
   if (status?.state !== TaskState.RUNNING) return undefined;
   return (NOTE.exec(status.message)?.[1] as Readiness | undefined) ?? "ready";
+}
+
+export function runsWithTraffic(task: Pick<Task, "status">): boolean {
+  const readiness = readinessOf(task);
+  return readiness === "ready" || readiness === "primary";
 }

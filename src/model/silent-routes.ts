@@ -3,6 +3,7 @@ import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.
 import type { HttpTarget } from "../api/generated/tswarm/v1/ingress.js";
 import { lacksTarget, portNumbers, taskTarget } from "./http-targets.js";
 import { portNoteOf } from "./port-notes.js";
+import { readinessOf } from "./readiness.js";
 
 /** Clients know by these words in the status of an update that the leader waits, so they must not change. */
 const WAITING = "; waiting, because ";
@@ -10,7 +11,8 @@ export const NO_CONNECTIONS = "accepts no connections on its routed port";
 
 /** @param wanted the service's target. A task that has all of its ports is not judged by those of routes that are gone */
 export function silentRoutedPorts(task: Task, wanted: HttpTarget | undefined): readonly number[] {
-  const note = wanted && portNoteOf(task);
+  // A standby gets no requests, and may open its ports only when it becomes the primary.
+  const note = wanted && readinessOf(task) !== "standby" ? portNoteOf(task) : undefined;
   const own = note && taskTarget(task);
   if (!own) return [];
   return portNumbers(lacksTarget(task, wanted) ? own : wanted).filter((port) => note.silent.includes(`${port}/tcp`));

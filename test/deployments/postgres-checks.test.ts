@@ -32,9 +32,13 @@ test.before(async (t) => {
 test.after.always(() => cluster?.remove());
 
 /** Starts a database, and stops its server until a check has outlived its time limit and has given up. @returns the server's log */
-async function logAfterTimeout(name: string, runtime: "container" | "process", check: string): Promise<string> {
+async function logAfterTimeout(
+  name: string,
+  runtime: "container" | "process",
+  ...flags: readonly string[]
+): Promise<string> {
   const database = new Postgres(cluster.directory, { name, runtime, port: port++ });
-  cluster.control(database.createArguments(1, "--health-cmd", check, ...TIMES));
+  cluster.control(database.createArguments(1, ...flags));
   const [server] = database.servers;
   process.kill(server!, "SIGSTOP");
   try {
@@ -60,7 +64,16 @@ async function logAfterTimeout(name: string, runtime: "container" | "process", c
 
 for (const runtime of ["container", "process"] as const) {
   test.serial(`a check that times out does not crash PostgreSQL in a ${runtime}`, async (t) => {
-    const log = await logAfterTimeout(runtime, runtime, `${READY} || exit 1`);
+    const log = await logAfterTimeout(runtime, runtime, "--health-cmd", `${READY} || exit 1`, ...TIMES);
+    t.regex(log, /ready to accept connections/);
+    t.notRegex(log, CRASH);
+  });
+
+  test.serial(`a primary check that times out does not crash PostgreSQL in a ${runtime}`, async (t) => {
+    const flag = runtime === "container" ? "--container-label" : "--env";
+    const labels = [`=${READY} || exit 1`, ".timeout=1s", ".interval=200ms"];
+    const flags = labels.flatMap((label) => [flag, `com.tswarm.primary-check${label}`]);
+    const log = await logAfterTimeout(`primary-${runtime}`, runtime, ...flags);
     t.regex(log, /ready to accept connections/);
     t.notRegex(log, CRASH);
   });

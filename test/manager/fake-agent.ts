@@ -95,9 +95,9 @@ export class FakeAgent {
     return period?.seconds ?? 0;
   }
 
-  async report(taskId: string, state: TaskState, err = ""): Promise<void> {
+  async report(taskId: string, state: TaskState, err = "", message = TaskState[state]): Promise<void> {
     this.reported.set(taskId, state);
-    const status = TaskStatus.fromPartial({ state, err, message: TaskState[state], timestamp: { seconds: 1 } });
+    const status = TaskStatus.fromPartial({ state, err, message, timestamp: { seconds: 1 } });
     await this.#call(DispatcherService.updateTaskStatus, { sessionId: this.sessionId, updates: [{ taskId, status }] });
   }
 

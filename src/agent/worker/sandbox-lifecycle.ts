@@ -137,21 +137,25 @@ export class SandboxLifecycle {
     if (look && !this.#hasEnded && !this.#isDrained && hasPorts) this.#ports.start(look, when);
   }
 
-  /** Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over. */
-  adopt(task: () => Task): void {
+  /**
+   * Adopts the sandbox of a task that was running before this agent started; retries until it works or the task is over.
+   * @param onConnected called before the task is put into rotation
+   */
+  adopt(task: () => Task, onConnected: () => void = () => {}): void {
     if (this.#adopting) return;
     this.#adopting = true;
     this.#hasEnded = false;
-    void this.#adopt(task).finally(() => {
+    void this.#adopt(task, onConnected).finally(() => {
       this.#adopting = false;
     });
   }
 
-  async #adopt(task: () => Task): Promise<void> {
+  async #adopt(task: () => Task, onConnected: () => void): Promise<void> {
     for (let failures = 0; !this.#hasEnded; failures++) {
       try {
         this.#current = await this.#network.connect(task());
         const onAdmitted = () => this.#watchPorts(task(), "now");
+        if (!this.#hasEnded) onConnected();
         if (!this.#hasEnded) await this.#network.activate(task(), { signal: this.#detached.signal, onAdmitted });
         this.#connected = true;
         this.#watchPorts(task(), "soon");

@@ -5,7 +5,13 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { isReadinessError, type Readiness, readinessOf, withReadinessNote } from "../../model/readiness.js";
+import {
+  isReadinessError,
+  type Readiness,
+  readinessOf,
+  withoutReadinessError,
+  withReadinessNote,
+} from "../../model/readiness.js";
 import { keepsUnhealthy, type PrimaryCheck, primaryCheckOf, usesReadiness } from "../../model/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
 import { execCheck } from "../health/exec-check.js";
@@ -61,6 +67,8 @@ export class TaskChecks extends TaskHealth {
   serve(controller: TaskController): void {
     if (!this.#isUsed) return;
     this.#hasBegun = true;
+    // The network may not have known the task when it was told.
+    this.#told = undefined;
     // The record of an earlier agent may lag behind what it has told the network, so only a check gives a task traffic.
     if (this.#readiness === "standby" || this.#readiness === "unhealthy") this.#tell();
     const check = this.#check;
@@ -98,11 +106,10 @@ export class TaskChecks extends TaskHealth {
     if (!this.#isUsed) return step;
     const { state, message, err } = step;
     if (state !== TaskState.RUNNING) return { ...step, message: withReadinessNote(message, "ready") };
-    const isOwn = err === "" || isReadinessError(err);
     return {
       state,
       message: withReadinessNote(message, this.#readiness),
-      err: isOwn ? (this.#illness ?? this.#fault) : err,
+      err: withoutReadinessError(err) || (this.#illness ?? this.#fault),
     };
   }
 

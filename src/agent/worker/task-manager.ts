@@ -357,9 +357,9 @@ export class TaskManager {
   }
 
   async #wait(controller: TaskController, change: AbortSignal): Promise<CallOutcome> {
-    this.#checks.serve(controller);
     if (!this.#sandbox.connected) {
-      if ((await controller.isRunning()) && !this.#shared.isSidecar) this.#sandbox.adopt(() => this.#task);
+      const serve = () => this.#checks.serve(controller);
+      if ((await controller.isRunning()) && !this.#shared.isSidecar) this.#sandbox.adopt(() => this.#task, serve);
       // The runtime has answered, so an error that said why it could not does not apply any more.
       this.#amend({ err: "" });
     }

@@ -1,7 +1,7 @@
 /** Builds the status message of a task. Pure. */
 import type { PortStatus, TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { isReadinessError } from "../../model/readiness.js";
+import { withoutReadinessError } from "../../model/readiness.js";
 import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 
@@ -22,9 +22,8 @@ export function taskStatus(
   nowMs: number,
 ): TaskStatus {
   // Lists show the time as that for which the task has been running, which its ports and its readiness do not change.
-  const own = (err: string) => (isReadinessError(err) ? "" : err);
-  const isOnlyNote =
-    step.state === TaskState.RUNNING && before?.state === step.state && own(before.err) === own(step.err);
+  const isSameError = withoutReadinessError(before?.err ?? "") === withoutReadinessError(step.err);
+  const isOnlyNote = step.state === TaskState.RUNNING && before?.state === step.state && isSameError;
   const now = { seconds: Math.floor(nowMs / 1000), nanos: Math.round((nowMs % 1000) * 1e6) };
   return {
     timestamp: isOnlyNote ? before.timestamp : now,

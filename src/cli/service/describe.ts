@@ -9,8 +9,9 @@ import {
 import { ProcessSpec } from "../../api/generated-json/tswarm/v1/process.js";
 import { type HookKey, hooksOf } from "../../model/lifecycle-hooks.js";
 import { withoutLabelEntries } from "../../model/process-labels.js";
+import { keepsUnhealthy, PRIMARY_CHECK_LABEL, primaryCheckOf } from "../../model/readiness-checks.js";
 import { secretVariablesOf, variableEntries } from "../../model/secret-variables.js";
-import { PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
+import { containerLabelOf, PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
 import type { NameOf } from "../names.js";
 import type { PayloadTypes } from "../render/protobuf-json.js";
 import type { Section } from "../render/sections.js";
@@ -50,6 +51,8 @@ export function runtimeSections(task: TaskSpec | undefined): Section[] {
     ["Stop signal", settings.stopSignal],
     ["Stop grace period", settings.stopGracePeriod ? formatDuration(settings.stopGracePeriod) : ""],
     ["Health check", healthText(settings.healthcheck)],
+    ["When unhealthy", keepsUnhealthy(task) ? "gets no traffic, and keeps running" : ""],
+    ["Primary check", primaryCheckText(task)],
     ["Secrets", settings.secrets.map(({ secretName, target }) => fileText(secretName, target?.value))],
     [
       "Configs",
@@ -69,6 +72,13 @@ export function runtimeSections(task: TaskSpec | undefined): Section[] {
     ],
     ...(workload.kind === "container" ? containerSections(workload.spec) : []),
   ];
+}
+
+function primaryCheckText(task: TaskSpec | undefined): string {
+  const check = primaryCheckOf(task);
+  if (!check) return "";
+  const times = `every ${check.intervalMs / 1000}s, timeout ${check.timeoutMs / 1000}s, ${check.retries} retries`;
+  return `${containerLabelOf(task, PRIMARY_CHECK_LABEL)} (${times})`;
 }
 
 function commandOf(workload: Workload): readonly string[] {

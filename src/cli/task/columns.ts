@@ -4,7 +4,10 @@ import { byName, createdMs, taskName } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
+import { readinessOf } from "../../model/readiness.js";
+import { usesReadiness } from "../../model/readiness-checks.js";
 import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/service-images.js";
+import { isWanted } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { Invocation } from "../invocation.js";
 import type { NameOf } from "../names.js";
@@ -60,6 +63,7 @@ export function taskColumns(
     { title: "NODE", value: ({ task }) => nodeCell(task, nodeOf, options.nodeStateOf) },
     { title: "DESIRED STATE", value: ({ task }) => capital(taskState(task.desiredState)) },
     { title: "CURRENT STATE", value: ({ task }) => currentState(task, invocation.terminal.now()) },
+    ...roleColumn(tasks),
     { title: "ERROR", value: ({ task }) => taskError(task) },
     { title: "PORTS", value: ({ task }) => taskPorts(task).join(", ") },
   ];
@@ -82,6 +86,7 @@ export function taskJson(task: Task, nodeOf: NameOf, nodeStateOf: NameOf): Recor
     since: timestampText(task.status?.timestamp),
     message: task.status?.message ?? "",
     error: taskError(task),
+    ...(usesReadiness(task.spec) && { role: roleOf(task) }),
     runs: runtimeText(task.spec),
     addresses: task.networks.flatMap(({ addresses }) => addresses),
     ports: taskPorts(task),
@@ -120,6 +125,16 @@ function imageColumn(tasks: readonly Task[], isFull: boolean): Column<TaskRow>[]
       narrow: ({ task }, cells) => short(imageOf(task)).slice(-cells),
     },
   ];
+}
+
+/** The column is there only for tasks that may run without getting traffic. */
+function roleColumn(tasks: readonly Task[]): Column<TaskRow>[] {
+  return tasks.some(({ spec }) => usesReadiness(spec)) ? [{ title: "ROLE", value: ({ task }) => roleOf(task) }] : [];
+}
+
+/** A task that was given up with its node keeps its last status for good. */
+function roleOf(task: Task): string {
+  return (usesReadiness(task.spec) && isWanted(task) && readinessOf(task)) || "";
 }
 
 /** Returns a task's image, with the ids of a local one: "app:1 (id 0123456789ab)". */

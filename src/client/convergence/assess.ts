@@ -4,6 +4,7 @@ import { groupBy } from "../../async/get-or-add.js";
 import { engineWarningOf } from "../../model/engine-warnings.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { awaitedStep } from "../../model/pre-start.js";
+import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { silentRouteText, waitsForRoute } from "../../model/silent-routes.js";
@@ -44,7 +45,12 @@ export function assess(view: ServiceView): Progress {
   const current = counted.filter(({ id, desiredState }) => upToDate.has(id) && desiredState === TaskState.RUNNING);
   const silence = current.map(silenceOf).find(Boolean);
   const ofEngine = current.map(engineWarningOf).find(Boolean);
-  const warning = [silence && `that ${silence}`, ofEngine && `of which Docker warns: ${ofEngine}`]
+  const isUnhealthy = current.some((task) => readinessOf(task) === "unhealthy");
+  const warning = [
+    isUnhealthy && "that is unhealthy and gets no traffic",
+    silence && `that ${silence}`,
+    ofEngine && `of which Docker warns: ${ofEngine}`,
+  ]
     .filter(Boolean)
     .join(", and one ");
   const running = slots.filter(({ state }) => state === TaskState.RUNNING).length;

@@ -29,6 +29,11 @@ export function changedMs(task: Task): number {
   return timestampMs(task.status?.appliedAt ?? task.status?.timestamp) || createdMs(task);
 }
 
+/** When a running task's readiness may last have changed. */
+export function notedMs(task: Task): number {
+  return Math.max(timestampMs(task.meta?.updatedAt), changedMs(task));
+}
+
 /** Returns a task's error as it may be shown, without the words that say only whose it is. */
 export function errorText(snapshot: ClusterSnapshot, { status, spec, serviceAnnotations }: Task): string {
   const name = serviceAnnotations?.name ?? "";

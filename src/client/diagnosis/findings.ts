@@ -18,6 +18,7 @@ import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { restrictionOf } from "../../model/publish-label.js";
+import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
@@ -59,6 +60,9 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
       `${addressesPrefix(addressesOf(port))}${port.publishedPort || "*"}:${port.targetPort}/${formatEnum(Protocol, port.protocol)}`,
   );
   const allocated = [...addresses, ...(ports.length > 0 ? [`publishes ${nameList(ports)}`] : [])];
+  const primaries = wanted
+    .filter((task) => readinessOf(task) === "primary" && !isDown(snapshot.nodes.get(task.nodeId)))
+    .map((task) => `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}`);
   const unwell = slots.flatMap(({ symptom, state, tasks }) => {
     const task = symptom?.task ?? (state === "missing" ? tasks[0] : undefined);
     return task ? taskFinding(snapshot, task, nowMs, symptom !== undefined) : [];
@@ -67,6 +71,7 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     ...updateFindings(the),
     ...fine("scheduler", hosts.length > 0 && `its tasks are on ${nameList(hosts)}`),
     ...fine("allocator", allocated.join("; ")),
+    ...fine("agent", primaries.length > 0 && `the primary check passes in ${nameList(primaries)}`),
     ...volumeFindings(the),
     ...backupFindings(the),
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),

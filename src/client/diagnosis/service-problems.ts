@@ -18,6 +18,7 @@ import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCaus
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
+import { primaryProblems, takesTraffic, unhealthyCause } from "./readiness-problems.js";
 import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
 import { allocationCause, heldCause } from "./waiting-causes.js";
@@ -59,7 +60,8 @@ export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis
   }
   const ofSlots =
     slots.length > 0 ? slotProblems(the, slots, counts.summary) : emptyGlobalProblems(the, counts.summary);
-  return { ...counts, slots, problems: [...withUpdate(the, ofSlots, counts), ...ofSchedule(the)] };
+  const ofPrimary = primaryProblems(the, slots, counts.summary).map((problem) => ({ problem }));
+  return { ...counts, slots, problems: [...withUpdate(the, ofSlots, counts), ...ofPrimary, ...ofSchedule(the)] };
 }
 
 /** Of a scheduled job's slots only those count that are under way. How its last run has ended is the leader's to say. */
@@ -101,22 +103,28 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
     const { kind, task } = slot.symptom!;
     const { text, command, blames, isTotal = true } = causeOf(the, slot);
     const isCovered = group.every(hasOlderTaskServing);
-    const isOutage = !isCovered && (kind !== "silent" || isTotal);
+    const isServed = kind === "unhealthy" ? slots.some(takesTraffic) : kind === "silent" && !isTotal;
+    const isOutage = !isCovered && !isServed;
     const failing = isCovered
       ? ", but new tasks fail"
       : group.every(({ state }) => state === "running")
         ? ", but they keep failing"
         : "";
-    const but = { silent: ", but connections are refused", failing };
+    const unhealthy = `, but ${group.length} ${group.length === 1 ? "is" : "are"} unhealthy`;
+    const but: Partial<Record<Symptom["kind"], string>> = {
+      silent: ", but connections are refused",
+      failing,
+      unhealthy,
+    };
     const problem: Problem = {
       key: `service/${the.service.id}/${key}`,
       severity: isOutage ? "error" : "warning",
       subject: serviceSubject(the.service),
-      summary: summary + (kind === "silent" || kind === "failing" ? but[kind] : ""),
+      summary: summary + (but[kind] ?? ""),
       cause: text,
       command,
       sinceMs: group.reduce((first, { symptom }) => Math.min(first, symptom!.sinceMs), Number.POSITIVE_INFINITY),
-      taskId: ["failing", "given-up", "stuck", "silent"].includes(kind) ? task.id : undefined,
+      taskId: ["failing", "given-up", "stuck", "silent", "unhealthy"].includes(kind) ? task.id : undefined,
     };
     return { problem, blames };
   });
@@ -151,6 +159,8 @@ function causeOf(the: ServiceCase, { symptom, tasks }: Slot): Cause & { readonly
       return stuckCause(the, task);
     case "silent":
       return silentPortCause(the, task);
+    case "unhealthy":
+      return unhealthyCause(the, task);
     case "lost":
       return lostCause(the, task);
   }

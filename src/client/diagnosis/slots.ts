@@ -8,6 +8,7 @@ import { COLD_START_REASON } from "../../model/cold-start.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
@@ -17,10 +18,19 @@ import { isUpdating } from "../convergence/assess.js";
 import { isStopping } from "../convergence/view.js";
 import { createdMs } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
-import { changedMs, isDown, isOpen, type ServiceCase } from "./facts.js";
+import { changedMs, isDown, isOpen, notedMs, type ServiceCase } from "./facts.js";
 
 export interface Symptom {
-  readonly kind: "failing" | "given-up" | "held" | "unallocated" | "unplaced" | "stuck" | "lost" | "silent";
+  readonly kind:
+    | "failing"
+    | "given-up"
+    | "held"
+    | "unallocated"
+    | "unplaced"
+    | "stuck"
+    | "lost"
+    | "silent"
+    | "unhealthy";
   /** The task that shows it. */
   readonly task: Task;
   readonly sinceMs: number;
@@ -121,6 +131,7 @@ function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, make
 
 function runningSymptom(the: ServiceCase, tasks: readonly Task[], current: Task): Symptom | undefined {
   if (!isReachable(the, current)) return since("lost", current);
+  if (readinessOf(current) === "unhealthy") return { kind: "unhealthy", task: current, sinceMs: notedMs(current) };
   const upMs = the.nowMs - changedMs(current);
   // A task that a node has rejected says nothing about the one that runs.
   const crashes =
@@ -130,7 +141,8 @@ function runningSymptom(the: ServiceCase, tasks: readonly Task[], current: Task)
     if (lifetimeMs < MAX_RECOVERY_MS && upMs < Math.max(MIN_RECOVERY_MS, 2 * lifetimeMs)) return failing(crashes);
   }
   const note = portNoteOf(current);
-  if (!note) return undefined;
+  // A standby gets no connections, and may open its ports only when it becomes the primary.
+  if (!note || !runsWithTraffic(current)) return undefined;
   const hasStarted = note.listening.length + note.loopback.length > 0 || upMs >= LISTEN_GRACE_MS;
   return hasStarted ? since("silent", current) : undefined;
 }

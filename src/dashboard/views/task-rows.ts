@@ -14,6 +14,7 @@ import { bareAddress } from "../../model/address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
 import { portNoteOf } from "../../model/port-notes.js";
+import { readinessOf } from "../../model/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
@@ -68,7 +69,10 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   if (snapshot.leaderless) return SEEN[taskAsSeen(task, snapshot.nodes, snapshot.leaderless)];
   if (isOnLostNode(snapshot, task)) return { tone: isWanted(task) ? "error" : "idle", text: "Node down" };
   if (isStopping(task)) return { tone: "busy", text: "Stopping" };
-  if (state === TaskState.RUNNING) return { tone: portNoteOf(task) ? "warning" : "ok", text };
+  const readiness = readinessOf(task);
+  if (readiness === "unhealthy") return { tone: "error", text: "Unhealthy" };
+  if (readiness)
+    return { tone: portNoteOf(task) ? "warning" : "ok", text: readiness === "ready" ? text : capital(readiness) };
   return { tone: task.status?.err || whyHeldBack(task) ? "warning" : "busy", text };
 }
 

@@ -1,10 +1,12 @@
 /** The status collector takes the reports of nodes on their tasks, and writes many of them in one transaction. */
+
 import { isDeepStrictEqual } from "node:util";
 import type { UpdateTaskStatusRequest_TaskStatusUpdate } from "../../api/generated/docker/swarmkit/v1/dispatcher.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { timestampOf } from "../../api/time.js";
+import { withoutReadinessError, withoutReadinessNote } from "../../model/readiness.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -63,7 +65,9 @@ function partitionReports(nodeId: string, reports: readonly StatusReport[], read
 function write(tx: Transaction, { nodeId, taskId, status }: NodeReport, appliedBy: string, nowMs: number): void {
   const task = tx.get("task", taskId);
   if (!task || task.nodeId !== nodeId || !hasChanged(task, status)) return;
-  tx.update("task", { ...task, status: { ...status, appliedBy, appliedAt: timestampOf(nowMs) } });
+  // Updates and clients take this for the time at which a running task came up, which a change of its readiness is not.
+  const keptAt = isOnlyReadiness(status, task.status) ? task.status?.appliedAt : undefined;
+  tx.update("task", { ...task, status: { ...status, appliedBy, appliedAt: keptAt ?? timestampOf(nowMs) } });
 }
 
 /** Returns whether a report changes a task. States only advance, and some cannot be set by a node. */
@@ -85,6 +89,16 @@ function isSameReport(a: TaskStatus, b: TaskStatus | undefined): boolean {
     isSame(a.runtimeStatus, b.runtimeStatus) &&
     isSame(a.portStatus, b.portStatus)
   );
+}
+
+function isOnlyReadiness(status: TaskStatus, before: TaskStatus | undefined): boolean {
+  if (!before || status.state !== TaskState.RUNNING) return false;
+  const bare = (one: TaskStatus) => ({
+    ...one,
+    message: withoutReadinessNote(one.message),
+    err: withoutReadinessError(one.err),
+  });
+  return isSameReport(bare(status), bare(before));
 }
 
 function isSame(a: unknown, b: unknown): boolean {

@@ -1,12 +1,13 @@
 /** Adds to each route what its services are called, how many of their tasks take requests, and what the proxies have counted. The module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { BackendStatus, ProxyRoute, RouteStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { portNumbers, taskTarget } from "../../model/http-targets.js";
+import { runsWithTraffic } from "../../model/readiness.js";
 import { silentRoutedPorts } from "../../model/silent-routes.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isWanted, stateOf } from "../task-life.js";
+import { isWanted } from "../task-life.js";
 import type { Requests } from "./feed-machine.js";
 import { isDown } from "./proxy-status.js";
 
@@ -32,9 +33,9 @@ export function nameOf(read: StoreReader, serviceId: string): string {
   return read.get("service", serviceId)?.spec?.annotations?.name ?? serviceId;
 }
 
-/** A task from before its service was routed takes none, nor does one that listens on no routed port. */
+/** A task from before its service was routed takes none, nor does a standby, or one that listens on no routed port. */
 function takesRequests(task: Task, read: StoreReader): boolean {
   const target = taskTarget(task);
   const isRouted = portNumbers(target).length > silentRoutedPorts(task, target).length;
-  return isRouted && stateOf(task) === TaskState.RUNNING && isWanted(task) && !isDown(read.get("node", task.nodeId));
+  return isRouted && runsWithTraffic(task) && isWanted(task) && !isDown(read.get("node", task.nodeId));
 }

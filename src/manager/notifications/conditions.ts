@@ -12,12 +12,13 @@ import type { Alert, Condition, Observation } from "./plan.js";
 
 /** A host that fails shows these one after another, and so do the tasks of a service. */
 const OF_REACHABILITY = /^(node\/\w+)\/(down|silent|path|manager)$/;
-const OF_TASKS = /^(service\/\w+)\/(failing|given-up|held|unallocated|unplaced|stuck|lost|silent|update)(\/.*)?$/;
+const OF_TASKS =
+  /^(service\/\w+)\/(failing|given-up|held|unallocated|unplaced|stuck|lost|silent|unhealthy|update)(\/.*)?$/;
 /** The problems that take the place of those of the objects that they affect. */
 const OUTAGE = /\/(down|silent|engine|addresses)$/;
 /** Matches a text up to where it quotes what a health check or a dump command has printed. */
 const BEFORE_OUTPUT =
-  /^.*?(?:(?:health check (?:fails|has not passed yet)|unhealthy|not healthy yet): |dump command |exited with status )[^:;]*(?=: )/;
+  /^.*?(?:(?:health check (?:fails|has not passed yet)|unhealthy|not healthy yet): |dump command |primary check took |exited with status )[^:;]*(?=: )/;
 /** How much of a problem's own age counts. Some give the time of an earlier event. */
 const MAX_AGE_MS = 30_000;
 /** These give no time, but a node needs at least this long to be sure of them. */

@@ -184,9 +184,12 @@ export class FakeClock implements Clock {
   async pause(durationMs: number, signal?: AbortSignal): Promise<void> {
     if (signal?.aborted) return;
     await new Promise<void>((resolve) => {
-      const pause = { durationMs, end: resolve };
-      this.pauses.push(pause);
-      signal?.addEventListener("abort", () => resolve(), { once: true });
+      const end = () => {
+        signal?.removeEventListener("abort", end);
+        resolve();
+      };
+      this.pauses.push({ durationMs, end });
+      signal?.addEventListener("abort", end);
     });
   }
 

@@ -50,6 +50,7 @@ function told(journal: Journal): string {
   return journal
     .of("one")
     .filter((word) => /^(ready|primary|standby|unhealthy|activate|drain)$/.test(word))
+    .filter((word, at, all) => word !== all[at - 1])
     .join(" ");
 }
 

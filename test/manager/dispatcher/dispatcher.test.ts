@@ -20,6 +20,22 @@ test("a state never goes back, and nobody reports on another's task", async (t) 
   t.true((applied?.appliedAt?.seconds ?? 0) > 0);
 });
 
+test("a change of readiness leaves the time at which a task came up", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const web = await cluster.createService(processService("web", 1));
+  const [task] = await cluster.untilRunning(web.id, 1);
+  const appliedAfter = async (message: string, err = "") => {
+    await cluster.pass(1000, cluster.agents);
+    await cluster.agents[0]!.report(task!.id, TaskState.RUNNING, err, message);
+    await cluster.until("it is stored", () => cluster.tasks(web.id)[0]?.status?.message === message);
+    return cluster.tasks(web.id)[0]!.status!.appliedAt;
+  };
+  const cameUp = await appliedAfter("started; standby");
+  t.deepEqual(await appliedAfter("started; primary"), cameUp);
+  t.deepEqual(await appliedAfter("started; unhealthy", "task: unhealthy: the check exited with status 1"), cameUp);
+  t.notDeepEqual(await appliedAfter("started; nothing listens on 80/tcp"), cameUp);
+});
+
 test("the tasks of a node that is silent for a day are orphaned", async (t) => {
   const cluster = await TestCluster.start(t, 2);
   const web = await cluster.createService(processService("web", 2));

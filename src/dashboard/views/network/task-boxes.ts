@@ -4,6 +4,7 @@ import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/ob
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { bareAddress } from "../../../model/address.js";
 import { portNoteOf } from "../../../model/port-notes.js";
+import { readinessOf, runsWithTraffic } from "../../../model/readiness.js";
 import { isJob } from "../../../model/service-spec.js";
 import { isRunning } from "../task-rows.js";
 import type { Status } from "../tone.js";
@@ -17,6 +18,8 @@ export function taskStatus(state: NetworkState, task: Task): Status {
   if (state.snapshot.leaderless && !isRunning(state.snapshot, task)) return { tone: "idle", text: "unknown" };
   if (task.status?.state !== TaskState.RUNNING) return { tone: "busy", text: "starting" };
   if (task.desiredState > TaskState.RUNNING && !task.jobIteration) return { tone: "idle", text: "draining" };
+  if (readinessOf(task) === "unhealthy") return { tone: "error", text: "unhealthy" };
+  if (readinessOf(task) === "standby") return { tone: "idle", text: "standby" };
   if (silent) return { tone: "error", text: `nothing listens on ${silent.join(", ")}` };
   if (drift) return { tone: driftTone(drift), text: drift.isRepaired ? "drift repaired" : "drift" };
   const [address = ""] = task.networks.find(({ network }) => network?.id === state.network.id)?.addresses ?? [];
@@ -26,7 +29,5 @@ export function taskStatus(state: NetworkState, task: Task): Status {
 /** Whether a service should have a task that serves, and has none. */
 export function isUnserved({ spec, jobStatus }: Service, tasks: readonly Task[]): boolean {
   if (isJob(spec) || jobStatus || (spec?.mode?.$case === "replicated" && !spec.mode.value.replicas)) return false;
-  return !tasks.some(
-    ({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState === TaskState.RUNNING,
-  );
+  return !tasks.some((task) => runsWithTraffic(task) && task.desiredState === TaskState.RUNNING);
 }

@@ -1,0 +1,57 @@
+/** Explains tasks that run without getting traffic: unhealthy ones, and standbys without a primary. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
+import { isWanted } from "../../model/task-states.js";
+import { serviceName } from "../objects.js";
+import { type Cause, errorText, isDown, notedMs, type ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import type { Slot } from "./slots.js";
+import { hostOf, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+
+/** For this long a service without a primary is taken to be choosing one. */
+const ELECTION_GRACE_MS = 10_000;
+
+export function takesTraffic({ state, tasks }: Slot): boolean {
+  return state === "running" && tasks.some((task) => isWanted(task) && runsWithTraffic(task));
+}
+
+export function unhealthyCause(the: ServiceCase, task: Task): Cause {
+  const { snapshot } = the;
+  const result = errorText(snapshot, task).replace(/^unhealthy: /, "");
+  return {
+    text: `${placed(the, task)} gets no traffic while its health check fails: ${result}`,
+    command: tsctl("task logs --tail 50", task.id),
+  };
+}
+
+/** Finds a service that has standbys, and no task that gets its traffic. */
+export function primaryProblems(the: ServiceCase, slots: readonly Slot[], summary: string): readonly Problem[] {
+  const { snapshot, service, nowMs } = the;
+  const tasks = slots.flatMap((slot) => slot.tasks);
+  const running = tasks.filter((task) => snapshot.nodes.has(task.nodeId) && !isDown(snapshot.nodes.get(task.nodeId)));
+  const standbys = running.filter((task) => readinessOf(task) === "standby");
+  if (standbys.length === 0 || running.some(runsWithTraffic)) return [];
+  // A task that keeps crashing must not begin the wait again and again.
+  const steady = slots.flatMap((slot) => (slot.symptom?.kind === "failing" ? [] : slot.tasks));
+  const sinceMs = Math.max(...[...standbys, ...steady].map(notedMs));
+  if (nowMs - sinceMs < ELECTION_GRACE_MS) return [];
+  const faulty = standbys.find((task) => task.status?.err);
+  const name = serviceName(service);
+  return [
+    {
+      key: `service/${service.id}/primary`,
+      severity: "error",
+      subject: serviceSubject(service),
+      summary: `${summary}, but none is the primary`,
+      cause: faulty
+        ? `no task gets its traffic: in ${placed(the, faulty)}, ${errorText(snapshot, faulty)}`
+        : "no task gets its traffic, because no healthy one passes its primary check",
+      command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),
+      sinceMs,
+    },
+  ];
+}
+
+function placed({ snapshot }: ServiceCase, task: Task): string {
+  return `${shownTaskName(snapshot, task)} on ${hostOf(snapshot, task.nodeId)}`;
+}

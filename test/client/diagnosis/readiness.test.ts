@@ -1,0 +1,74 @@
+/** Tests what `why` and notifications say of tasks that run without getting traffic. */
+import test from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { observe } from "../../../src/manager/notifications/conditions.js";
+import { DOWN, NOW_MS, node, service, type TaskFacts, task } from "./sample-cluster.js";
+
+const PRIMARY = { message: "started; primary" };
+const STANDBY = { message: "started; standby" };
+const UNHEALTHY = {
+  message: "started; unhealthy",
+  err: "task: unhealthy: 3 checks in a row failed, the last exited with status 1: no quorum",
+};
+
+function examine(...members: readonly TaskFacts[]) {
+  const db = service(
+    "db",
+    {},
+    { spec: { mode: { $case: "replicated", value: { replicas: members.length } }, annotations: { name: "db" } } },
+  );
+  const tasks = members.map((facts, at) => task(db, { slot: at + 1, on: `h${at + 1}`, ...facts }));
+  const snapshot = snapshotOf({ nodes: [node("h1"), node("h2"), node("lost", DOWN)], services: [db], tasks });
+  const problems = findProblems(snapshot, NOW_MS).filter(({ subject }) => subject.kind === "service");
+  return { problems, sent: observe(snapshot, problems, NOW_MS).conditions.map(({ problem }) => problem.cause) };
+}
+
+for (const [title, members] of Object.entries<readonly TaskFacts[]>({
+  "a primary and a standby": [PRIMARY, STANDBY],
+  "a change of the primary": [{ ...STANDBY, changed: 5 }, STANDBY],
+  "a primary that is stopping": [{ ...PRIMARY, desired: TaskState.SHUTDOWN }, STANDBY],
+  "a primary that has just stopped": [{ state: TaskState.SHUTDOWN, changed: 5 }, STANDBY],
+  "a standby that does not listen": [PRIMARY, { message: "started; standby; nothing listens on 80/tcp" }],
+})) {
+  test(`no problem: ${title}`, (t) => {
+    t.deepEqual(examine(...members).problems, []);
+  });
+}
+
+test("an unhealthy task is named with its check's output, which is not sent", (t) => {
+  const { problems, sent } = examine(PRIMARY, UNHEALTHY);
+  const cause =
+    "db.2 on h2 gets no traffic while its health check fails: 3 checks in a row failed, the last exited with status 1";
+  t.like(problems, [
+    { severity: "warning", summary: "2 of 2 replicas run, but 1 is unhealthy", cause: `${cause}: no quorum` },
+  ]);
+  t.deepEqual(sent, [cause]);
+});
+
+test("it is an error when all tasks are unhealthy", (t) => {
+  const { problems } = examine(UNHEALTHY, UNHEALTHY);
+  t.deepEqual(
+    problems.map(({ severity, summary }) => [severity, summary]),
+    [["error", "2 of 2 replicas run, but 2 are unhealthy"]],
+  );
+});
+
+test("a service without a primary is named, also when that was on a lost node", (t) => {
+  t.like(examine(STANDBY, STANDBY).problems, [
+    { severity: "error", summary: "2 of 2 replicas run, but none is the primary" },
+  ]);
+  t.like(examine(STANDBY, { ...PRIMARY, on: "lost" }).problems, [
+    { summary: "1 of 2 replicas run, but none is the primary" },
+  ]);
+});
+
+for (const how of ["exited with status 127", "took longer than 3s"]) {
+  test(`a primary check that ${how} is quoted, but its output is not sent`, (t) => {
+    const { problems, sent } = examine({ ...STANDBY, err: `task: the primary check ${how}: sh: curl: not found` });
+    const cause = `no task gets its traffic: in db.1 on h1, the primary check ${how}`;
+    t.like(problems, [{ cause: `${cause}: sh: curl: not found` }]);
+    t.deepEqual(sent, [cause]);
+  });
+}
