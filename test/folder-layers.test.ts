@@ -183,11 +183,12 @@ const MANAGER: readonly Folder[] = [
     imports: `${CORE} schedules ingress cluster-images`,
     reason: "backups and steps use pinned volumes, whose moves restart tasks and whose advice names backups",
   },
+  { folder: "budgets", imports: `${CORE} volumes`, reason: "the budget can be overridden for a volume's operation" },
   { folder: "sidecars", imports: `${CORE} volumes`, reason: "the volumes of a sidecar tie its owner to a node" },
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes sidecars",
+      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars",
     reason: "one list names the features",
   },
   {

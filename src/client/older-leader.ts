@@ -7,6 +7,7 @@ import { usesBackupLabels } from "../model/backups/labels.js";
 import { chosenSocket, READ_ONLY_SOCKET_LABEL } from "../model/docker-socket.js";
 import { askedEgress, CONTAINER_EGRESS_LABEL } from "../model/ipv6-egress.js";
 import { ALGORITHM_LABEL, algorithmOf } from "../model/load-balancing.js";
+import { BUDGET_LABEL, GROUP_LABEL, groupOf, statedBudget } from "../model/members.js";
 import { hasNativeIpv6, NATIVE_IPV6_LABEL } from "../model/native-ipv6.js";
 import { PRE_START_LABEL, preStartLabel } from "../model/pre-start.js";
 import { PUBLISH_LABEL } from "../model/publish-label.js";
@@ -21,6 +22,8 @@ const SETTINGS: readonly (readonly [what: string, read: (spec: ServiceSpec | und
   ["a label of backups", usesBackupLabels],
   [`the label ${AT_MOST_ONE_LABEL}=true`, atMostOneSetting],
   [`the label ${CONTAINER_EGRESS_LABEL}=true`, (spec) => askedEgress(spec?.task)],
+  [`the label ${BUDGET_LABEL}`, statedBudget],
+  [`the label ${GROUP_LABEL}`, groupOf],
   [`the label ${PIN_LABEL}`, (spec) => spec?.annotations?.labels[PIN_LABEL]],
   [`the label ${PRE_START_LABEL}`, preStartLabel],
   [

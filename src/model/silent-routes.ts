@@ -34,6 +34,11 @@ export function withRouteWait(message: string, blocker: string | undefined): str
   return message.split(WAITING)[0] + (blocker === undefined ? "" : WAITING + blocker);
 }
 
-export function waitsForRoute({ updateStatus }: Service): boolean {
-  return updateStatus?.message.includes(WAITING) ?? false;
+/** Returns what the service's update waits for, in the words of the leader. */
+export function updateBlocker({ updateStatus }: Service): string | undefined {
+  return updateStatus?.message.split(WAITING)[1];
+}
+
+export function waitsForRoute(service: Service): boolean {
+  return updateBlocker(service)?.includes(NO_CONNECTIONS) ?? false;
 }

@@ -35,12 +35,16 @@ export class RunDisplay {
   }
 }
 
-export function phaseText({ phase, volume, consistency, prepared, isUnchecked }: BackupRun, services = ""): string {
+export function phaseText(
+  { phase, volume, consistency, prepared, isUnchecked, budgetWait }: BackupRun,
+  services = "",
+): string {
   switch (phase) {
     case Phase.CHECKING:
       return "opening the repository";
     case Phase.COPYING:
       if (volume === "") return "copying the manager's state";
+      if (budgetWait) return `waiting, because ${budgetWait}`;
       if (prepared) return "waiting until the tasks can be stopped";
       return consistency === Consistency.CONSISTENCY_DUMP
         ? "saving the output of the dump command"

@@ -14,6 +14,7 @@ import type { PollOptions } from "../../client/poll.js";
 import { requireSupport } from "../../client/volumes/pins.js";
 import { hasRunEnded, isFinalPass, missesNewWrites } from "../../model/backups/health.js";
 import { isJob } from "../../model/service-spec.js";
+import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -47,6 +48,7 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
     await waitForEarlier(invocation, connection, started);
     started = await start();
   }
+  await applyBudgetFlag(invocation, connection, { $case: "volume", value: subject.volume });
   const what = `backing up ${subjectText(started)}${started.nodeName && ` on ${started.nodeName}`} to ${started.target}`;
   if (flags.detach === true) {
     tell(invocation, `${what}; ${runCommands(started)}`);

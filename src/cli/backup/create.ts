@@ -1,6 +1,7 @@
 /** Implements `tsctl backup create`, and `tsctl volume backup`, which is the same for a volume. */
 import type { Command } from "commander";
 import { addRunFlags, runBackup } from "../backup-target/run.js";
+import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -11,11 +12,13 @@ const HOW =
 
 function addFlags(command: Command): void {
   addRunFlags(command.option("--accept-size", "Do not warn if the backup is empty or has shrunk"));
+  addBudgetFlag(command);
 }
 
 const create: Action = async (invocation) => {
   const subject = subjectOf(invocation);
-  if (subject.volume === "") new FlagReader(invocation.flags).refuse(["--accept-size"], "requires a volume");
+  if (subject.volume === "")
+    new FlagReader(invocation.flags).refuse(["--accept-size", "--ignore-budget"], "requires a volume");
   return runBackup(invocation, subject);
 };
 

@@ -11,6 +11,7 @@ import { type Pins, requireSupport } from "../../client/volumes/pins.js";
 import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { isSiblingRefusal } from "../../model/sibling-refusal.js";
+import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
@@ -72,6 +73,7 @@ async function moveAll(
     const request = { name: next, toNodeId: "" };
     try {
       const { move } = await connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs);
+      await applyBudgetFlag(invocation, connection, { $case: "volume", value: next });
       if (move) await waitForMove(invocation, connection, move);
     } catch (error) {
       if (!(error instanceof ClientError && isSiblingRefusal(error.message))) throw error;

@@ -4,6 +4,7 @@ import { changeNode } from "../../client/nodes/change-node.js";
 import { strandedByUpdate } from "../../client/nodes/stranded.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { labelWarnings } from "../../model/labels/label-faults.js";
+import { addBudgetFlag } from "../budget-flag.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -15,6 +16,7 @@ import { oneOf } from "../values/amount.js";
 import { parseLabels } from "../values/pair.js";
 import { parseAvailability } from "./change.js";
 import { drainWithVolumes } from "./move-volumes.js";
+import { waitForMembers } from "./wait-for-members.js";
 
 const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 
@@ -22,6 +24,7 @@ const ROLES = { manager: NodeRole.MANAGER, worker: NodeRole.WORKER } as const;
 export const updateNodeCommand: Action = async (invocation) => {
   const change = readChange(invocation.flags);
   const movesVolumes = invocation.flags.moveVolumes === true;
+  const drains = new FlagReader(invocation.flags).value("--availability", parseAvailability) === Availability.DRAIN;
   const connection = await invocation.connect();
   const changed: { id: string; name: string }[] = [];
   const failed = await forEachArgument(invocation, async (argument) => {
@@ -31,6 +34,7 @@ export const updateNodeCommand: Action = async (invocation) => {
       if (node.spec) printWarnings(invocation.terminal, await strandedByUpdate(connection, node, change(node.spec)));
       await changeNode(connection, node, change);
     }
+    if (drains) await waitForMembers(invocation, connection, node);
     changed.push({ id: node.id, name: nodeName(node) });
   });
   const added = parseLabels(new FlagReader(invocation.flags).texts("--label-add"), "--label-add");
@@ -51,6 +55,7 @@ export const NODE_UPDATE_COMMAND: CommandDefinition = {
       .option("--role <role>", "Role of the node (worker, manager)")
       .option("--label-add <key=value>", "Add or update a node label (repeatable)", repeated)
       .option("--label-rm <key>", "Remove a node label (repeatable)", repeated);
+    addBudgetFlag(command);
   },
   helpText: `
 Examples:
@@ -66,7 +71,8 @@ function readChange(values: Readonly<Record<string, unknown>>): (spec: NodeSpec)
   const role = flags.value("--role", oneOf("manager", "worker"));
   const added = parseLabels(flags.texts("--label-add"), "--label-add");
   const removed = flags.values("--label-rm", nonEmpty);
-  if (availability !== Availability.DRAIN) flags.refuse(["--move-volumes"], "requires --availability drain");
+  if (availability !== Availability.DRAIN)
+    flags.refuse(["--move-volumes", "--ignore-budget"], "requires --availability drain");
   if (availability === undefined && !role && Object.keys(added).length === 0 && removed.length === 0)
     throw new UsageError("nothing to update: specify --availability, --role, --label-add or --label-rm");
   return (spec) => {

@@ -6,6 +6,7 @@ import type { Action } from "../invocation.js";
 import { type NameOf, namesOf } from "../names.js";
 import { printJson } from "../render/list.js";
 import { renderTable } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 
 /** Implements `tsctl service rebalance SERVICE`. */
 export const rebalanceService: Action = async (invocation) => {
@@ -21,6 +22,7 @@ export const rebalanceService: Action = async (invocation) => {
   } else {
     invocation.terminal.write(movesText(serviceName(service), answer, nodeOf));
   }
+  if (answer.moves.length > 0 && answer.reason !== "") printWarnings(invocation.terminal, [answer.reason]);
 };
 
 /** Defines `tsctl service rebalance` and its flags. */

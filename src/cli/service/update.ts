@@ -4,6 +4,7 @@ import { changeService, rollBackService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import { checkAlgorithmSupport } from "../cluster/load-balancer.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -27,7 +28,7 @@ export const updateService: Action = async (invocation) => {
   const rollback = new FlagReader(invocation.flags).isSet("--rollback");
   const isChange = asksForChange(invocation.flags, command);
   if (rollback && isChange) throw new UsageError("--rollback cannot be combined with other changes");
-  if (!rollback && !isChange)
+  if (!rollback && !isChange && invocation.flags.ignoreBudget !== true)
     throw new UsageError("nothing to update: specify at least one flag, or a command after --");
   const update = readServiceUpdate(invocation.flags, command, invocation.terminal.env);
   const connection = await invocation.connect();
@@ -36,7 +37,7 @@ export const updateService: Action = async (invocation) => {
   let after: ServiceSpec | undefined;
   if (rollback) {
     await rollBack(invocation, connection, service);
-  } else {
+  } else if (isChange) {
     const found = await findForUpdate(invocation, connection, service, update);
     if (service.spec) {
       const spec = update.apply(service.spec, found);
@@ -50,11 +51,12 @@ export const updateService: Action = async (invocation) => {
     const { report } = await changeService(connection, service, change, { resolve: resolveFor(update.image) });
     warnOfImages(invocation, report, found.image);
   }
+  await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: service.id });
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   await warnOfPorts(invocation, connection, after, service.spec);
   if (waiting.detach) return undefined;
-  return waitForService(invocation, connection, { ...changed, rollbackWanted: rollback }, waiting);
+  return waitForService(invocation, connection, { ...changed, rollbackWanted: !isChange }, waiting);
 };
 
 /** Defines `tsctl service update` and its flags. */
@@ -62,6 +64,7 @@ export const SERVICE_UPDATE_COMMAND: CommandDefinition = {
   configure(command) {
     addForceFlag(command, "Force an update even if no changes require it");
     command.option("--rollback", "Roll back to the previous specification");
+    addBudgetFlag(command);
     addChangeFlags(command);
     addWaitFlags(command);
   },
@@ -83,6 +86,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const service = await findService(connection, name);
   if (revision === undefined) await rollBack(invocation, connection, service);
   else await rollBackToRevision(invocation, connection, service, revision);
+  await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: service.id });
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
   if (waiting.detach) return undefined;
@@ -100,6 +104,7 @@ async function rollBack(invocation: Invocation, connection: Connection, service:
 export const SERVICE_ROLLBACK_COMMAND: CommandDefinition = {
   configure(command) {
     command.option("--to <revision>", "Revision to return to (default: the previous specification)");
+    addBudgetFlag(command);
     addWaitFlags(command);
   },
   helpText: "\nExample:\n  tsctl service history web\n  tsctl service rollback --to 3 web",

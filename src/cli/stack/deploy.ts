@@ -9,6 +9,7 @@ import { changesAnything } from "../../stacks/deploy/plan.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
 import { RolloutError } from "../../stacks/deploy/rollout.js";
 import { lastLines, stepFailure, type TaskFailure } from "../../stacks/deploy/task-failure.js";
+import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -58,6 +59,7 @@ const deployStack: Action = async (given) => {
     waitTimeoutMs: settings.waitTimeoutMs,
     detach: waiting.detach,
     verifyMs: changesAnything(plan) ? waiting.verifyMs : 0,
+    ignoresBudget: flags.isSet("--ignore-budget"),
     ignoreOrder: flags.isFalse("--wait-order"),
     did: (change) => display.did(change),
     progress: (states) => display.progress(states),
@@ -102,6 +104,7 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
       .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
       .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
+    addBudgetFlag(command);
     addWaitFlags(command);
   },
   helpText: `

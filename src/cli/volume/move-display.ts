@@ -27,7 +27,7 @@ export class MoveDisplay {
 
   show(move: VolumeMove, sentBytes: number): void {
     const nowMs = this.#terminal.now();
-    const key = `${move.phase}/${move.pass}`;
+    const key = `${move.phase}/${move.pass}/${move.budgetWait}`;
     // A new leader reports nothing until it has asked the source.
     if (this.#step?.key !== key || sentBytes < this.#step.sentBytes) this.#step = { key, sinceMs: nowMs, sentBytes };
     const spanMs = nowMs - this.#step.sinceMs;
@@ -36,7 +36,8 @@ export class MoveDisplay {
   }
 }
 
-function stepText({ phase, pass, volumes }: VolumeMove, sentBytes: number, bytesPerSecond: number): string {
+function stepText({ phase, pass, volumes, budgetWait }: VolumeMove, sentBytes: number, bytesPerSecond: number): string {
+  if (phase === Phase.COPYING && budgetWait) return `waiting, because ${budgetWait}`;
   if (phase === Phase.CHECKING) return "checking disk space and images";
   if (phase === Phase.STOPPING) return "stopping the tasks";
   const rate = bytesPerSecond > 0 ? `, ${formatRoughSize(bytesPerSecond)}/s` : "";

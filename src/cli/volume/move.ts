@@ -4,6 +4,7 @@ import { findNode, nodeName } from "../../client/objects.js";
 import { movedText, untilCleanedUp } from "../../client/volumes/follow-move.js";
 import { requireSupport } from "../../client/volumes/pins.js";
 import { leftByMove } from "../../client/volumes/unpinned-warnings.js";
+import { addBudgetFlag, applyBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -20,7 +21,7 @@ const moveVolume: Action = async (invocation) => {
   const name = volumeArgument(invocation);
   const target = flags.value("--to", nonEmpty);
   if (flags.isSet("--cancel")) {
-    flags.refuse(["--to"], "cannot be combined with --cancel");
+    flags.refuse(["--to", "--ignore-budget"], "cannot be combined with --cancel");
     return cancelMove(invocation, name);
   }
   if (target === undefined) throw new UsageError(`--to is required: use tsctl volume move ${name} --to NODE`);
@@ -31,6 +32,7 @@ const moveVolume: Action = async (invocation) => {
     "moving a volume",
     connection.call(VolumePinsService.startMove, request, invocation.settings.longTimeoutMs),
   );
+  await applyBudgetFlag(invocation, connection, { $case: "volume", value: name });
   if (move) printWarnings(invocation.terminal, (await unlessFailed(leftByMove(connection, move))) ?? []);
   if (!move) {
     tell(invocation, `volume ${name} is already on node ${nodeName(node)}`);
@@ -83,6 +85,7 @@ export const VOLUME_MOVE_COMMAND: CommandDefinition = {
       .option("--cancel", "Cancel the move in progress and keep the volume on its current node")
       .option("-d, --detach", "Exit immediately instead of waiting for the move to finish")
       .option("-q, --quiet", "Suppress progress output");
+    addBudgetFlag(command);
   },
   helpText: `
 The volume is copied while its services run. Then they stop, the remaining changes are copied, and they start on the new node. Volumes that share a task move together. The old node keeps its copy for a day, under another name.

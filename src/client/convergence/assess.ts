@@ -3,11 +3,12 @@ import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/ge
 import { groupBy } from "../../async/get-or-add.js";
 import { engineWarningOf } from "../../model/engine-warnings.js";
 import { serviceRouting } from "../../model/http-routes.js";
+import { MAY_BE_AWAY } from "../../model/member-budget.js";
 import { awaitedStep } from "../../model/pre-start.js";
 import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
-import { silentRouteText, waitsForRoute } from "../../model/silent-routes.js";
+import { silentRouteText, updateBlocker, waitsForRoute } from "../../model/silent-routes.js";
 import { idleText } from "../jobs/wording.js";
 import { createdMs, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
@@ -59,7 +60,7 @@ export function assess(view: ServiceView): Progress {
   const stopping = stoppingTasks(view);
   const busy = isUpdating(service);
   return {
-    slots,
+    slots: withBudgetWait(slots, service),
     running,
     serving: new Set(counted.filter(serves).map(slotKey)).size,
     wanted,
@@ -69,6 +70,14 @@ export function assess(view: ServiceView): Progress {
     converged: !busy && running === wanted && slots.length === wanted && stopping === 0,
     failure: failureOf(service, rollbackWanted) ?? (busy ? updateFailure(view) : convergenceFailure(view)),
   };
+}
+
+/** Shows what an update waits for at the slot whose turn it is. */
+function withBudgetWait(slots: readonly SlotProgress[], service: Service): readonly SlotProgress[] {
+  const reason = isUpdating(service) ? updateBlocker(service) : undefined;
+  if (!reason?.includes(MAY_BE_AWAY)) return slots;
+  const named = slots.find(({ slot, nodeId }) => reason.startsWith(`${serviceName(service)}.${slot || nodeId} `));
+  return slots.map((slot) => (slot === named ? { ...slot, reason: reason.slice(reason.indexOf(": ") + 2) } : slot));
 }
 
 /** Whether an update or a rollback is in progress. */

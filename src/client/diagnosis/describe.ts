@@ -15,6 +15,7 @@ import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
 import { anonymousProblems } from "./anonymous-problems.js";
 import { serviceBackupProblems } from "./backup-problems.js";
+import { budgetProblems } from "./budget-problems.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { Description } from "./description.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
@@ -104,6 +105,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...serviceLabelProblems(service),
       ...anonymousProblems(snapshot, service),
       ...spreadProblems(the),
+      ...budgetProblems(the),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),

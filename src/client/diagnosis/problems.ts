@@ -7,6 +7,7 @@ import { nameList } from "../name-list.js";
 import { byName, networkName } from "../objects.js";
 import { anonymousProblems } from "./anonymous-problems.js";
 import { backupProblems } from "./backup-problems.js";
+import { budgetProblems } from "./budget-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { imageProblems } from "./image-problems.js";
 import { ingressProblems } from "./ingress-problems.js";
@@ -61,6 +62,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
       ...serviceLabelProblems(service),
       ...anonymousProblems(snapshot, service),
       ...spreadProblems(the),
+      ...budgetProblems(the),
     );
     for (const found of diagnosis.problems) {
       const { blames } = found;

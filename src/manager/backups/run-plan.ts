@@ -9,7 +9,9 @@ import { damageText } from "../../model/backups/health.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
+import { hasBudget } from "../../model/members.js";
 import type { StoreReader } from "../../store/tables.js";
+import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong, whyBudgetWaits } from "../budget.js";
 import { nodeNameOf } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isWanted, stateOf } from "../task-life.js";
@@ -158,26 +160,33 @@ function planStop(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
   const users = group.flatMap((one) => usersOf(one, read)).filter(isWanted);
   const job = users.find(({ jobIteration }) => jobIteration);
   const limitMs = job ? JOB_LIMIT_MS : hasStartingReplica(users, read, nowMs) ? START_LIMIT_MS : 0;
-  if (nowMs < Math.max(...group.map(({ prepared }) => timestampMs(prepared))) + limitMs) {
-    return { kind: "wait", pauseMs: WAIT_POLL_MS };
-  }
+  const preparedMs = Math.max(...group.map(({ prepared }) => timestampMs(prepared)));
+  if (nowMs < preparedMs + limitMs) return { kind: "wait", pauseMs: WAIT_POLL_MS };
   const problem = job
     ? `job ${job.serviceAnnotations?.name} has used the volume for over an hour, and is not stopped for a backup: choose another time`
     : group.map((one) => whyNoStop(one, read)).find(Boolean);
+  const ids = group.map(({ id }) => id);
+  const budgetWait = problem ? undefined : whyBudgetWaits(read, users, ids);
+  if (budgetWait !== undefined) {
+    const isLate = nowMs > preparedMs + BUDGET_WAIT_LIMIT_MS;
+    if (isLate) return { kind: "write", runs: group.map((one) => failed(one, waitedTooLong(budgetWait), nowMs)) };
+    return budgetWait === run.budgetWait ? { kind: "wait", pauseMs: BUDGET_POLL_MS } : write({ ...run, budgetWait });
+  }
   const runs = group.map((one) => (problem ? failed(one, problem, nowMs) : entering(one, Phase.STOPPING, nowMs)));
   return { kind: "write", runs };
 }
 
-/** Whether a replica with another volume is on its way up, as after its own backup. A replicated database may need it for its majority. */
+/** Whether a replica with another volume is on its way up, as after its own backup. A replicated database may need it for its majority,
+ * unless its budget says otherwise. */
 function hasStartingReplica(users: readonly Task[], read: StoreReader, nowMs: number): boolean {
   const isStarting = (task: Task) =>
     isWanted(task) && stateOf(task) < TaskState.RUNNING && nowMs < createdMs(task) + START_LIMIT_MS;
   const isOther = (task: Task) =>
     !users.some(({ serviceId, slot }) => serviceId === task.serviceId && slot === task.slot);
   const serviceIds = new Set(users.map(({ serviceId }) => serviceId));
-  return [...serviceIds].some((id) =>
-    read.find("task", "service", id).some((task) => isStarting(task) && isOther(task)),
-  );
+  return [...serviceIds]
+    .filter((id) => !hasBudget(read.get("service", id)?.spec))
+    .some((id) => read.find("task", "service", id).some((task) => isStarting(task) && isOther(task)));
 }
 
 function awaitUsers(run: BackupRun, read: StoreReader, nowMs: number): RunAction {

@@ -6,12 +6,15 @@ import {
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasBudget } from "../../model/members.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { safeRollback } from "../../model/safe-rollback.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { orchestrationOf, whyBudgetWaits } from "../budget.js";
 import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import type { Action, Step } from "./action.js";
@@ -29,8 +32,11 @@ export class ActionApplier {
     this.#random = random;
   }
 
-  perform(tx: Transaction, serviceId: string, step: Step): void {
+  /** @returns false when nothing was done, because the step has to wait for the service's budget */
+  perform(tx: Transaction, serviceId: string, step: Step): boolean {
+    if (exceedsBudget(tx, serviceId, step)) return false;
     for (const action of step) this.#act(tx, serviceId, action);
+    return true;
   }
 
   #act(tx: Transaction, serviceId: string, action: Action): void {
@@ -60,7 +66,7 @@ export class ActionApplier {
         if (tx.get("task", action.taskId)) tx.remove("task", action.taskId);
         return;
       case "label":
-        label(tx, action);
+        setTaskLabel(tx, action);
         return;
       case "explain":
         explain(tx, action.taskId, action.message);
@@ -73,6 +79,18 @@ export class ActionApplier {
         if (isUnchanged(tx, action.of)) rollBack(tx, serviceId, action.status, this.#features);
     }
   }
+}
+
+/** Whether a step would take a member away that the others cannot spare. Removals never wait. */
+function exceedsBudget(read: StoreReader, serviceId: string, step: Step): boolean {
+  const service = read.get("service", serviceId);
+  if (!hasBudget(service?.spec)) return false;
+  const stopped = step.flatMap((action) =>
+    action.kind === "desire" && action.desiredState === TaskState.SHUTDOWN
+      ? (read.get("task", action.taskId) ?? [])
+      : [],
+  );
+  return whyBudgetWaits(read, stopped, [orchestrationOf(service)]) !== undefined;
 }
 
 function desire(
@@ -98,7 +116,10 @@ export function removeTask(tx: Transaction, taskId: string): void {
   else if (task.desiredState < TaskState.REMOVE) tx.update("task", { ...task, desiredState: TaskState.REMOVE });
 }
 
-function label(tx: Transaction, { taskId, name, value }: Action & { readonly kind: "label" }): void {
+export function setTaskLabel(
+  tx: Transaction,
+  { taskId, name, value }: Omit<Action & { readonly kind: "label" }, "kind">,
+): void {
   const task = tx.get("task", taskId);
   if (!task?.annotations) return;
   const { [name]: _before, ...others } = task.annotations.labels;

@@ -3,6 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability, type TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { readinessOf } from "../../model/readiness.js";
 import { evictionReason } from "../eviction.js";
 import { isDrained, stateOf } from "../task-life.js";
 import type { ClusterContext } from "./slot.js";
@@ -37,9 +38,13 @@ export function silentPortCount(task: Task, context: Pick<ClusterContext, "silen
   return context.silentPorts?.(task).length ?? 0;
 }
 
-/** Whether a task is up, and accepts connections on its routed ports. */
+/** Whether a running task is healthy, and accepts connections on its routed ports. */
+export function isAnswering(task: Task, context: ClusterContext): boolean {
+  return readinessOf(task) !== "unhealthy" && silentPortCount(task, context) === 0;
+}
+
 export function isAvailable(task: Task, context: ClusterContext): boolean {
-  return isUp(task, context) && silentPortCount(task, context) === 0;
+  return isUp(task, context) && isAnswering(task, context);
 }
 
 interface Binding {

@@ -3,6 +3,7 @@
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { TimerQueue } from "../../async/timer-queue.js";
+import { hasBudget } from "../../model/members.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -44,6 +45,8 @@ export class ServiceOrchestrator implements Reconciler {
   readonly #dirty = new Set<ServiceReconciler>();
   readonly #timers = new TimerQueue<string, { readonly serviceId: string; readonly key: ServiceTimer["key"] }>();
   readonly #orphans = new Set<string>();
+  /** Reconcilers with a step that waits for their budget. They decide anew when a member or a node has changed. */
+  readonly #waiting = new Set<ServiceReconciler>();
 
   constructor({ store, clock, random, features }: OrchestratorOptions) {
     this.#store = store;
@@ -73,10 +76,15 @@ export class ServiceOrchestrator implements Reconciler {
           this.#handleNode(event.object, event.action === "update" ? event.previous : undefined);
           break;
         case "cluster":
-          if (event.previous && historyLimitOf(event.object) !== historyLimitOf(event.previous)) this.#resyncAll();
+          if (event.previous && historyLimitOf(event.object) !== historyLimitOf(event.previous))
+            this.#resync(this.#reconcilers.values());
           break;
         default:
       }
+    }
+    if (this.#waiting.size > 0 && events.some((event) => this.#mayFreeBudget(event))) {
+      this.#resync(this.#waiting);
+      this.#waiting.clear();
     }
     return this.#dirty.size > 0 || this.#orphans.size > 0;
   }
@@ -111,7 +119,9 @@ export class ServiceOrchestrator implements Reconciler {
       for (const { key, atMs } of timers) {
         this.#timers.set(`${reconciler.id}/${key ?? ""}`, atMs, { serviceId: reconciler.id, key });
       }
-      await this.#store.batch(steps, (tx, step: Step) => this.#actor.perform(tx, reconciler.id, step));
+      await this.#store.batch(steps, (tx, step: Step) => {
+        if (!this.#actor.perform(tx, reconciler.id, step)) this.#waiting.add(reconciler);
+      });
       // What changed during the pass, or exceeded its limit, is left to the next one; other services come first.
       if (reconciler.isDirty) this.#dirty.add(reconciler);
       if (reconciler.isOver) this.#close(reconciler);
@@ -156,6 +166,7 @@ export class ServiceOrchestrator implements Reconciler {
 
   #close(reconciler: ServiceReconciler): void {
     this.#dirty.delete(reconciler);
+    this.#waiting.delete(reconciler);
     this.#reconcilers.delete(reconciler.id);
   }
 
@@ -196,8 +207,13 @@ export class ServiceOrchestrator implements Reconciler {
     }
   }
 
-  #resyncAll(): void {
-    for (const reconciler of this.#reconcilers.values()) {
+  #mayFreeBudget(event: StoreEvent): boolean {
+    if (event.kind !== "task") return true;
+    return hasBudget(this.#store.view((read) => read.get("service", event.object.serviceId))?.spec);
+  }
+
+  #resync(reconcilers: Iterable<ServiceReconciler>): void {
+    for (const reconciler of reconcilers) {
       reconciler.resyncAll();
       this.#dirty.add(reconciler);
     }

@@ -7,6 +7,8 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { serviceRouting } from "../../model/http-routes.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { hasBudget } from "../../model/members.js";
 import { drainTimeoutMs } from "../../model/service-traffic.js";
 import { silentRoutedPorts } from "../../model/silent-routes.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
@@ -29,7 +31,7 @@ import { progressOf } from "./slot-progress.js";
 import { type SlotKey, SlotTable } from "./slot-table.js";
 import { lastUpdate, updateInProgress } from "./task-marks.js";
 import { UpdateTally } from "./update-tally.js";
-import { decideUpdate, replaceSlot } from "./updater.js";
+import { decideUpdate, replaceSlot, type UpdateBudget } from "./updater.js";
 
 export interface ServiceTimer {
   /** The slot that the timer belongs to; undefined for the service as a whole. */
@@ -254,7 +256,7 @@ export class ServiceReconciler {
   #replace(rules: ServiceRules, view: ServiceStoreView, handled: Set<Slot>, timers: ServiceTimer[]): readonly Step[] {
     if (rules.iteration !== undefined) return [];
     for (const slot of handled) this.#update.forget(slot);
-    const decision = decideUpdate(rules.service, rules.settings, this.#update, view.nowMs);
+    const decision = decideUpdate(rules.service, rules.settings, this.#update, view.nowMs, this.#budget(rules, view));
     if (decision.wakeAtMs !== undefined) timers.push({ key: undefined, atMs: decision.wakeAtMs });
     if (decision.change) return [[decision.change]];
     const { update } = rules;
@@ -265,6 +267,17 @@ export class ServiceReconciler {
       handled.add(slot);
       return replaceSlot(slot, rules.settings.order, update, view);
     });
+  }
+
+  /** Returns what the service's budget means for its update; undefined without either. */
+  #budget({ service, update }: ServiceRules, view: ServiceStoreView): UpdateBudget | undefined {
+    if (update === undefined || !hasBudget(service.spec)) return undefined;
+    const task = this.#update.dueToStop();
+    const reason = task && view.budgetWait?.(service, task);
+    return {
+      wait: reason && `${taskLabel(task)} cannot stop yet: ${reason}`,
+      changedMs: view.lastMemberChangeMs?.(service) ?? 0,
+    };
   }
 
   *#reconcileSlots(
@@ -284,7 +297,8 @@ export class ServiceReconciler {
       const slot = this.#table.get(key);
       if (slot && handled.has(slot)) continue;
       const { steps: own, wakeAtMs } = this.#reconcileByMode(key, slot, rules, view);
-      steps.push(...own);
+      // What follows a stop that has to wait for the budget must wait too.
+      steps.push(...(own.length > 1 && hasBudget(rules.service.spec) ? [own.flat()] : own));
       if (wakeAtMs !== undefined) timers.push({ key, atMs: wakeAtMs });
       if (slot) steps.push(...deletions(reapableTasks(slot, view.historyLimit, rules.update)));
       if (++examined % STRIDE === 0) yield;

@@ -1,8 +1,9 @@
 /** Determines how far one slot is in an update. The functions are pure: the result follows from the slot's tasks and their marks. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { readinessOf } from "../../model/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
-import { isAvailable, isUp, silentPortCount } from "./node-condition.js";
+import { isAnswering, isAvailable, isUp } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";
 import { type ClusterContext, changedMs, createdMs, currentTask, newestTask, type Slot, upSinceMs } from "./slot.js";
 import { hasFailedIn, isMadeBy, isMadeByUpdate } from "./task-marks.js";
@@ -19,6 +20,8 @@ export interface SlotProgress {
     | "done";
   /** Whether an old slot has a task that runs. */
   readonly isRunning: boolean;
+  /** Whether that task passes its primary check. */
+  readonly isPrimary?: boolean;
   /** The task that was to replace the slot's old one and failed. */
   readonly failedTaskId: string | undefined;
   /** The task that the update waits for. */
@@ -51,6 +54,7 @@ const CURRENT: SlotProgress = {
 };
 const OLD_IDLE: SlotProgress = { ...CURRENT, phase: "old" };
 const OLD_RUNNING: SlotProgress = { ...CURRENT, phase: "old", isRunning: true };
+const OLD_PRIMARY: SlotProgress = { ...OLD_RUNNING, isPrimary: true };
 
 export function progressOf(slot: Slot, rules: ProgressRules, context: ClusterContext): SlotProgress {
   const { lastUpdate } = rules;
@@ -67,11 +71,15 @@ function progressOfOther(slot: Slot, rules: ProgressRules, context: ClusterConte
     if (isAwaited && isMadeByUpdate(task)) return { ...CURRENT, phase: "under way", awaited: task };
     return isRetriedBesideOld(slot, task, rules, context) ? OLD_RUNNING : CURRENT;
   }
-  if (slot.tasks.length === 1) return isWanted(task) && isAvailable(task, context) ? OLD_RUNNING : OLD_IDLE;
+  if (slot.tasks.length === 1) return isWanted(task) && isAvailable(task, context) ? serving([task]) : OLD_IDLE;
   const up = slot.tasks.filter((one) => isWanted(one) && isAvailable(one, context));
   // The old task still runs and matches the specification, as it does after a rollback.
   if (up.some((one) => rules.isClean(one))) return CURRENT;
-  return up.length > 0 ? OLD_RUNNING : OLD_IDLE;
+  return up.length > 0 ? serving(up) : OLD_IDLE;
+}
+
+function serving(tasks: readonly Task[]): SlotProgress {
+  return tasks.some((task) => readinessOf(task) === "primary") ? OLD_PRIMARY : OLD_RUNNING;
 }
 
 /**
@@ -87,7 +95,7 @@ function isRetriedBesideOld(slot: Slot, task: Task, rules: ProgressRules, contex
 }
 
 function isSilent(task: Task, context: ClusterContext): boolean {
-  return silentPortCount(task, context) > 0 && isUp(task, context);
+  return !isAnswering(task, context) && isUp(task, context);
 }
 
 function progressOfUpdated(
@@ -108,7 +116,7 @@ function progressOfUpdated(
     );
   }
   const changed = changedMs(made);
-  if (stateOf(made) === TaskState.RUNNING && isWanted(made) && silentPortCount(made, context) === 0) {
+  if (stateOf(made) === TaskState.RUNNING && isWanted(made) && isAnswering(made, context)) {
     return settled({ watchedFromMs: changed, busyUntilMs: changed + delayMs, progressMs: changed }, context);
   }
   const current = currentTask(slot);

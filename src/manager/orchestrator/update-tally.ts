@@ -1,11 +1,14 @@
 /** Tracks the progress of an update: the sum of its slots' progress, updated slot by slot. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { isWanted, stateOf } from "../task-life.js";
 import type { Slot } from "./slot.js";
 import type { SlotProgress } from "./slot-progress.js";
 
 export class UpdateTally {
   readonly #idle = new Set<Slot>();
   readonly #running = new Set<Slot>();
+  readonly #primaries = new Set<Slot>();
   /** The slots under way, with the task that each waits for, or undefined while only the delay passes. */
   readonly #inProgress = new Map<Slot, Task | undefined>();
   readonly #tried = new Set<Slot>();
@@ -17,7 +20,8 @@ export class UpdateTally {
   see(slot: Slot, progress: SlotProgress): void {
     const { phase } = progress;
     put(this.#idle, slot, phase === "old" && !progress.isRunning);
-    put(this.#running, slot, phase === "old" && progress.isRunning);
+    put(this.#running, slot, phase === "old" && progress.isRunning && !progress.isPrimary);
+    put(this.#primaries, slot, phase === "old" && progress.isPrimary === true);
     put(this.#tried, slot, phase === "under way" || phase === "done");
     if (phase === "under way") this.#inProgress.set(slot, progress.awaited);
     else this.#inProgress.delete(slot);
@@ -32,14 +36,14 @@ export class UpdateTally {
 
   /** Removes a slot that no longer takes part in the update. */
   forget(slot: Slot): void {
-    for (const set of [this.#idle, this.#running, this.#tried]) set.delete(slot);
+    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried]) set.delete(slot);
     this.#inProgress.delete(slot);
     this.#failed.delete(slot);
   }
 
   /** Resets the tally, as when another update begins. */
   clear(): void {
-    for (const set of [this.#idle, this.#running, this.#tried]) set.clear();
+    for (const set of [this.#idle, this.#running, this.#primaries, this.#tried]) set.clear();
     this.#inProgress.clear();
     this.#failed.clear();
     this.#lastProgressMs = 0;
@@ -48,7 +52,18 @@ export class UpdateTally {
 
   /** The number of slots that are to be replaced. */
   get old(): number {
-    return this.#idle.size + this.#running.size;
+    return this.#idle.size + this.#running.size + this.#primaries.size;
+  }
+
+  /** The number of those whose task does not serve. */
+  get idle(): number {
+    return this.#idle.size;
+  }
+
+  /** The number of those whose turn can be now. A primary's comes when all others are done, so that it has to hand over only once. */
+  get due(): number {
+    const others = this.#idle.size + this.#running.size;
+    return others > 0 || this.#inProgress.size > 0 ? others : this.#primaries.size;
   }
 
   /** The number of slots that count against the update's parallelism. */
@@ -76,6 +91,16 @@ export class UpdateTally {
     return undefined;
   }
 
+  /** Returns the task that has to stop for the update to go on; undefined while it waits for something else. */
+  dueToStop(): Task | undefined {
+    if (this.#inProgress.size === 0) return this.next(1, () => false)[0]?.tasks.find(isWanted);
+    for (const { tasks } of this.#inProgress.keys()) {
+      const [old, next] = tasks.filter(isWanted);
+      if (next?.desiredState === TaskState.READY && stateOf(next) === TaskState.READY) return old;
+    }
+    return undefined;
+  }
+
   get lastProgressMs(): number {
     return this.#lastProgressMs;
   }
@@ -88,7 +113,7 @@ export class UpdateTally {
   /** Selects the slots to replace next. Those without a running task come first, because replacing them interrupts nothing. */
   next(count: number, isTaken: (slot: Slot) => boolean): readonly Slot[] {
     const found: Slot[] = [];
-    for (const slots of [this.#idle, this.#running]) {
+    for (const slots of [this.#idle, this.#running, this.#primaries]) {
       for (const slot of slots) {
         if (found.length >= count) return found;
         if (!isTaken(slot)) found.push(slot);

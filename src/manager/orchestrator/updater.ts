@@ -39,6 +39,14 @@ export interface UpdateDecision {
   readonly wakeAtMs?: number;
 }
 
+/** What a service's budget of members means for its update. */
+export interface UpdateBudget {
+  /** Says which task must not stop yet, and why. */
+  readonly wait: string | undefined;
+  /** When a member last came up or stopped. That is progress, also if it was another service's turn. */
+  readonly changedMs: number;
+}
+
 const IDLE: UpdateDecision = { start: 0 };
 
 export function decideUpdate(
@@ -46,6 +54,7 @@ export function decideUpdate(
   settings: UpdateSettings,
   tally: UpdateTally,
   nowMs: number,
+  budget?: UpdateBudget,
 ): UpdateDecision {
   const status = service.updateStatus;
   switch (status?.state ?? UpdateState.UNKNOWN) {
@@ -54,7 +63,7 @@ export function decideUpdate(
       return IDLE;
     case UpdateState.UPDATING:
     case UpdateState.ROLLBACK_STARTED:
-      return continueUpdate(service, settings, tally, nowMs);
+      return continueUpdate(service, settings, tally, nowMs, budget);
     default:
       return tally.old === 0 ? IDLE : { start: 0, change: begin(service, nowMs) };
   }
@@ -69,7 +78,13 @@ function begin(service: Service, nowMs: number): Action {
   });
 }
 
-function continueUpdate(service: Service, settings: UpdateSettings, tally: UpdateTally, nowMs: number): UpdateDecision {
+function continueUpdate(
+  service: Service,
+  settings: UpdateSettings,
+  tally: UpdateTally,
+  nowMs: number,
+  budget: UpdateBudget | undefined,
+): UpdateDecision {
   const { failureAction, maxFailureRatio, deadlineMs, delayMs } = settings;
   const isMonitored = failureAction !== FailureAction.CONTINUE;
   // The ratio is a single-precision float on the wire, so it is compared at that precision.
@@ -80,7 +95,7 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
   const { awaited } = tally;
   const status = service.updateStatus!;
   const silence = awaited && silentRouteText(awaited, serviceRouting(service.spec)?.target);
-  const blocker = silence && `task ${awaited.id} ${silence}`;
+  const blocker = (silence && `task ${awaited.id} ${silence}`) ?? budget?.wait;
   const message = withRouteWait(status.message, blocker);
   if (message !== status.message) return { start: 0, change: setStatus(service, { ...status, message }) };
   if (tally.old === 0 && tally.underWay === 0) {
@@ -88,12 +103,15 @@ function continueUpdate(service: Service, settings: UpdateSettings, tally: Updat
     const doneMs = isMonitored && tally.watchedFromMs > 0 ? tally.watchedFromMs + monitorMs : 0;
     return nowMs < doneMs ? { start: 0, wakeAtMs: doneMs } : { start: 0, change: complete(service, nowMs) };
   }
-  const start = Math.min(tally.old, Math.max(0, settings.parallelism - tally.underWay));
-  if (!awaited || deadlineMs === Number.POSITIVE_INFINITY) return { start };
-  const sinceMs = Math.max(tally.lastProgressMs, timestampMs(status.startedAt), preparedMs(awaited));
-  const lateMs = sinceMs + deadlineMs;
+  const inTurn = Math.min(tally.due, Math.max(0, settings.parallelism - tally.underWay));
+  // Members that are away are replaced at once, because the slots under way may be waiting for them.
+  const start = budget ? Math.max(inTurn, tally.idle) : inTurn;
+  const obstacle = blocker ?? (awaited && describeBlocker(awaited));
+  if (obstacle === undefined || deadlineMs === Number.POSITIVE_INFINITY) return { start };
+  const signsMs = [timestampMs(status.startedAt), awaited ? preparedMs(awaited) : 0, budget?.changedMs ?? 0];
+  const lateMs = Math.max(tally.lastProgressMs, ...signsMs) + deadlineMs;
   if (nowMs < lateMs) return { start, wakeAtMs: lateMs };
-  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${blocker ?? describeBlocker(awaited)}`;
+  const reason = `after no progress for ${deadlineText(deadlineMs)}: ${obstacle}`;
   return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
 }
 

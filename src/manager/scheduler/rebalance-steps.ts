@@ -13,6 +13,7 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { namesVolumes } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import type { Transaction } from "../../store/transaction.js";
+import { whyBudgetWaits } from "../budget.js";
 import { evict } from "../eviction.js";
 import { defaultLogDriver, newTask } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
@@ -122,7 +123,8 @@ function wasMoved({ annotations, meta }: Task, sinceMs: number): boolean {
 }
 
 /**
- * Creates a task's successor, which takes over in the order of the service's updates. Nothing is written when the task or its service has changed.
+ * Creates a task's successor, which takes over in the order of the service's updates. Nothing is written when the task or its service has changed,
+ * or when its budget is spent.
  */
 export function writeMove(
   tx: Transaction,
@@ -138,6 +140,7 @@ export function writeMove(
   if (!isSteady(task) || task.nodeId !== move.from) return;
   const stopsFirst =
     current.spec?.update?.order !== UpdateOrder.START_FIRST || features.isExclusive(tx, current, task.slot);
+  if (stopsFirst && whyBudgetWaits(tx, [task]) !== undefined) return;
   // Another node may be unable to mount a volume while this one has it.
   if (stopsFirst && namesVolumes(task.spec, task.serviceAnnotations)) evict(tx, task, movedReason(move.to));
   const desiredState = stopsFirst ? TaskState.READY : TaskState.RUNNING;

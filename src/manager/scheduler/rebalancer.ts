@@ -4,7 +4,8 @@
  */
 
 import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { hasBudget } from "../../model/members.js";
 import { anonymousData } from "../../model/unpinned-data.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Clock } from "../../store/clock.js";
@@ -12,6 +13,7 @@ import type { RandomBytes } from "../../store/object-id.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Selector } from "../../store/watch-hub.js";
+import { whyBudgetWaits } from "../budget.js";
 import type { Dependencies } from "../dependencies.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
@@ -48,7 +50,7 @@ export interface RebalancerOptions extends Dependencies<"store" | "clock" | "ran
 export interface RebalancePlan {
   /** The planned moves, at most {@link MAX_MOVES}. */
   readonly moves: readonly Move[];
-  /** Why there are no moves, where some might be expected. */
+  /** Why there are no moves, where some might be expected, or what they wait for. */
   readonly reason?: string;
 }
 
@@ -65,6 +67,8 @@ export class Rebalancer implements Reconciler {
   readonly #active = new Map<string, number>();
   /** Services whose rebalancing is to be continued now. */
   readonly #due = new Set<string>();
+  /** Services whose moves may wait for their budget. Any change may end that, also one of another service. */
+  readonly #budgeted = new Set<string>();
   readonly #wakeAtMs = new Map<string, number>();
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -90,6 +94,8 @@ export class Rebalancer implements Reconciler {
         this.#due.add(event.object.serviceId);
       }
     }
+    for (const id of this.#budgeted) this.#due.add(id);
+    this.#budgeted.clear();
     return this.#due.size > 0;
   }
 
@@ -152,6 +158,7 @@ export class Rebalancer implements Reconciler {
     // Every change of the service or of its tasks leads here again.
     if (free <= 0 || isHandingOver) return;
     const { moves, reason } = await this.#planMoves(service, sinceMs, free);
+    if (moves.length > 0 && hasBudget(service.spec)) this.#budgeted.add(id);
     await this.#store.batch(moves, (tx, move) =>
       writeMove(tx, move, service, this.#random, this.#clock.now(), this.#features),
     );
@@ -186,6 +193,10 @@ export class Rebalancer implements Reconciler {
     const ranking = this.#scheduler.rankingOf(requirementsOf(sample, strategy), rules);
     while (!ranking.advance(new WorkBudget(SLICE_UNITS))) await this.#store.turns.next();
     const moves = planRebalance(state, ranking, rules, movable, { moves: Math.min(limit, MAX_MOVES) });
+    const first = movable.find(({ id }) => id === moves[0]?.taskId);
+    const stopsFirst = service.spec?.update?.order !== UpdateOrder.START_FIRST;
+    const wait = first && stopsFirst ? this.#store.view((read) => whyBudgetWaits(read, [first])) : undefined;
+    if (wait !== undefined) return { moves, reason: `the moves wait, because ${wait}` };
     if (moves.length > 0 || movable.length === steady.length) return { moves };
     const isUneven = planRebalance(state, ranking, rules, steady, { moves: 1 }).length > 0;
     return isUneven ? { moves, reason: HOLDS_FILES } : { moves };

@@ -6,6 +6,7 @@ import type { StoreEvent } from "../../store/change.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import type { Selector } from "../../store/watch-hub.js";
+import { whyBudgetWaits } from "../budget.js";
 import { evict } from "../eviction.js";
 import type { FeatureContext } from "../feature.js";
 import type { Reconciler } from "../loop/control-loop.js";
@@ -64,7 +65,7 @@ export class SidecarKeeper implements Reconciler {
   #moveOwner(tx: Transaction, sidecar: Task): void {
     const { store, features } = this.#context;
     const owner = chooseOwnerTask(tx, sidecar);
-    if (typeof owner === "string" || owner.slot === 0) return;
+    if (typeof owner === "string" || owner.slot === 0 || whyBudgetWaits(tx, [owner]) !== undefined) return;
     const refusals = groupRefusals(tx, placementView(tx, store.clock.now(), features), owner);
     const refusal = refusals.get(owner.nodeId);
     if (refusal === undefined || ![...refusals.values()].includes(undefined)) return;

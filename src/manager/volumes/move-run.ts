@@ -8,16 +8,17 @@ import {
   VolumeTransferService,
 } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
-import { timestampMs } from "../../api/time.js";
+import { timestampMs, timestampOf } from "../../api/time.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { OLD_COPY_KEPT_MS } from "../../model/volume-needs.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";
+import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong } from "../budget.js";
 import type { Dependencies } from "../dependencies.js";
 import { plannedTasks, volumeGroup } from "./move-start.js";
 import { advanced, failed, isUnderWay, stepsOf } from "./move-steps.js";
-import { writeMove } from "./move-writes.js";
+import { whyMoveWaits, writeMove } from "./move-writes.js";
 import {
   CALL_RETRY_MS,
   CALL_TIMEOUT_MS,
@@ -84,7 +85,7 @@ export class MoveRun {
     const needsTasks = move.phase === Phase.CHECKING && this.#answers.length === move.volumes.length;
     const tasks = needsTasks ? store.view((read) => tasksAfter(move, read)) : [];
     const request = stepsOf(move, this.#answers, tasks)[this.#answers.length];
-    if (!request) return this.#write(move, advanced(move, this.#answers, store.clock.now()));
+    if (!request) return this.#endPhase(move);
     try {
       const answer = await caller.ask(VolumeTransferService.step, request, CALL_TIMEOUT_MS);
       this.#heardMs = store.clock.now();
@@ -96,6 +97,20 @@ export class MoveRun {
       if (isPassing(error) && store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS) return CALL_RETRY_MS;
       return this.#fail(move, stepError(move, request, error));
     }
+  }
+
+  async #endPhase(move: VolumeMove): Promise<number> {
+    const { store } = this.#deps;
+    const nowMs = store.clock.now();
+    const next = advanced(move, this.#answers, nowMs);
+    const isDue = next.phase === Phase.STOPPING || move.budgetWait !== undefined;
+    const budgetWait = isDue ? store.view((read) => whyMoveWaits(read, move)) : undefined;
+    if (budgetWait === undefined) return this.#write(move, next);
+    if (budgetWait !== move.budgetWait) {
+      return this.#write(move, { ...move, budgetWait, since: move.budgetWait ? move.since : timestampOf(nowMs) });
+    }
+    const isLate = nowMs > timestampMs(move.since) + BUDGET_WAIT_LIMIT_MS;
+    return isLate ? this.#fail(move, waitedTooLong(budgetWait)) : BUDGET_POLL_MS;
   }
 
   async #awaitUsers(move: VolumeMove): Promise<number> {

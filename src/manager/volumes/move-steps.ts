@@ -69,6 +69,11 @@ export function advanced(move: VolumeMove, answers: Answers, nowMs: number): Vol
       return { ...next(Phase.COPYING, 1), volumes };
     }
     case Phase.COPYING: {
+      // Much may have changed during a wait for the budget, and is better copied while the tasks run.
+      if (move.budgetWait !== undefined) {
+        const { budgetWait: _, ...another } = next(Phase.COPYING, move.pass + 1);
+        return another;
+      }
       const isEnough = move.pass >= MAX_LIVE_PASSES || nowMs - timestampMs(move.since) <= SHORT_PASS_MS;
       return isEnough ? next(Phase.STOPPING) : next(Phase.COPYING, move.pass + 1);
     }

@@ -2,14 +2,16 @@
 import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { taskName } from "../../model/labels/task-label.js";
 import type { RandomBytes } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
+import { whyBudgetWaits } from "../budget.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
 import { stayingUser } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { MOVES, PINS, pinnedTo } from "./records.js";
 import { liveUsers, restartElsewhere } from "./users.js";
 
-/** Replaces a move by its next state. Nothing is written when it has changed meanwhile, as when it was cancelled. */
+/** Replaces a move by its next state. Nothing is written when it has changed meanwhile, as when it was cancelled, or when the budget is spent. */
 export function writeMove(
   tx: Transaction,
   seen: VolumeMove,
@@ -23,6 +25,7 @@ export function writeMove(
   const problem = isUnderWay(seen) && wanted.phase !== Phase.FAILED ? obstacle(tx, wanted, names) : undefined;
   let move = problem === undefined ? wanted : failed(seen, problem, nowMs);
   if (move.phase === Phase.STOPPING) {
+    if (whyMoveWaits(tx, move) !== undefined) return;
     const users = liveUsers(tx, move.fromNodeId, names);
     for (const { id } of users) {
       restartElsewhere(tx, id, `its volume ${names[0]} moves to node ${move.toNodeName}`, random, nowMs);
@@ -39,6 +42,12 @@ export function writeMove(
     const isFrozen = move.phase === Phase.STOPPING || move.phase === Phase.FINISHING;
     PINS.put(tx, { ...held, isFrozen, moveId: isUnderWay(move) ? move.id : "" });
   }
+}
+
+/** Says why the budget of members does not let a move stop its tasks now. */
+export function whyMoveWaits(read: StoreReader, { id, fromNodeId, volumes }: VolumeMove): string | undefined {
+  const names = volumes.map(({ name }) => name);
+  return whyBudgetWaits(read, liveUsers(read, fromNodeId, names), [id]);
 }
 
 /** Checks again what may have changed since the move began. @returns why the move must not enter its next phase */

@@ -79,6 +79,7 @@ export const FEATURES = [
   "ipv6-egress",
   "lan-networks",
   "sidecars",
+  "budgets",
   "lifecycle-hooks",
   "native-ipv6",
   "readiness",

@@ -1,5 +1,6 @@
 /** Creates and updates the services of a stack, each as soon as those that it depends on are ready, and waits until all have converged. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { overrideBudget } from "../../client/budgets.js";
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
@@ -32,6 +33,8 @@ export interface RolloutOptions extends PollOptions {
   readonly detach: boolean;
   /** Whether services start without those that they depend on. */
   readonly ignoreOrder: boolean;
+  /** Whether the updates may stop more members than their budgets allow. */
+  readonly ignoresBudget?: boolean;
   /** The time for which all services must stay converged. */
   readonly verifyMs: number;
   /** Reports that a service was created or changed. */
@@ -110,6 +113,7 @@ export class Rollout {
       if (action !== "keep" || !live) continue;
       this.#applied.set(wanted.name, live.id);
       if (live.spec) this.#appliedSpecs.set(wanted.name, live.spec);
+      await this.#overrideBudget(live.id);
     }
     let states: readonly ServiceState[] = [];
     let isNew = false;
@@ -238,7 +242,12 @@ export class Rollout {
     };
     await changeService(this.#connection, live, change, images);
     this.#options.changed({ id: live.id, name }, "updated");
+    await this.#overrideBudget(live.id);
     return live.id;
+  }
+
+  async #overrideBudget(serviceId: string): Promise<void> {
+    if (this.#options.ignoresBudget) await overrideBudget(this.#connection, { $case: "serviceId", value: serviceId });
   }
 
   async #create(key: string, name: string, spec: ServiceSpec, images: ServicePlan["images"]): Promise<string> {

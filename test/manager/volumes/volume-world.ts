@@ -95,6 +95,8 @@ export class VolumeWorld {
   readonly silent = new Set<string>();
   /** The tasks that take their time to stop. */
   readonly slow = new Set<string>();
+  /** Whether a task's node does nothing about it for now. */
+  stalls: (task: Task) => boolean = () => false;
   /** Called before each step of a move. It may throw, or return false to leave the step unfinished. */
   onStep: (request: TransferStepRequest) => boolean | undefined = () => true;
   readonly logged: string[] = [];
@@ -222,10 +224,10 @@ export class VolumeWorld {
     await this.settle();
   }
 
-  async report({ id }: Task, state: TaskState, err = ""): Promise<void> {
+  async report({ id }: Task, state: TaskState, err = "", message = ""): Promise<void> {
     await this.store.update((tx) => {
       const task = tx.get("task", id)!;
-      const next = statusAt(task.status, { state, message: "", err }, this.clock.now());
+      const next = statusAt(task.status, { state, message, err }, this.clock.now());
       tx.update("task", { ...task, status: { ...next, appliedAt: next.timestamp } });
     });
   }
@@ -291,6 +293,7 @@ export class VolumeWorld {
   async #act({ id }: Task): Promise<void> {
     const task = this.store.view((read) => read.get("task", id));
     if (!task || stateOf(task) < TaskState.ASSIGNED || hasEnded(task) || this.silent.has(task.nodeId)) return;
+    if (this.stalls(task)) return;
     const disk = this.disks.get(task.nodeId)!;
     if (!isWanted(task)) {
       if (!this.slow.has(id)) await this.report(task, TaskState.SHUTDOWN);

@@ -1,0 +1,29 @@
+/** Finds members that stay on a drained node because their budget is spent. This module is pure. */
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { hasBudget } from "../../model/members.js";
+import { membersOn } from "../budgets.js";
+import { serviceName } from "../objects.js";
+import type { ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { hostOf, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+
+export function budgetProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
+  if (!hasBudget(service.spec)) return [];
+  const drained = [...snapshot.nodes.values()].filter(({ spec }) => spec?.availability === Availability.DRAIN);
+  return drained.flatMap(({ id }): readonly Problem[] => {
+    const member = membersOn(id, snapshot).find(({ task, wait }) => task.serviceId === service.id && wait);
+    if (!member) return [];
+    const host = hostOf(snapshot, id);
+    return [
+      {
+        key: `service/${service.id}/budget/${id}`,
+        subject: serviceSubject(service),
+        severity: "warning",
+        summary: `${shownTaskName(snapshot, member.task)} still runs on the drained node ${host}, so do not shut that down`,
+        cause: member.wait!,
+        command: tsctl("service ps", serviceName(service)),
+        sinceMs: undefined,
+      },
+    ];
+  });
+}

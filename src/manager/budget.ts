@@ -1,0 +1,57 @@
+/**
+ * Guards the budget of members that may be away. Whatever stops a healthy task of its own accord asks here, in the transaction that stops it, so that
+ * two operations cannot both spend the same budget. Nothing else is stored, and a new leader counts the same.
+ */
+import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { timestampMs } from "../api/time.js";
+import { budgetServices, budgetWait, type MemberView } from "../model/member-budget.js";
+import type { StoreReader } from "../store/tables.js";
+import { stateOf } from "./task-life.js";
+
+/** The label of a task that may be stopped beyond the budget. Its value names the one operation that may. */
+export const OVERRIDE_LABEL = "tswarm.ignores-budget";
+
+/** How long a move or a backup waits for the budget. */
+export const BUDGET_WAIT_LIMIT_MS = 3_600_000;
+/** How often they ask, which reads only memory. */
+export const BUDGET_POLL_MS = 500;
+
+export function waitedTooLong(reason: string): string {
+  return `its tasks could not be stopped for an hour, because ${reason}`;
+}
+
+/** Names what the orchestrator does to a service's tasks, until the service changes again. */
+export function orchestrationOf(service: Service | undefined): string {
+  return `version ${service?.specVersion?.index ?? 0}`;
+}
+
+/**
+ * Says why the tasks must not be stopped now; undefined when they may be.
+ * @param operations the ids of the operations that would stop them
+ */
+export function whyBudgetWaits(
+  read: StoreReader,
+  tasks: readonly Task[],
+  operations: readonly string[] = [],
+): string | undefined {
+  const guarded = tasks.filter(({ annotations }) => !operations.includes(annotations?.labels[OVERRIDE_LABEL] ?? ""));
+  return budgetWait(guarded, memberView(read));
+}
+
+/** Returns when a member that shares the service's budget last came up or stopped, in ms since 1970; 0 without a budget. */
+export function lastMemberChangeMs(read: StoreReader, service: Service): number {
+  return budgetServices(service, memberView(read))
+    .flatMap(({ id }) => read.find("task", "service", id))
+    .filter((task) => stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.SHUTDOWN)
+    .reduce((lastMs, { meta }) => Math.max(lastMs, Math.floor(timestampMs(meta?.updatedAt))), 0);
+}
+
+function memberView(read: StoreReader): MemberView {
+  return {
+    services: () => read.all("service"),
+    service: (id) => read.get("service", id),
+    tasksOf: (id) => read.find("task", "service", id),
+    node: (id) => read.get("node", id),
+  };
+}

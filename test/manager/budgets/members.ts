@@ -1,0 +1,37 @@
+/** Replicated applications in the world of volumes and backups. */
+import type { ExecutionContext } from "ava";
+import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { BUDGET_LABEL, GROUP_LABEL } from "../../../src/model/members.js";
+import { type Readiness, readinessNote } from "../../../src/model/readiness.js";
+import { BackupWorld } from "../backups/backup-world.js";
+import type { VolumeWorld, Wish } from "../volumes/volume-world.js";
+
+/** Three replicas with a volume each, of which one may be away. */
+export const DB: Wish = { replicas: 3, volumes: ["db-{{.Task.Slot}}"], labels: { [BUDGET_LABEL]: "1" } };
+export const GROUP = ["e1", "e2", "e3"];
+
+export function groupMember(name: string, labels: Wish["labels"] = {}): Wish {
+  return { volumes: [name], labels: { [GROUP_LABEL]: "etcd", ...labels } };
+}
+
+/** Starts the service db on the nodes a, b and c. */
+export async function withMembers(t: ExecutionContext, wish: Wish = {}): Promise<BackupWorld> {
+  const world = await BackupWorld.of(t, null);
+  await world.deploy("db", { ...DB, ...wish });
+  await world.volumes.pass(1000);
+  return world;
+}
+
+export function member(world: VolumeWorld, slot: number, name = "db"): Task {
+  return world.running(name).find((task) => task.slot === slot)!;
+}
+
+export async function setReadiness(world: VolumeWorld, task: Task, readiness: Readiness): Promise<void> {
+  await world.report(task, TaskState.RUNNING, "", `started${readinessNote(readiness)}`);
+  await world.settle();
+}
+
+export function imageOf({ spec }: Task): string {
+  return spec?.runtime?.$case === "container" ? spec.runtime.value.image : "";
+}
