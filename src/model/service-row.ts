@@ -6,6 +6,7 @@ import { ServiceResolution, type ServiceRow } from "../api/generated/tswarm/v1/l
 import { bareAddress, canonicalIp } from "./address.js";
 import { serviceRouting } from "./http-routes.js";
 import { algorithmOf } from "./load-balancing.js";
+import { groupOf, hasBudget } from "./members.js";
 import { meshPortFields } from "./publish-rows.js";
 import { serviceNetworks } from "./service-spec.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS, drainTimeoutMs, publishesStartingTasks } from "./service-traffic.js";
@@ -20,6 +21,7 @@ export function serviceRow(service: ServiceFacts, networkId: string, isIngress: 
   const isVirtual = !isForRoutes && (service.spec?.endpoint?.mode ?? Mode.VIP) === Mode.VIP;
   const timeoutMs = drainTimeoutMs(service.spec);
   const algorithm = algorithmOf(service.spec);
+  const group = groupOf(service.spec);
   const virtualAddress = isVirtual ? four.get(networkId) : "";
   if (virtualAddress === undefined) return undefined;
   return {
@@ -34,6 +36,8 @@ export function serviceRow(service: ServiceFacts, networkId: string, isIngress: 
     ...(publishesStartingTasks(service.spec) && { publishesStartingTasks: true }),
     ...(timeoutMs !== DEFAULT_DRAIN_TIMEOUT_MS && { drainTimeoutMs: timeoutMs }),
     ...(isVirtual && algorithm !== "round-robin" && { algorithm }),
+    ...(group !== undefined && { group }),
+    ...(hasBudget(service.spec) && { hasMembers: true }),
   };
 }
 

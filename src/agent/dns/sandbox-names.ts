@@ -2,7 +2,7 @@
  * Resolves names inside one sandbox: on its networks in their order, then among its own names. A pure lookup over shared zones.
  *
  * The candidates are tried in Docker's order: the whole name, then the name split at every dot into a name and one of the
- * sandbox's networks ("a.b.c" as "a" on network "b.c", then "a.b" on "c"). A service of the task's own stack comes before all others
+ * sandbox's networks ("a.b.c" as "a" on network "b.c", then "a.b" on "c"). A service of the task's own group or stack comes before all others
  * with that name. The ingress network has no names. IPv6 addresses are looked up first on the networks that have IPv6: a network without it can only say that a name exists.
  */
 import { bareAddress, type IpRange, includes, rangeAround } from "../../model/address.js";
@@ -78,7 +78,7 @@ export class SandboxNames {
   readonly #networks: readonly NamedNetwork[];
   /** The same networks, those with IPv6 first. */
   readonly #ipv6First: readonly NamedNetwork[];
-  readonly #stack: string | undefined;
+  readonly #task: SandboxTask;
   readonly #own = new Map<string, NameRecords>();
   readonly #zone: (networkId: string) => NetworkZone;
 
@@ -88,7 +88,7 @@ export class SandboxNames {
    */
   constructor(task: SandboxTask, networks: readonly SandboxNetwork[], zone: (networkId: string) => NetworkZone) {
     this.#zone = zone;
-    this.#stack = task.stack;
+    this.#task = task;
     this.#networks = networks
       .filter((network) => !network.ingress)
       .map(({ id, name, subnet, subnet6 }) => ({
@@ -128,7 +128,7 @@ export class SandboxNames {
 
   #lookup(key: string, networks: readonly NamedNetwork[]): NameRecords | undefined {
     for (const { id } of networks) {
-      const records = this.#lookupInStack(id, key);
+      const records = this.#lookupNearby(id, key);
       if (records) return records;
     }
     let fallback: NameRecords | undefined;
@@ -141,7 +141,7 @@ export class SandboxNames {
       for (const network of this.#networks) {
         if (network.key.length !== key.length - dot - 1 || !key.endsWith(network.key)) continue;
         const name = key.slice(0, dot);
-        const found = this.#lookupInStack(network.id, name) ?? this.#zone(network.id).lookup(name);
+        const found = this.#lookupNearby(network.id, name) ?? this.#zone(network.id).lookup(name);
         const records = found && !found.isFallback ? found : (this.#own.get(name) ?? found);
         if (records) return records;
       }
@@ -149,16 +149,19 @@ export class SandboxNames {
     return this.#own.get(key) ?? fallback;
   }
 
-  #lookupInStack(networkId: string, key: string): NameRecords | undefined {
-    if (this.#stack === undefined) return undefined;
+  /** Looks among the services of the task's group, and then of its stack. */
+  #lookupNearby(networkId: string, key: string): NameRecords | undefined {
     const zone = this.#zone(networkId);
+    const sibling = zone.lookupInGroup(key, this.#task);
+    if (sibling || this.#task.stack === undefined) return sibling;
     const own = zone.holders(key).filter((row) => this.#isOfStack(row));
     return own.length > 0 ? zone.lookupAmong(key, own) : undefined;
   }
 
   /** Rows of earlier releases and of Docker name no stack. But a stack's service is called STACK_NAME, and has NAME as an alias. */
   #isOfStack({ name, aliases }: ServiceRow): boolean {
-    return this.#stack !== undefined && aliases.some((alias) => name === `${this.#stack}_${alias}`);
+    const { stack } = this.#task;
+    return stack !== undefined && aliases.some((alias) => name === `${stack}_${alias}`);
   }
 
   /** Returns whether several services have a name, and none of them is of the task's stack. */

@@ -8,6 +8,7 @@
  *   3. a task's name or alias: the active tasks that have it, or else those that stop, or else those that start
  *
  * In 2 and 3, the starting tasks of a service that asks for it count too. They never do in 1, by which clients spread their requests.
+ * The members of a group are the exception to 1: see {@link NetworkZone.lookupInGroup}.
  * Tasks that this node cannot reach are left out, unless a name has no others.
  *
  * So no task can take over a service's name by using it as its own. A service's name is known as long as its row exists, with or
@@ -79,6 +80,34 @@ export class NetworkZone {
     const among = (ids: ReadonlySet<string>) =>
       new Set(holders.flatMap(({ serviceId: id }) => (ids.has(id) ? id : [])));
     return this.#records({ ...entry, services: among(entry.services), taskSets: among(entry.taskSets) });
+  }
+
+  /**
+   * Looks up the name of a service of the asking task's group. A virtual address refuses while no task is active, and cannot be bound, so the name of
+   * one member leads to its task in any state. A name of several members does so only while none of them is active.
+   * @returns undefined unless a service of the group has the name
+   */
+  lookupInGroup(key: string, asker: { readonly id: string; readonly serviceId?: string }): NameRecords | undefined {
+    const group = this.#services.get(asker.serviceId ?? "")?.group;
+    const entry = this.#names.get(key);
+    if (group === undefined || !entry) return undefined;
+    const services = new Set([...entry.services].filter((id) => this.#services.get(id)!.group === group));
+    if (services.size === 0) return undefined;
+    // Unlike the tasks by service, these include the ones that stop.
+    const tasks = [...this.#endpoints.values()].filter(
+      ({ serviceId, state }) => services.has(serviceId) && state !== EndpointState.ENDPOINT_UNKNOWN,
+    );
+    const isOneMember = new Set(tasks.map(slotKey)).size === 1;
+    if (tasks.length === 0 || (!isOneMember && tasks.some(isActive))) {
+      // Programs that need an address to start get one, and soon ask again.
+      return this.#records({ ...entry, services }, TASK_TTL_SECONDS);
+    }
+    const own = isOneMember && tasks.find(({ taskId }) => taskId === asker.id);
+    const chosen = own ? [own] : this.#namesakes(tasks);
+    const [four, six] = [new AddressCollector(4), new AddressCollector(6)];
+    four.addTasks(chosen, ({ address }) => address);
+    six.addTasks(chosen, ({ address6 }) => address6);
+    return { four: four.records(), six: six.records() };
   }
 
   /** Returns the name of the task or service that has an address. */
@@ -189,9 +218,9 @@ export class NetworkZone {
     for (const key of endpointKeys(task)) this.#leave(key, "endpoints", task.id);
   }
 
-  #records(entry: NameEntry): NameRecords {
-    const four = new AddressCollector(4);
-    const six = new AddressCollector(6);
+  #records(entry: NameEntry, ttlSeconds = SERVICE_TTL_SECONDS): NameRecords {
+    const four = new AddressCollector(4, ttlSeconds);
+    const six = new AddressCollector(6, ttlSeconds);
     const active = (serviceId: string) => this.#tasksOf(serviceId).filter(isActive);
     let isFallback = false;
     if (entry.services.size > 0) {
@@ -252,9 +281,14 @@ export class NetworkZone {
 /** Collects the addresses of one family for one name. */
 class AddressCollector {
   readonly addresses = new Set<string>();
-  #ttlSeconds = SERVICE_TTL_SECONDS;
+  #ttlSeconds: number;
 
-  constructor(readonly family: 4 | 6) {}
+  constructor(
+    readonly family: 4 | 6,
+    ttlSeconds = TASK_TTL_SECONDS,
+  ) {
+    this.#ttlSeconds = ttlSeconds;
+  }
 
   add(address: string): void {
     if (isAddress(address, this.family)) this.addresses.add(address);

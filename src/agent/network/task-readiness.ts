@@ -10,8 +10,8 @@ import { type LocalTask, type PublishedPort, routedPorts, servingPorts } from ".
 import { NO_PEERS, type ServicePeers } from "./rows/service-peers.js";
 
 export interface SandboxSockets {
-  /** Returns whether a client is connected to a program that listens in a sandbox. */
-  readonly isServing: (sandboxId: string) => boolean;
+  /** Returns whether a client is connected to a program that listens in a sandbox. Connections from the ignored addresses do not count. */
+  readonly isServing: (sandboxId: string, ignored?: ReadonlySet<string>) => boolean;
   /** Returns those of the ports that no program in the sandbox listens on. */
   readonly silentPorts: (sandboxId: string, ports: readonly PublishedPort[]) => readonly PublishedPort[];
   /** Returns the ports that programs in the sandbox listen on. Without it, only published ports are waited for. */
@@ -112,9 +112,8 @@ export function untilServed(
 ): Promise<void> {
   const { peers = () => NO_PEERS, isBrief = false, onLimit } = context;
   return until(task, context, (waitedMs, local) => {
-    if (!isServing(local.id)) return true;
-    const { isAnotherServing, isRemoved, drainTimeoutMs } = peers(local);
-    if (isRemoved) return true;
+    const { isAnotherServing, isRemoved, drainTimeoutMs, memberAddresses } = peers(local);
+    if (isRemoved || !isServing(local.id, memberAddresses)) return true;
     if (isBrief || !isAnotherServing) return waitedMs >= BRIEF_DRAIN_MS;
     if (waitedMs < drainTimeoutMs) return false;
     onLimit?.(`still has connections after the drain timeout of ${seconds(drainTimeoutMs)}; stopping it`);

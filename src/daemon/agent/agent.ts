@@ -184,7 +184,7 @@ export class Agent {
       directory,
       names: this.#names,
       namespacePath: (sandboxId) => namespacePath(sandboxNamespace(nodeId, sandboxId)),
-      isServing: (sandboxId) => isServing(sandboxNamespace(nodeId, sandboxId)),
+      isServing: (sandboxId, ignored) => isServing(sandboxNamespace(nodeId, sandboxId), ignored),
       silentPorts: (sandboxId, ports) => silentPorts(sandboxNamespace(nodeId, sandboxId), ports),
       servedPorts: (sandboxId) => servedPorts(sandboxNamespace(nodeId, sandboxId)),
       loopbackPorts: (sandboxId, ports) => loopbackPorts(sandboxNamespace(nodeId, sandboxId), ports),

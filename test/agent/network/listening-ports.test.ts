@@ -67,6 +67,27 @@ kernelTest("a sandbox serves while somebody is connected to it", { needs: ["netw
   await until("the connection has finished", () => !isServing(name));
 });
 
+const PEERS = `const { createServer, connect } = require("node:net");
+let accepted = 0;
+createServer(() => ++accepted === 2 && console.log()).listen(80, "::", () => {
+  for (const host of ["192.0.2.1", "2001:db8::1"]) connect(80, host);
+});`;
+
+kernelTest("connections from some addresses can be ignored", { needs: ["network-namespaces", "ipv6"] }, async (t) => {
+  const name = testNamespace("ignored");
+  execFileSync("ip", ["netns", "add", name]);
+  t.teardown(() => execFileSync("ip", ["netns", "delete", name]));
+  execFileSync("ip", ["-n", name, "link", "set", "lo", "up"]);
+  execFileSync("ip", ["-n", name, "address", "add", "192.0.2.1/32", "dev", "lo"]);
+  execFileSync("ip", ["-n", name, "address", "add", "2001:db8::1/128", "dev", "lo", "nodad"]);
+  const server = spawn("ip", ["netns", "exec", name, process.execPath, "-e", PEERS]);
+  t.teardown(() => server.kill("SIGKILL"));
+  await once(server.stdout, "data");
+  t.true(isServing(name, new Set(["192.0.2.1"])));
+  t.true(isServing(name, new Set(["2001:db8::1"])));
+  t.false(isServing(name, new Set(["192.0.2.1", "2001:db8::1"])));
+});
+
 const LISTENERS = `const { createServer } = require("node:net");
 const hosts = ["0.0.0.0", "::", "192.0.2.127", "::ffff:192.0.2.127", "127.0.0.1", "127.9.9.9", "::ffff:127.0.0.1", "::1"];
 Promise.all(hosts.map((host, at) => new Promise((done) => createServer().listen(1 + at, host, done))))

@@ -63,6 +63,17 @@ test("a row names the algorithm, unless it is round robin or unknown", (t) => {
   ]);
 });
 
+test("a row says that the tasks are members, and of which group", (t) => {
+  const settings = (labels: Record<string, string>) => {
+    const spec = { annotations: { labels }, task: { networks: [{ target: "four" }] } };
+    const [row] = serviceRows(Service.fromPartial({ spec, endpoint: { virtualIps: VIRTUAL_IPS } }), undefined);
+    return [row!.hasMembers, row!.group];
+  };
+  t.deepEqual(settings({}), [undefined, undefined]);
+  t.deepEqual(settings({ "tswarm.max-unavailable": "1" }), [true, undefined]);
+  t.deepEqual(settings({ "tswarm.group": "etcd", "com.docker.stack.namespace": "shop" }), [true, "shop_etcd"]);
+});
+
 test("a row carries the labels for starting and stopping tasks", (t) => {
   const settings = (labels: Record<string, string>) => {
     const spec = { annotations: { labels }, task: { networks: [{ target: "four" }] } };

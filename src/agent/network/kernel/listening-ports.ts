@@ -85,15 +85,26 @@ export function servedPorts(namespaceName: string): ListeningPorts {
   }));
 }
 
-/** Returns whether a client is connected to a program of a sandbox that accepts connections. */
-export function isServing(namespaceName: string): boolean {
+/**
+ * Returns whether a client is connected to a program of a sandbox that accepts connections.
+ * @param ignored addresses that are not those of clients; IPv6 ones in the form of RFC 5952
+ */
+export function isServing(namespaceName: string, ignored: ReadonlySet<string> = new Set()): boolean {
   using namespace = openNamespace(namespaceName);
   return inNamespace(namespace, () => {
     const listening = listeningPorts("tcp");
     const hasClient = (file: string) =>
-      parseSockets(readTable(`/proc/thread-self/net/${file}`), ...UNFINISHED).some((port) => listening.has(port));
+      [...readTable(`/proc/thread-self/net/${file}`).matchAll(socketLines(UNFINISHED))].some(
+        ([, local, port, remote]) =>
+          !LOOPBACK.test(local!) && listening.has(Number.parseInt(port!, 16)) && !ignored.has(peerAddress(remote!)),
+      );
     return listening.size > 0 && ["tcp", "tcp6"].some(hasClient);
   });
+}
+
+/** Reads an address of a table. A socket of IPv6 shows an IPv4 peer as ::ffff:a.b.c.d. */
+function peerAddress(text: string): string {
+  return bytesToIp(Buffer.from(text.replace(/^0{16}FFFF0000/, ""), "hex").swap32());
 }
 
 /** Returns the ports that programs listen on in the thread's namespace. */
@@ -185,9 +196,9 @@ export function parseSockets(table: string, ...states: readonly string[]): reado
   return socketPorts(table, "outside", states);
 }
 
-/** Matches the address and the port of sockets in some states. One search skips the other lines: a busy server has tens of thousands in TIME_WAIT. */
+/** Matches the address, the port and the remote address of sockets in some states. One search skips the other lines: a busy server has tens of thousands in TIME_WAIT. */
 function socketLines(states: readonly string[]): RegExp {
-  return new RegExp(`^ *\\d+: (\\w+:)(\\w+) \\S+ (?:${states.join("|")})\\b`, "gm");
+  return new RegExp(`^ *\\d+: (\\w+:)(\\w+) (\\w+):\\w+ (?:${states.join("|")})\\b`, "gm");
 }
 
 function socketPorts(table: string, scope: Scope, states: readonly string[]): readonly number[] {

@@ -1,7 +1,7 @@
 /** Reads from the rows what a task that starts or stops has to know of the other tasks of its service. The module is pure. */
 import { EndpointState, type ListeningPorts } from "../../../api/generated/tswarm/v1/link.js";
 import { DEFAULT_DRAIN_TIMEOUT_MS } from "../../../model/service-traffic.js";
-import type { ClusterView } from "../../cluster-view.js";
+import type { ClusterView, ServiceRow } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 import { serviceKey } from "./row-table.js";
 
@@ -15,6 +15,8 @@ export interface ServicePeers {
   /** Whether the service is gone from all of the task's networks, so that nothing leads to the task any more. */
   readonly isRemoved: boolean;
   readonly drainTimeoutMs: number;
+  /** For a member of a replicated application, the addresses of all members. They never close their connections. */
+  readonly memberAddresses?: ReadonlySet<string>;
 }
 
 /** The peers of a task that has no service or no network. */
@@ -40,5 +42,14 @@ export function servicePeers(view: ClusterView, { id, serviceId, attachments }: 
     ...(reports.length > 0 && { listening: { tcp: all("tcp"), udp: all("udp") } }),
     isRemoved: row === undefined,
     drainTimeoutMs: row?.drainTimeoutMs ?? DEFAULT_DRAIN_TIMEOUT_MS,
+    ...(row?.hasMembers && { memberAddresses: memberAddresses(view, row, networkIds) }),
   };
+}
+
+function memberAddresses(view: ClusterView, own: ServiceRow, networkIds: readonly string[]): ReadonlySet<string> {
+  const isInGroup = (key: string) => own.group !== undefined && view.services.get(key)?.group === own.group;
+  const members = [...view.endpoints.values()].filter(
+    (peer) => networkIds.includes(peer.networkId) && (peer.serviceId === own.serviceId || isInGroup(serviceKey(peer))),
+  );
+  return new Set(members.flatMap(({ address, address6 }) => (address6 === "" ? [address] : [address, address6])));
 }
