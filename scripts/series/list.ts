@@ -97,6 +97,7 @@ export const DEEPER: readonly string[] = [
   "agent/ingress/haproxy/paths",
   "cluster/database",
   "daemon/flows",
+  "manager/budgets/simulation",
   "manager/schedules/simulation",
   "native-bindings/*/codec",
   "native-bindings/*/message",

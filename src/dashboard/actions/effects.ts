@@ -15,6 +15,7 @@ import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isOpen } from "../../client/diagnosis/facts.js";
 import { byName, serviceName } from "../../client/objects.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
+import { hasBudget } from "../../model/members.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
@@ -82,6 +83,7 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
   const global = services.filter(isGlobal);
   const waiting = services.filter((one) => !isGlobal(one) && pinned.has(serviceName(one)));
   const moving = services.filter((one) => !isGlobal(one) && !waiting.includes(one));
+  const budgeted = services.filter(({ spec }) => hasBudget(spec));
   const sentence = (group: readonly Service[], one: string, many: string) => {
     const count = here.filter(({ serviceId }) => group.some(({ id }) => id === serviceId)).length;
     return count > 0 && `${counted(count, "task")} of ${namesOf(group)} ${count === 1 ? one : many}.`;
@@ -98,6 +100,8 @@ export function drainEffects(node: Node, cluster: ClusterSnapshot): Effects {
       "stops and is not replaced: its service is global",
       "stop and are not replaced: their services are global",
     ),
+    budgeted.length > 0 &&
+      `Tasks of ${namesOf(budgeted)} stop only when their budget allows it: shut the host down when they have.`,
     "The node gets no new tasks.",
   ].filter((line) => line !== false);
   const runsElsewhere = ({ id }: Service) =>
