@@ -6,6 +6,9 @@ import { fitsPlatform } from "../../model/constraint.js";
 import { deniesHostAccess, hostAccessOf } from "../../model/host-access.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { STRATEGY_LABEL } from "../../model/labels/spec-labels.js";
+import { taskLabel } from "../../model/labels/task-label.js";
+import { budgetServices } from "../../model/member-budget.js";
+import { wantedTasks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { anonymousData, unpinnedBinds } from "../../model/unpinned-data.js";
@@ -24,16 +27,20 @@ type Crowding = Pick<Problem, "summary" | "cause" | "command">;
 export function spreadProblems(the: ServiceCase): readonly Problem[] {
   const { snapshot, service } = the;
   const { mode, annotations } = service.spec ?? {};
-  if (mode?.$case !== "replicated" || mode.value.replicas < 2 || isUpdating(service)) return [];
+  if (mode?.$case !== "replicated") return [];
+  const group = budgetServices(service, { services: () => snapshot.services.values() });
+  const services = group.length > 1 ? group : [service];
+  const replicas = services.reduce((sum, { spec }) => sum + (wantedTasks(spec!) ?? 0), 0);
+  if (replicas < 2 || services.some(isUpdating)) return [];
   if ((annotations?.labels[STRATEGY_LABEL] ?? snapshot.strategy) !== "spread") return [];
-  const tasks = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);
+  const tasks = services.flatMap(({ id }) => snapshot.tasksByService.get(id) ?? []).filter(isWanted);
   // While tasks come or go, it is open where they end up.
   const runs = (task: Task) => stateOf(task) === TaskState.RUNNING && isOpen(snapshot.nodes.get(task.nodeId));
-  if (tasks.length !== mode.value.replicas || !tasks.every(runs) || ownerName(tasks[0]!.spec) !== undefined) return [];
+  if (tasks.length !== replicas || !tasks.every(runs) || ownerName(tasks[0]!.spec) !== undefined) return [];
   const local = volumeUses(tasks[0]!).filter((use) => volumeBinding(use, service.spec) !== "free");
   // Replicas that have one volume in common may be together on purpose.
-  if (local.some(({ isPerSlot }) => !isPerSlot)) return [];
-  const crowding = local.length > 0 ? sharingMembers(the, tasks) : gatheredReplicas(the, tasks);
+  if (group.length < 2 && local.some(({ isPerSlot }) => !isPerSlot)) return [];
+  const crowding = local.length > 0 || group.length > 1 ? sharingMembers(the, tasks) : gatheredReplicas(the, tasks);
   if (!crowding) return [];
   const about = { key: `service/${service.id}/spread`, subject: serviceSubject(service), sinceMs: undefined };
   return [{ ...about, severity: "warning", ...crowding }];
@@ -43,10 +50,13 @@ export function spreadProblems(the: ServiceCase): readonly Problem[] {
 function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
   const { snapshot } = the;
   const byNode = new Map<string, Task[]>();
-  for (const task of [...tasks].sort((a, b) => a.slot - b.slot)) getOrAdd(byNode, task.nodeId, () => []).push(task);
+  const inOrder = [...tasks].sort((a, b) => a.slot - b.slot || byName(taskLabel(a), taskLabel(b)));
+  for (const task of inOrder) getOrAdd(byNode, task.nodeId, () => []).push(task);
   const members = [...byNode.values()].reduce((most, one) => (one.length > most.length ? one : most));
   if (members.length < 2) return undefined;
   const last = members.at(-1)!;
+  // In a group, it is the problem of the service that is to move.
+  if (last.serviceId !== the.service.id) return undefined;
   const pinsOf = ({ name }: VolumeUse) => snapshot.pins?.pins.find((pin) => pin.name === name && pin.nodeId) ?? [];
   const [pin] = volumeUses(last).flatMap(pinsOf);
   const isMoving = members.some((task) =>

@@ -1,5 +1,8 @@
-/** Keeps the members of a service apart: replicas with volumes of their own, which a node's failure must not take together. */
+/** Keeps the members of a service or group apart: replicas with volumes of their own, which a node's failure must not take together. */
 
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { budgetServices } from "../../model/member-budget.js";
+import { groupOf } from "../../model/members.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isRestoring, RESTORES } from "../backups/restore-records.js";
 import { serviceName } from "../names.js";
@@ -11,7 +14,8 @@ import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
 export function siblingNodes(slots: readonly SlotUses[], read: StoreReader): ReadonlyMap<string, string> {
   const restoredTo = new Map(RESTORES.all(read).flatMap((one) => (isRestoring(one) ? [[one.volume, one.nodeId]] : [])));
   const siblings = new Map<string, string>();
-  for (const service of new Set(slots.map((one) => one.service))) {
+  for (const service of new Set(slots.flatMap((one) => [one.service, ...groupServices(one.service, read)]))) {
+    const isInGroup = groupOf(service.spec) !== undefined;
     const own = new Set(slots.filter((one) => one.service === service).map(({ slot }) => slot));
     const tasks = read.find("task", "service", service.id);
     const wanted = new Set(tasks.filter(isWanted).map(({ slot }) => slot));
@@ -19,7 +23,7 @@ export function siblingNodes(slots: readonly SlotUses[], read: StoreReader): Rea
     const isMember = (slot: number) => wanted.size === 0 || wanted.has(slot);
     for (const { slot, uses } of slotsOf(service, read)) {
       if (own.has(slot) || !isMember(slot)) continue;
-      for (const { name } of uses.filter((use) => use.isPerSlot && isTiedTo(use, service, read))) {
+      for (const { name } of uses.filter((use) => (use.isPerSlot || isInGroup) && isTiedTo(use, service, read))) {
         const pin = PINS.get(read, name);
         for (const nodeId of [pin?.nodeId, MOVES.get(read, pin?.moveId ?? "")?.toNodeId, restoredTo.get(name)]) {
           if (nodeId) siblings.set(nodeId, `${serviceName(service)}.${slot}`);
@@ -28,4 +32,10 @@ export function siblingNodes(slots: readonly SlotUses[], read: StoreReader): Rea
     }
   }
   return siblings;
+}
+
+/** Lists the services of a service's group, itself included; none if it is in no group. */
+export function groupServices(service: Service | undefined, read: StoreReader): readonly Service[] {
+  if (groupOf(service?.spec) === undefined) return [];
+  return budgetServices(service, { services: () => read.all("service") });
 }

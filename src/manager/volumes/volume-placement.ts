@@ -24,6 +24,7 @@ import { ANY_NODE } from "../scheduler/volume-tasks.js";
 import { isOnNode, isWanted } from "../task-life.js";
 import { releasedReason, remoteReason, strandedReason } from "./reasons.js";
 import { PINS } from "./records.js";
+import { groupServices } from "./siblings.js";
 import { isUnpinned } from "./slot-rules.js";
 import { allowsNode, type VolumeDemand } from "./task-demand.js";
 
@@ -54,7 +55,7 @@ export class VolumePlacement {
     if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
     if (!only && !released) {
       const mayHaveData = namesVolumes(task.spec, task.serviceAnnotations) || bindsData(task.spec);
-      return (mayHaveData && this.#besidePredecessor(task)) || ANYWHERE;
+      return (mayHaveData && (this.#besidePredecessor(task) ?? this.#apartFromGroup(task))) || ANYWHERE;
     }
     const nodeIds = only?.nodeIds ?? [...this.#state.entries()].map(({ id }) => id);
     const entries = nodeIds.flatMap((id) => (allowsNode(demand, id) && this.#state.entry(id)) || []);
@@ -107,6 +108,16 @@ export class VolumePlacement {
     const entry = this.#state.entry(this.#predecessor(task)?.nodeId ?? "");
     if (!entry?.node || failureRank(entry, this.#factsOf(task).rules.version) > 0) return undefined;
     return this.on(task, entry) ?? (this.#isFreedSoon(task, entry) ? this.#waits(task, "", [entry.id]) : undefined);
+  }
+
+  /** Prefers a node without a member of the service's group, because the task's data will keep it there. Preferences of its own come first. */
+  #apartFromGroup(task: Task): VolumeDecision | undefined {
+    const group = groupServices(this.#read.get("service", task.serviceId), this.#read);
+    if (group.length < 2 || task.spec?.placement?.preferences.length) return undefined;
+    const { version } = this.#factsOf(task).rules;
+    const isFree = (entry: NodeEntry) =>
+      failureRank(entry, version) === 0 && group.every(({ id }) => this.#state.replicasOn(id, entry.index) === 0);
+    return this.#onBest(task, [...this.#state.entries()].filter(isFree));
   }
 
   /** Whether the node would take the task but for its load, of which a stopping task of the slot is a part. */

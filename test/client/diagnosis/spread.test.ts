@@ -47,6 +47,26 @@ test("members that share a node are named, with the move that separates them", (
   ]);
 });
 
+test("services of a group that share a node are named once", (t) => {
+  const labels = { "tswarm.group": "etcd" };
+  const hosts = { e1: "h1", e2: "h2", e3: "h1" };
+  const members = Object.entries(hosts).map(([name, on]) => {
+    const one = service(name, mounting(name), { spec: { annotations: { name, labels } } });
+    return { service: one, task: task(one, { slot: 1, on }), pin: { name, nodeId: idOf(on) } };
+  });
+  const snapshot = snapshotOf({
+    nodes: ["h1", "h2", "h3"].map((name) => node(name)),
+    services: members.map((one) => one.service),
+    tasks: members.map((one) => one.task),
+    pins: ListPinsResponse.fromPartial({ pins: members.map(({ pin }) => pin) }),
+    strategy: "spread",
+  });
+  t.deepEqual(
+    findProblems(snapshot, NOW_MS).map(({ summary, command }) => [summary, command]),
+    [["its members e1.1, e3.1 share node h1", "tsctl volume move --to h3 e3"]],
+  );
+});
+
 test("replicas that are all on one node are named, with the rebalancing", (t) => {
   t.like(spread({ on: TOGETHER }), [
     { severity: "warning", summary: "all of its 2 replicas run on node h1", command: "tsctl service rebalance db" },

@@ -16,6 +16,7 @@ import { overrideBudget } from "../../../src/manager/budgets/override.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { BUDGET_LABEL } from "../../../src/model/members.js";
+import { isSiblingRefusal } from "../../../src/model/sibling-refusal.js";
 import { BackupWorld, HOUR_MS, MINUTE_MS } from "../backups/backup-world.js";
 import type { VolumeWorld } from "../volumes/volume-world.js";
 import { DB, GROUP, groupMember, imageOf, member, setReadiness, withMembers } from "./members.js";
@@ -207,6 +208,15 @@ test("the services of a group take turns, however long that takes, and another s
   }
   await world.pass(10_000);
   t.deepEqual(new Set(GROUP.map((name) => statusOf(world, name).state)), new Set([UpdateState.COMPLETED]));
+});
+
+test("the services of a group start on nodes of their own, and a drain does not bring them together", async (t) => {
+  const { volumes: world } = await BackupWorld.of(t, null);
+  await world.deploy("web", { replicas: 4, volumes: [], task: { placement: { constraints: ["node.hostname!=a"] } } });
+  for (const name of GROUP) await world.deploy(name, groupMember(name));
+  t.deepEqual(GROUP.flatMap((name) => world.nodesOf(name)).sort(), ["a", "b", "c"]);
+  const refusal = await t.throwsAsync(world.volumes.pins.startMove({ name: "e1", toNodeId: "" }));
+  t.true(isSiblingRefusal(refusal.message), refusal.message);
 });
 
 test("a move waits with its tasks running, and copies once more before it stops them", async (t) => {
