@@ -28,6 +28,7 @@ export interface Flow {
   readonly original: {
     /** The transport protocol's number (IPPROTO_*). */
     readonly protocol: number;
+    readonly sourcePort?: number;
     readonly destination: string;
     readonly destinationPort?: number;
   };

@@ -23,6 +23,8 @@ export interface Destination {
    * has not answered yet moves to another backend with the next packet.
    */
   readonly isUnreachable?: boolean;
+  /** Whether its removal aborts the connections of the namespace's own programs at once. Only `applyWithAborts` reads it. */
+  readonly abortsClients?: boolean;
 }
 
 /**

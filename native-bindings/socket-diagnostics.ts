@@ -1,4 +1,5 @@
 /** Asks the kernel for the TCP sockets of a network namespace, and ends them; see sock_diag(7). */
+import { bytesToIp } from "./address-text.js";
 import { AF_INET, AF_INET6 } from "./libc.js";
 import { NLM_F_DUMP } from "./netlink/constants.js";
 import { parseAttributes } from "./netlink/message-reader.js";
@@ -13,9 +14,10 @@ const IPPROTO_TCP = 6;
 const TCP_ESTABLISHED = 1;
 const TCP_SYN_SENT = 2;
 const TCP_LISTEN = 10;
-/** The size of struct inet_diag_sockid, and the places of its source port and of its addresses in struct inet_diag_msg. */
+/** The size of struct inet_diag_sockid, and the places of its ports and of its addresses in struct inet_diag_msg. */
 const SOCKET_ID_BYTES = 48;
 const PORT_AT = 4;
+const PEER_PORT_AT = 6;
 const ADDRESS_AT = 8;
 const PEER_AT = 24;
 /** The size of struct inet_diag_msg, and the number of an attribute that follows it, from include/uapi/linux/inet_diag.h. */
@@ -50,27 +52,51 @@ export function tcpListeners(): readonly TcpListener[] {
   );
 }
 
+/** Ends the connections of the thread's namespace with some addresses, as {@link endTcpSockets} does. */
+export function endTcpConnections(peers: ReadonlySet<string>): number {
+  return endTcpSockets(({ destination }) => peers.has(destination));
+}
+
+export interface TcpEnds {
+  readonly sourcePort: number;
+  /** An IPv4 address is in its own form, also for a socket of IPv6. */
+  readonly destination: string;
+  readonly destinationPort: number;
+}
+
 /**
- * Ends the connections of the thread's namespace with some IPv4 addresses. Their programs get ECONNABORTED.
+ * Ends some connections of the thread's namespace. Their programs get ECONNABORTED, and their peers a reset.
  * @returns their number
  * @throws as {@link tcpListeners}, and NetlinkError EOPNOTSUPP when the kernel lacks CONFIG_INET_DIAG_DESTROY
  */
-export function endTcpConnections(peers: ReadonlySet<string>): number {
+export function endTcpSockets(matches: (ends: TcpEnds) => boolean): number {
   using socket = NetlinkSocket.open(NETLINK_SOCK_DIAG, { strictCheck: false });
   const states = (1 << TCP_ESTABLISHED) | (1 << TCP_SYN_SENT);
-  const found = socket
-    .dump("list connections", (writer) => writeRequest(writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP), AF_INET, states))
-    .filter(({ payload }) => peers.has(payload.subarray(PEER_AT, PEER_AT + 4).join(".")));
-  for (const { payload } of found) {
-    const id = payload.subarray(PORT_AT, PORT_AT + SOCKET_ID_BYTES);
+  const found = [AF_INET, AF_INET6].flatMap((family) =>
+    socket
+      .dump("list connections", (writer) => writeRequest(writer.begin(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP), family, states))
+      .filter(({ payload }) => matches(endsOf(payload, family)))
+      .map(({ payload }) => ({ family, id: Buffer.from(payload.subarray(PORT_AT, PORT_AT + SOCKET_ID_BYTES)) })),
+  );
+  for (const { family, id } of found) {
     try {
-      socket.request("end a connection", (writer) => writeRequest(writer.begin(SOCK_DESTROY, 0), AF_INET, states, id));
+      socket.request("end a connection", (writer) => writeRequest(writer.begin(SOCK_DESTROY, 0), family, states, id));
     } catch (error) {
       // It has ended meanwhile.
       if (!["ENOENT", "ESTALE"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
     }
   }
   return found.length;
+}
+
+function endsOf(message: Buffer, family: number): TcpEnds {
+  const peer = message.subarray(PEER_AT, PEER_AT + (family === AF_INET ? 4 : 16));
+  const isMapped = /^0{20}ffff/.test(peer.toString("hex"));
+  return {
+    sourcePort: message.readUInt16BE(PORT_AT),
+    destination: bytesToIp(isMapped ? peer.subarray(-4) : peer),
+    destinationPort: message.readUInt16BE(PEER_PORT_AT),
+  };
 }
 
 /** Writes struct inet_diag_req_v2, and ends the message. */

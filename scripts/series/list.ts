@@ -51,6 +51,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-software",
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
+    "cluster/primaries",
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/task-churn",

@@ -2,13 +2,24 @@
  * The node's view of the cluster's networks: endpoints and services as rows. The wanted kernel state and the DNS answers are pure
  * functions of it.
  */
-import type { Endpoint as EndpointRow, RowUpdate, ServiceRow } from "../api/generated/tswarm/v1/link.js";
+import {
+  type Endpoint as EndpointRow,
+  EndpointState,
+  type RowUpdate,
+  type ServiceRow,
+} from "../api/generated/tswarm/v1/link.js";
 
 export type { ServiceRow };
 
 export interface Endpoint extends EndpointRow {
   /** Whether this node's probes do not get through the tunnel to the endpoint's node. It is never sent to another node. */
   readonly isUnreachable?: boolean;
+}
+
+/** Returns whether a task starts, runs or stops. The state of its row says the same, unless checks decide which traffic it gets. */
+export function lifeState({ state, rotation }: Endpoint): EndpointState {
+  if (!rotation) return state;
+  return rotation.isStopping ? EndpointState.ENDPOINT_DRAINING : EndpointState.ENDPOINT_ACTIVE;
 }
 
 /** Returns those of some interchangeable endpoints that this node can reach. If it seems to reach none, the probes may be wrong, so all are returned. */

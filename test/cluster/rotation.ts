@@ -69,9 +69,12 @@ export class Rotation {
     return socket!;
   }
 
-  /** Waits until the published port, the virtual IP and DNS lead to the tasks of exactly these hosts, as each of the entries sees them. */
-  async until(entries: readonly string[], hosts: readonly string[]): Promise<void> {
-    const wanted = { port: this.#isPublished ? hosts : [], virtualIp: hosts, addresses: hosts.length };
+  /**
+   * Waits until the published port, the virtual IP and DNS lead to the tasks of exactly these hosts, as each of the entries sees them.
+   * @param addresses the number of tasks in DNS, if not all of them get traffic
+   */
+  async until(entries: readonly string[], hosts: readonly string[], addresses = hosts.length): Promise<void> {
+    const wanted = { port: this.#isPublished ? hosts : [], virtualIp: hosts, addresses };
     let seen: unknown;
     try {
       for (const entry of entries) {

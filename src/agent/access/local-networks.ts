@@ -18,7 +18,7 @@ import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { assignedPorts } from "../../model/publish-rows.js";
-import type { ClusterView } from "../cluster-view.js";
+import { type ClusterView, lifeState } from "../cluster-view.js";
 import { savedGatewayAddresses } from "../network/gateway-addresses.js";
 import { type LocalTask, protocolName } from "../network/local-task.js";
 import type { MembersView } from "../probe/members.js";
@@ -83,7 +83,7 @@ export class LocalNetworks {
         ({ kind, nodeId }) => kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY && nodeId === this.#options.nodeId,
       ),
       services: withServices ? [...view.services.values()].filter((row) => row.networkId === networkId) : [],
-      endpoints: withServices ? all.filter(({ state }) => state === EndpointState.ENDPOINT_ACTIVE) : [],
+      endpoints: withServices ? all.filter((row) => lifeState(row) === EndpointState.ENDPOINT_ACTIVE) : [],
     };
   }
 }

@@ -11,6 +11,8 @@ export function withoutAttachments(network: TaskNetwork & Required<Pick<TaskNetw
       containerOfAttachment(task) === undefined ? network.connect(task, ...rest) : NO_SANDBOX,
     // These do nothing without a sandbox, and an earlier version may have made one.
     activate: (task, options) => network.activate(task, options),
+    setReadiness: (taskId, readiness) => network.setReadiness?.(taskId, readiness),
+    confirmPrimary: (taskId, checkAgain) => network.confirmPrimary?.(taskId, checkAgain),
     drain: (task, options) => network.drain(task, options),
     withdraw: (taskId) => network.withdraw(taskId),
     release: (taskId) => network.release(taskId),

@@ -2,7 +2,7 @@
  * The names of one network: shared by all sandboxes on it and changed row by row, at a cost in proportion to the change.
  *
  * A name resolves to the first of these that applies:
- *   1. a service (its name or alias): its virtual address; with DNSRR its active tasks, and where it has no virtual IPv6 address
+ *   1. a service (its name or alias): its virtual address; with DNSRR its tasks that get traffic, and where it has no virtual IPv6 address
  *      (or none that is balanced on this node) the IPv6 addresses of its tasks
  *   2. `tasks.` + the name or alias of a service: its active tasks
  *   3. a task's name or alias: the active tasks that have it, or else those that stop, or else those that start
@@ -14,9 +14,9 @@
  * So no task can take over a service's name by using it as its own. A service's name is known as long as its row exists, with or
  * without tasks; it is never forwarded upstream.
  */
-import { EndpointKind, EndpointState, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
+import { EndpointKind, EndpointState, RotationRole, ServiceResolution } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
-import { type ClusterView, type Endpoint, preferReachable, type ServiceRow } from "../cluster-view.js";
+import { type ClusterView, type Endpoint, lifeState, preferReachable, type ServiceRow } from "../cluster-view.js";
 import { nameKey } from "./name.js";
 import { isAddress, type NameRecords, NO_ADDRESSES, type RecordSet, recordSet } from "./record-set.js";
 
@@ -84,7 +84,7 @@ export class NetworkZone {
 
   /**
    * Looks up the name of a service of the asking task's group. A virtual address refuses while no task is active, and cannot be bound, so the name of
-   * one member leads to its task in any state. A name of several members does so only while none of them is active.
+   * one member leads to its task in any state. A name of several members does so only while none of them is healthy.
    * @returns undefined unless a service of the group has the name
    */
   lookupInGroup(key: string, asker: { readonly id: string; readonly serviceId?: string }): NameRecords | undefined {
@@ -98,7 +98,7 @@ export class NetworkZone {
       ({ serviceId, state }) => services.has(serviceId) && state !== EndpointState.ENDPOINT_UNKNOWN,
     );
     const isOneMember = new Set(tasks.map(slotKey)).size === 1;
-    if (tasks.length === 0 || (!isOneMember && tasks.some(isActive))) {
+    if (tasks.length === 0 || (!isOneMember && tasks.some(isHealthy))) {
       // Programs that need an address to start get one, and soon ask again.
       return this.#records({ ...entry, services }, TASK_TTL_SECONDS);
     }
@@ -221,7 +221,7 @@ export class NetworkZone {
   #records(entry: NameEntry, ttlSeconds = SERVICE_TTL_SECONDS): NameRecords {
     const four = new AddressCollector(4, ttlSeconds);
     const six = new AddressCollector(6, ttlSeconds);
-    const active = (serviceId: string) => this.#tasksOf(serviceId).filter(isActive);
+    const active = (serviceId: string) => this.#tasksOf(serviceId).filter(getsTraffic);
     let isFallback = false;
     if (entry.services.size > 0) {
       for (const serviceId of entry.services) {
@@ -316,12 +316,22 @@ export function buildZone(
   return zone;
 }
 
-function isActive({ state }: Endpoint): boolean {
+/** A task that its checks have taken out of rotation is still active here, because the other members have to find it. */
+function isActive(task: Endpoint): boolean {
+  return lifeState(task) === EndpointState.ENDPOINT_ACTIVE;
+}
+
+function getsTraffic({ state }: Endpoint): boolean {
   return state === EndpointState.ENDPOINT_ACTIVE;
 }
 
-function isStopping({ state }: Endpoint): boolean {
-  return state === EndpointState.ENDPOINT_DRAINING;
+/** A standby counts, so that no name of several tasks falls back on it. */
+function isHealthy(task: Endpoint): boolean {
+  return task.rotation ? task.rotation.role !== RotationRole.ROLE_UNHEALTHY : getsTraffic(task);
+}
+
+function isStopping(task: Endpoint): boolean {
+  return lifeState(task) === EndpointState.ENDPOINT_DRAINING;
 }
 
 /** The tasks of a global service have no slot number, and follow each other on their node. */

@@ -9,6 +9,7 @@ import type { Log } from "../../log/log.js";
 import type { TlsIdentity } from "../../security/tls/tls-identity.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { AmendedDirectory } from "../link/amended-directory.js";
+import { PrimaryDirectory } from "../link/primary-directory.js";
 import type { RelayDirectory } from "../link/relay-directory.js";
 import type { GossipGroup } from "./group.js";
 import type { PathStatus } from "./paths/path-monitor.js";
@@ -35,6 +36,7 @@ export interface PeersOptions {
 export class Peers {
   /** The rows that load balancers and the resolver use. */
   readonly directory: AmendedDirectory;
+  readonly #primaries: PrimaryDirectory;
   readonly #options: PeersOptions;
   readonly #prober: PathProber;
   readonly #sender: StateSender;
@@ -44,9 +46,12 @@ export class Peers {
     const { nodeId, tunnelAddress, identity, source, relay, group, networks, tasks, log } = options;
     this.#options = options;
     const rows = () => source.view().endpoints;
-    this.directory = new AmendedDirectory(source, (row) => this.#amend(row));
+    const saved = () => this.#receiver.amendments.saved({ ...source.snapshot(), endpoints: [...rows().values()] });
+    const amended = new AmendedDirectory(source, (row) => this.#amend(row), saved);
+    this.#primaries = new PrimaryDirectory(amended);
+    this.directory = this.#primaries.rows;
     this.#sender = new StateSender({ nodeId, tunnelAddress, rows, group, certificate: () => identity.current });
-    const onChange = (ownerId: string) => this.directory.reconsider(new Set([ownerId]));
+    const onChange = (ownerId: string) => amended.reconsider(new Set([ownerId]));
     this.#receiver = new StateReceiver({
       nodeId,
       identity,
@@ -60,7 +65,7 @@ export class Peers {
       paths: () =>
         findPaths({ nodeId, endpoints: this.directory.view().endpoints, networks: networks(), tasks: tasks() }),
       namespaceOf: (sandboxId) => sandboxNamespace(nodeId, sandboxId),
-      onChange: (nodeIds) => this.directory.reconsider(nodeIds),
+      onChange: (nodeIds) => amended.reconsider(nodeIds),
       onBroken: (path) => {
         group.broadcast(`suspect ${path.nodeId}`, encode({ $case: "suspectNodeId", value: path.nodeId }));
         options.onUnreachable(path.nodeId);
@@ -94,6 +99,7 @@ export class Peers {
   stop(): void {
     this.#prober.stop();
     this.#sender.stop();
+    this.#primaries.stop();
   }
 
   #amend(relayed: Endpoint): Endpoint | undefined {

@@ -28,6 +28,9 @@ export class PrimaryWatch {
   readonly #options: PrimaryWatchOptions;
   readonly #stopped = new AbortController();
   #retries: number;
+  #pause = new AbortController();
+  /** For how many more checks one failure is enough, because another task has begun to pass. */
+  #contestedChecks = 0;
   /** The check that has not ended yet, even if it has timed out. It resolves with undefined while the runtime is away. */
   #running: { readonly result: Promise<CheckResult | undefined>; readonly kill: AbortController } | undefined;
 
@@ -44,8 +47,15 @@ export class PrimaryWatch {
     this.#retries = 1;
   }
 
+  /** Runs the next check at once, because another task has become a primary. If this one fails soon, that task has taken its place. */
+  contest(): void {
+    this.#contestedChecks = this.#check.retries;
+    this.#pause.abort();
+  }
+
   stop(): void {
     this.#stopped.abort();
+    this.#pause.abort();
     this.#running?.kill.abort();
   }
 
@@ -54,14 +64,17 @@ export class PrimaryWatch {
     const { signal } = this.#stopped;
     let failures = 0;
     let answeredMs = clock.steady();
-    for (; !signal.aborted; await clock.pause(this.#check.intervalMs, signal)) {
+    for (; !signal.aborted; await clock.pause(this.#check.intervalMs, this.#pause.signal)) {
+      this.#pause = new AbortController();
       const result = await this.#checkOnce();
       if (signal.aborted) return;
       if (result) answeredMs = clock.steady();
       else if (clock.steady() - answeredMs < RUNTIME_GRACE_MS) continue;
       failures = result?.status === 0 ? 0 : failures + 1;
+      const retries = this.#contestedChecks > 0 ? 1 : this.#retries;
+      if (this.#contestedChecks > 0) this.#contestedChecks--;
       if (failures === 0) onRole("primary", "");
-      else if (failures >= this.#retries) onRole("standby", faultText(result, this.#check.timeoutMs));
+      else if (failures >= retries) onRole("standby", faultText(result, this.#check.timeoutMs));
     }
   }
 

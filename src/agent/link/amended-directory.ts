@@ -11,13 +11,18 @@ export type Amend = (row: Endpoint) => Endpoint | undefined;
 export class AmendedDirectory implements EndpointDirectory {
   readonly #relay: Required<EndpointDirectory>;
   readonly #amend: Amend;
+  readonly #snapshot: (() => RowUpdate) | undefined;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #listeners = new Set<(update: RowUpdate) => void>();
 
-  /** @param relay a directory that has no rows yet */
-  constructor(relay: Required<EndpointDirectory>, amend: Amend) {
+  /**
+   * @param relay a directory that has no rows yet
+   * @param snapshot returns what the next run should find, if not the amended rows
+   */
+  constructor(relay: Required<EndpointDirectory>, amend: Amend, snapshot?: () => RowUpdate) {
     this.#relay = relay;
     this.#amend = amend;
+    this.#snapshot = snapshot;
     relay.onChange((update) => this.#relayed(update));
   }
 
@@ -43,7 +48,7 @@ export class AmendedDirectory implements EndpointDirectory {
 
   /** Returns the amended rows, so that a restart without a manager does not bring back a task that has died. */
   snapshot(): RowUpdate {
-    return { ...this.#relay.snapshot(), endpoints: [...this.#endpoints.values()] };
+    return this.#snapshot?.() ?? { ...this.#relay.snapshot(), endpoints: [...this.#endpoints.values()] };
   }
 
   view(): ClusterView {
@@ -58,13 +63,17 @@ export class AmendedDirectory implements EndpointDirectory {
 
   /** Must be called when the amendments of these nodes' rows may have changed. */
   reconsider(nodeIds: ReadonlySet<string>): void {
+    this.reconsiderRows([...this.#relay.view().endpoints.values()].filter(({ nodeId }) => nodeIds.has(nodeId)));
+  }
+
+  /** Must be called when the amendments of these rows may have changed. */
+  reconsiderRows(rows: Iterable<Endpoint>): void {
     const endpoints: Endpoint[] = [];
     const removedEndpointIds: string[] = [];
-    for (const row of this.#relay.view().endpoints.values()) {
-      if (!nodeIds.has(row.nodeId)) continue;
+    for (const row of rows) {
       const before = this.#endpoints.get(row.id);
       const after = this.#refresh(row.id);
-      if (after?.state === before?.state && after?.isUnreachable === before?.isUnreachable) continue;
+      if (isAmendedAlike(before, after)) continue;
       // A row keeps its revision, so listeners take it only if the same update removes the earlier one.
       removedEndpointIds.push(row.id);
       if (after) endpoints.push(after);
@@ -96,4 +105,8 @@ export class AmendedDirectory implements EndpointDirectory {
   #notify(update: RowUpdate): void {
     for (const listener of this.#listeners) listener(update);
   }
+}
+
+function isAmendedAlike(a: Endpoint | undefined, b: Endpoint | undefined): boolean {
+  return a?.state === b?.state && a?.isUnreachable === b?.isUnreachable && a?.rotation === b?.rotation;
 }

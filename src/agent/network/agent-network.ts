@@ -10,6 +10,7 @@ import type { Log } from "../../log/log.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
 import { assignedPorts } from "../../model/publish-rows.js";
+import type { Readiness } from "../../model/readiness.js";
 import type { EndpointDirectory } from "../cluster-view.js";
 import { hostResolverConfig } from "../dns/resolv-conf.js";
 import { TaskError, type TaskSandbox } from "../runtime/contract.js";
@@ -124,9 +125,11 @@ export class AgentNetwork implements TaskNetwork {
         else acknowledge();
       });
       this.#reportPorts(update);
+      this.#rows.rotation.rowsChanged(update.endpoints);
     });
     const local = this.#checkpoint.restore();
     this.#rows.continueAfter(local.revision ?? 0);
+    this.#rows.rotation.restore(local.standings);
     this.#networks.learn(local.networks);
     if (local.ingress) this.#networks.useIngress(local.ingress);
     for (const stored of local.tasks) this.#restoreTask(stored);
@@ -276,12 +279,25 @@ export class AgentNetwork implements TaskNetwork {
     await this.#admission.admit(task.id, options);
   }
 
+  setReadiness(taskId: string, readiness: Readiness): void {
+    // A task that is adopted has no sandbox yet if the checkpoint was lost.
+    const task = this.#tasks.get(taskId)?.task ?? { id: taskId, serviceId: "" };
+    if (this.#rows.rotation.set(task, readiness)) this.#publishAgain(taskId);
+  }
+
+  confirmPrimary(taskId: string, checkAgain: () => void): void {
+    const task = this.#tasks.get(taskId)?.task;
+    if (task && this.#rows.rotation.confirm(task, checkAgain)) this.#publishAgain(taskId);
+  }
+
   async drain({ id }: Pick<Task, "id">, options: DrainOptions = {}): Promise<void> {
     this.#admission.forget(id);
     const state = this.#tasks.get(id)?.state;
     // An earlier agent may have ended while it waited for the task's connections.
     if (state !== EndpointState.ENDPOINT_ACTIVE && state !== EndpointState.ENDPOINT_DRAINING) return;
-    const context = { ...this.#waitContext(id), ...options };
+    // No load balancer has a connection to a standby.
+    const isBrief = options.isBrief || this.#rows.rotation.of(id)?.readiness === "standby";
+    const context = { ...this.#waitContext(id), ...options, isBrief };
     const isConfirmed = await this.#publish(id, EndpointState.ENDPOINT_DRAINING, DRAIN_DEADLINE_MS);
     if (!isConfirmed) context.onLimit?.("timed out waiting for all nodes to stop sending new connections");
     // The managers confirm only for the other nodes. This one balances too, for its own tasks, published ports and routes.
@@ -306,8 +322,9 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   async release(taskId: string): Promise<void> {
-    if (!this.#tasks.has(taskId)) return;
     this.withdraw(taskId);
+    this.#rows.rotation.forget(taskId);
+    if (!this.#tasks.has(taskId)) return;
     await this.#options.names.remove(taskId);
     this.#tasks.delete(taskId);
     void this.#checkpoint.record();
@@ -365,6 +382,12 @@ export class AgentNetwork implements TaskNetwork {
     return isConfirmed;
   }
 
+  #publishAgain(taskId: string): void {
+    const stored = this.#tasks.get(taskId);
+    if (stored?.state !== undefined) void this.#rows.publishTask(stored.task, stored.state, 0);
+    void this.#checkpoint.record();
+  }
+
   #taskIn(taskId: string, state: EndpointState): LocalTask | undefined {
     const stored = this.#tasks.get(taskId);
     return stored?.state === state ? stored.task : undefined;
@@ -382,8 +405,7 @@ export class AgentNetwork implements TaskNetwork {
     try {
       for (const task of this.#portReports?.due(update, this.#tasks.values(), performance.now()) ?? []) {
         this.#tasks.set(task.id, { task, state: EndpointState.ENDPOINT_ACTIVE });
-        void this.#rows.publishTask(task, EndpointState.ENDPOINT_ACTIVE, 0);
-        void this.#checkpoint.record();
+        this.#publishAgain(task.id);
       }
     } catch (error) {
       // Somebody may have removed a sandbox, which the data plane repairs.
@@ -447,7 +469,8 @@ export class AgentNetwork implements TaskNetwork {
 
   get #local(): LocalNetworkState {
     const { all, ingress } = this.#networks;
-    const { revision } = this.#rows;
-    return { tasks: [...this.#tasks.values()], networks: [...all.values()], ...(ingress ? { ingress } : {}), revision };
+    const { revision, rotation } = this.#rows;
+    const tasks = [...this.#tasks.values()];
+    return { tasks, networks: [...all.values()], ...(ingress ? { ingress } : {}), revision, standings: rotation.saved };
   }
 }

@@ -52,8 +52,10 @@ export class NetworkCheckpoint {
 
   /** Must be called when rows of other nodes have changed. They are written a little later, as they change often. */
   rowsChanged(update?: RowUpdate): void {
-    // A crash must not bring back the row from before a port was restricted.
-    if (update?.services.some(({ restricted }) => restricted)) this.#writeRows();
+    // A crash must not bring back the row from before a port was restricted, nor an earlier primary.
+    const isVital =
+      update?.services.some(({ restricted }) => restricted) || update?.endpoints.some(({ rotation }) => rotation);
+    if (isVital) this.#writeRows();
     this.#rowsTimer ??= setTimeout(() => {
       this.#rowsTimer = undefined;
       this.#writeRows();

@@ -5,6 +5,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type EndpointState, RowUpdate } from "../../api/generated/tswarm/v1/link.js";
+import type { Standing } from "../../model/rotation.js";
 import { readStateFile, replaceStateFile, replaceStateFileSync } from "../state-file.js";
 import type { IngressFacts } from "./data-plane/data-plane-protocol.js";
 import type { LocalTask } from "./local-task.js";
@@ -22,6 +23,8 @@ export interface LocalNetworkState {
   readonly ingress?: IngressFacts;
   /** The revision of the newest row that the node has published; absent in files of earlier versions. */
   readonly revision?: number;
+  /** What the checks have said, by task id; absent while they have said nothing. */
+  readonly standings?: Readonly<Record<string, Standing>>;
 }
 
 /** Restricted ports are saved apart, because an earlier release would open those in `hostPorts` on all addresses. */

@@ -42,6 +42,11 @@ export interface TaskNetwork {
    * that is adopted stays as it was.
    */
   setReadiness?(taskId: string, readiness: Readiness): void;
+  /**
+   * Tells that a primary has passed its check once more. When another task becomes a primary, this one loses its traffic until it does.
+   * @param checkAgain called then, to run the next check without delay
+   */
+  confirmPrimary?(taskId: string, checkAgain: () => void): void;
   /** Takes the task out of rotation; resolves when every node has applied that and its connections have finished, or at the deadlines. */
   drain(task: Task, options?: DrainOptions): Promise<void>;
   /** Withdraws the endpoints of a task that ended by itself, at once. */

@@ -81,6 +81,7 @@ export class TaskChecks extends TaskHealth {
         this.#role = role;
         this.#fault = fault;
         this.#report();
+        if (role === "primary") this.#deps.network.confirmPrimary?.(this.#task().id, () => this.#watch?.contest());
       },
     });
   }

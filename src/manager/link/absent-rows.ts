@@ -5,6 +5,8 @@ import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/do
 import { Endpoint, EndpointKind, EndpointState } from "../../api/generated/tswarm/v1/link.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
+import { readinessOf } from "../../model/readiness.js";
+import { getsTraffic, rotatedRow } from "../../model/rotation.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { nodeScope } from "./node-scope.js";
@@ -19,7 +21,10 @@ export function storedRows(read: StoreReader, nodeId: string, ingressId: string 
     const task = read.get("task", own.taskId);
     const ofTask = task && { taskName: taskName(task), slot: task.slot };
     const mac = macFromAddress(own.address);
-    return Endpoint.fromPartial({ ...own, ...ofTask, id, nodeId, mac, tunnelAddress, state: rowState(task) });
+    const row = Endpoint.fromPartial({ ...own, ...ofTask, id, nodeId, mac, tunnelAddress, state: rowState(task) });
+    const readiness = (task && readinessOf(task)) ?? "ready";
+    // The status may be old, so the term is lower than any that a node has claimed.
+    return readiness === "ready" ? row : rotatedRow(row, { readiness, term: 0, hasPrimaryCheck: true });
   });
 }
 
@@ -39,9 +44,10 @@ export function unreplacedRows(read: StoreReader, rows: readonly Endpoint[]): re
   });
 }
 
-/** Returns those rows of a node that is down whose services have no task on any node that is up. */
+/** Returns those rows of a node that is down whose services have no task that gets traffic on any node that is up. */
 export function neededRows(read: StoreReader, rows: readonly Endpoint[]): readonly Endpoint[] {
-  const serves = (task: Task) => runs(task) && read.get("node", task.nodeId)?.status?.state !== NodeState.DOWN;
+  const serves = (task: Task) =>
+    runs(task) && getsTraffic(readinessOf(task)!) && read.get("node", task.nodeId)?.status?.state !== NodeState.DOWN;
   return withGateway(rows, ({ serviceId }) => !read.find("task", "service", serviceId).some(serves));
 }
 

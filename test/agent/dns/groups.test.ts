@@ -4,6 +4,8 @@ import { CLASS_IN, TYPE } from "../../../src/agent/dns/constants.js";
 import { SandboxNames } from "../../../src/agent/dns/sandbox-names.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
 import { EndpointState } from "../../../src/api/generated/tswarm/v1/link.js";
+import type { Readiness } from "../../../src/model/readiness.js";
+import { rotatedRow } from "../../../src/model/rotation.js";
 import { serviceRow } from "../network/rows.js";
 import { rows, task } from "./sandbox.js";
 
@@ -16,12 +18,15 @@ const SERVICES = [
   serviceRow({ serviceId: "other", name: "db_other", virtualAddress: "10.0.1.5", group: "db_nats" }),
 ];
 
-type Tasks = readonly (readonly [slot: number, state: EndpointState])[];
+type Tasks = readonly (readonly [slot: number, state: EndpointState, readiness?: Readiness])[];
 
 /** Returns the addresses and the TTL that a task gets. The tasks of e1 are t1, t2 and so on, with addresses from 10.0.1.11. */
 function answer(ofE1: Tasks, serviceId: string, key: string, id = "t9"): string {
   const zones = new ZoneTable({ balancesIpv6: false });
-  const tasks = ofE1.map(([slot, state], at) => task(at + 1, { serviceId: "e1", taskId: `t${at + 1}`, slot, state }));
+  const tasks = ofE1.map(([slot, state, readiness], at) => {
+    const row = task(at + 1, { serviceId: "e1", taskId: `t${at + 1}`, slot, state });
+    return rotatedRow(row, readiness && { readiness, term: 0, hasPrimaryCheck: true });
+  });
   zones.reconcile(rows(SERVICES, tasks));
   const asker = { id, name: id, hostname: id, serviceId, stack: "db", attachments: [] };
   const names = new SandboxNames(asker, [NETWORK], (networkId) => zones.zone(networkId));
@@ -31,7 +36,7 @@ function answer(ofE1: Tasks, serviceId: string, key: string, id = "t9"): string 
     : found.kind;
 }
 
-const one = (slot: number, state: EndpointState) => [slot, state] as const;
+const one = (slot: number, state: EndpointState, readiness?: Readiness) => [slot, state, readiness] as const;
 
 const CASES: readonly (readonly [string, Tasks, string])[] = [
   ["that starts", [one(1, STARTING)], "10.0.1.11"],
@@ -41,6 +46,9 @@ const CASES: readonly (readonly [string, Tasks, string])[] = [
   ["without a task", [], "10.0.1.2"],
   ["with replicas that start", [one(1, STARTING), one(2, STARTING)], "10.0.1.11 10.0.1.12"],
   ["with replicas of which one runs", [one(1, STARTING), one(2, ACTIVE)], "10.0.1.2"],
+  ["that is a standby", [one(1, ACTIVE, "standby")], "10.0.1.11"],
+  ["with a standby and no primary", [one(1, ACTIVE, "standby"), one(2, ACTIVE, "unhealthy")], "10.0.1.2"],
+  ["with unhealthy replicas", [one(1, ACTIVE, "unhealthy"), one(2, ACTIVE, "unhealthy")], "10.0.1.11 10.0.1.12"],
 ];
 
 for (const [what, tasks, expected] of CASES) {

@@ -5,6 +5,8 @@ import type { RecordSet } from "../../../src/agent/dns/record-set.js";
 import { buildZone, type NetworkZone } from "../../../src/agent/dns/zone.js";
 import { ZoneTable } from "../../../src/agent/dns/zone-table.js";
 import { EndpointState, ServiceResolution } from "../../../src/api/generated/tswarm/v1/link.js";
+import type { Readiness } from "../../../src/model/readiness.js";
+import { rotatedRow } from "../../../src/model/rotation.js";
 import { forAll } from "../../for-all.js";
 import { endpoint, serviceRow, update } from "../network/rows.js";
 import { SHOP_ROWS, task } from "./sandbox.js";
@@ -202,3 +204,23 @@ for (const [title, first, second, ...wanted] of namesakes) {
     t.deepEqual(answers, wanted);
   });
 }
+
+test("a task that gets no traffic leaves only the service's own name, and one that stops keeps only its own", (t) => {
+  const zone = buildZone({ services: new Map(), endpoints: new Map() }, "n1", { balancesIpv6: true });
+  zone.putService(serviceRow({ resolution: ServiceResolution.SERVICE_DNSRR, virtualAddress: "" }));
+  const put = (slot: number, readiness: Readiness, over: Partial<Endpoint> = {}) =>
+    zone.putEndpoint(rotatedRow(task(slot, over), { readiness, term: 1, hasPrimaryCheck: slot !== 3 }));
+  const slots = (name: string) =>
+    zone
+      .lookup(name)
+      ?.four.addresses.map((address) => address.at(-1))
+      .sort()
+      .join("");
+  put(1, "primary", LOST);
+  put(2, "standby");
+  put(3, "unhealthy");
+  put(4, "standby", { state: STOPS });
+  t.deepEqual(["web", "tasks.web", "host-2", "web.3.t3", "host-4"].map(slots), ["1", "23", "2", "3", "4"]);
+  put(1, "standby");
+  t.deepEqual(["web", "tasks.web"].map(slots), ["", "123"]);
+});

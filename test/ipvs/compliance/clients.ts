@@ -85,6 +85,11 @@ export class Conversation {
     return this.#line();
   }
 
+  /** Waits for a line without sending anything. @throws as {@link say} */
+  listen(): Promise<string> {
+    return this.#line();
+  }
+
   close(): void {
     this.#socket.destroy();
   }

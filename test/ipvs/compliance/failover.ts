@@ -1,9 +1,11 @@
 /** Tests where connections go when a backend stops or cannot be reached. */
 import { readFileSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
+import { applyWithAborts } from "../../../ipvs/aborts.js";
 import { AF, type Family } from "../../../ipvs/family.js";
 import type { VirtualService } from "../../../ipvs/load-balancer.js";
 import { ConntrackSocket } from "../../../native-bindings/conntrack/index.js";
+import { endTcpConnections } from "../../../native-bindings/socket-diagnostics.js";
 import { Conversation, codeOf, outcome, UdpCaller, until } from "./clients.js";
 import type { Declare, DriverUnderTest } from "./driver.js";
 import type { FamilyFixture } from "./family-fixture.js";
@@ -45,6 +47,42 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
     },
   );
 
+  declare(
+    "a backend that aborts its clients loses them at once, and keeps those that call its own address",
+    async (t) => {
+      await using shop = await openTrafficBed(driver, cast);
+      const { client, balancer, webs } = shop;
+      let before: readonly VirtualService[] = [];
+      const apply = (addresses: readonly string[]) => {
+        const plain = service(addresses);
+        const wanted = [{ ...plain, destinations: plain.destinations.map((one) => ({ ...one, abortsClients: true })) }];
+        client.inside(() => applyWithAborts(balancer, before, wanted));
+        before = wanted;
+      };
+      const canAbort = await canEndSockets(client, WEB[2]);
+      for (const rest of [[WEB[1]], []]) {
+        apply([WEB[0]]);
+        const [pooled, member] = [
+          await Conversation.open(client, VIP, 80),
+          await Conversation.open(client, WEB[0], 80),
+        ];
+        apply([WEB[0], ...rest]);
+        t.is(await pooled.say("one"), "web-1: one");
+        apply(rest);
+        if (canAbort) {
+          await t.throwsAsync(pooled.listen(), { code: "ECONNABORTED" });
+          await until("the backend has only the member's connection", async () => {
+            await setImmediate();
+            return webs[0]!.inside(establishedSockets) === 1;
+          });
+        } else t.true(["ECONNRESET", "EPIPE", "END"].includes(codeOf(await t.throwsAsync(pooled.say("two")))));
+        t.is(await outcome(client, VIP, 80), rest.length > 0 ? "web-2" : "ECONNREFUSED");
+        t.is(await member.say("still"), "web-1: still");
+        member.close();
+      }
+    },
+  );
+
   declare("a UDP socket keeps its backend until that drains or is unreachable, and then moves at once", async (t) => {
     await using shop = await openTrafficBed(driver, cast);
     for (const after of [draining, unreachable]) {
@@ -76,6 +114,25 @@ export function untilSynIsTracked(balancer: TestHost, family: Family): Promise<v
     using connections = balancer.inside(() => ConntrackSocket.open());
     return connections.entries({ family: AF[family] }).some(({ tcpState }) => tcpState === TCP_SYN_SENT);
   });
+}
+
+/** Whether the kernel has CONFIG_INET_DIAG_DESTROY. */
+async function canEndSockets(client: TestHost, server: string): Promise<boolean> {
+  const conversation = await Conversation.open(client, server, 80);
+  try {
+    client.inside(() => endTcpConnections(new Set([server])));
+    return true;
+  } catch (error) {
+    if (!["EPROTONOSUPPORT", "ENOENT", "EOPNOTSUPP"].includes(codeOf(error))) throw error;
+    return false;
+  } finally {
+    conversation.close();
+  }
+}
+
+function establishedSockets(): number {
+  const [names = "", values = ""] = readFileSync("/proc/thread-self/net/snmp", "utf8").match(/^Tcp:.*/gm) ?? [];
+  return Number(values.split(" ")[names.split(" ").indexOf("CurrEstab")]);
 }
 
 /** Counts the SYNs that the thread's namespace has sent again. */

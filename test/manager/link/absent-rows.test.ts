@@ -3,7 +3,7 @@ import test from "ava";
 import { RowTable } from "../../../src/agent/network/rows/row-table.js";
 import { Network, Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { Endpoint, EndpointState, RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
+import { Endpoint, EndpointState, RotationRole, RowUpdate } from "../../../src/api/generated/tswarm/v1/link.js";
 import { storedRows } from "../../../src/manager/link/absent-rows.js";
 import { DownNodes } from "../../../src/manager/link/down-nodes.js";
 import { ManagerRelayMachine } from "../../../src/manager/link/relay-machine.js";
@@ -42,17 +42,21 @@ async function downNode() {
     await new Promise(setImmediate);
     return relay.rows.endpointsOfNode("away").toSorted();
   };
-  return { rows, after };
+  return { store, rows, after };
 }
 
 const add = (one: Task) => (tx: Transaction) => tx.create("task", one);
 const replace = (one: Task) => (tx: Transaction) => tx.update("task", { ...one, meta: tx.get("task", one.id)!.meta });
+
+const noted = (one: Task, note: string): Task => ({ ...one, status: { ...one.status!, message: `started; ${note}` } });
 
 const CASES: readonly (readonly [string, (tx: Transaction) => void, readonly string[]])[] = [
   ["its replacement waits for it to end", add(task("next", "", 1, PENDING, READY)), KEPT],
   ["its replacement finds no node", add(task("next", "", 1, PENDING)), KEPT],
   ["another replica starts", add(task("two", "up", 2, PREPARING)), KEPT],
   ["another replica is on a node that is down too", add(task("two", "down", 2)), KEPT],
+  ["another replica is a standby", add(noted(task("two", "up", 2), "standby")), KEPT],
+  ["another replica is a primary", add(noted(task("two", "up", 2), "primary")), []],
   ["another replica serves", add(task("two", "up", 2)), []],
   ["its slot has another task", add(task("next", "up", 1, PREPARING)), []],
   ["it is to stop", replace(task("db", "away", 1, RUNNING, SHUTDOWN)), []],
@@ -90,4 +94,17 @@ test("a row from the store serves an agent that has none, and leaves the node's 
   knowing.apply({ ...update, endpoints: [own] });
   knowing.apply(update);
   t.is(knowing.endpoints.get("db/net"), own);
+});
+
+test("a row from the store gives a standby no traffic, and lets a primary yield to any other", async (t) => {
+  const { store, after } = await downNode();
+  for (const [note, state, role] of [
+    ["standby", EndpointState.ENDPOINT_CONNECTED, RotationRole.ROLE_STANDBY],
+    ["unhealthy", EndpointState.ENDPOINT_CONNECTED, RotationRole.ROLE_UNHEALTHY],
+    ["primary", EndpointState.ENDPOINT_ACTIVE, RotationRole.ROLE_PRIMARY],
+  ] as const) {
+    await after(replace(noted(task("db", "away", 1), note)));
+    const row = store.view((read) => storedRows(read, "away", "net")).find(({ taskId }) => taskId === "db");
+    t.like(row, { state, rotation: { role, term: 0 } });
+  }
 });

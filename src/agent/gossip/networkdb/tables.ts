@@ -89,6 +89,8 @@ function endpointEntry({ endpoint, service }: TaskRow): Entry[] {
   const isDraining = endpoint.state === EndpointState.ENDPOINT_DRAINING;
   // Docker can disable only a service's task.
   if (!isBackend(endpoint) || (!service && isDraining)) return [];
+  // Docker never enables a task again, so one that may return is deleted instead.
+  if (isDraining && endpoint.rotation?.isStopping === false) return [];
   const record = {
     name: endpoint.taskName,
     serviceName: service?.name ?? "",

@@ -4,7 +4,7 @@
  */
 import { EndpointKind, EndpointState, PathKind } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
-import type { Endpoint } from "../../cluster-view.js";
+import { type Endpoint, lifeState } from "../../cluster-view.js";
 import type { LocalTask } from "../../network/local-task.js";
 import type { NetworkFacts } from "../../network/network-facts.js";
 import { endpointId } from "../../network/rows/endpoint-rows.js";
@@ -54,7 +54,7 @@ export function findPaths(sources: PathSources): readonly Path[] {
     // The node of a task that is only connected may not have set up its encryption yet.
     const isTarget = network.ingress
       ? row.kind === EndpointKind.ENDPOINT_INGRESS_GATEWAY
-      : row.state !== EndpointState.ENDPOINT_CONNECTED;
+      : lifeState(row) !== EndpointState.ENDPOINT_CONNECTED;
     if (!isTarget) continue;
     const path = { nodeId: row.nodeId, kind: pathKindOf(network), tunnelAddress: row.tunnelAddress };
     const { targets } = getOrAdd(paths, pathKey(path), () => ({ ...path, targets: [] }));

@@ -60,7 +60,7 @@ export class StateSender {
       if (row.nodeId !== this.#options.nodeId || row.kind !== EndpointKind.ENDPOINT_TASK) continue;
       // Nobody learns of a new task except through the managers.
       const before = this.#own.get(row.id)?.state ?? EndpointState.ENDPOINT_CONNECTED;
-      if (row.state !== before) this.#changedNetworkIds.add(row.networkId);
+      if (row.state !== before || row.rotation) this.#changedNetworkIds.add(row.networkId);
       this.#own.set(row.id, row);
       this.#revision = Math.max(this.#revision, row.revision);
     }

@@ -224,7 +224,9 @@ function isUrgent(change: DataPlaneChange): boolean {
   if (change.kind === "networks") return change.networks.length === 0;
   if (change.kind !== "rows") return false;
   const rows: readonly Endpoint[] = change.update.endpoints;
-  return rows.some(({ state, isUnreachable }) => state === EndpointState.ENDPOINT_DRAINING || isUnreachable);
+  return rows.some(
+    ({ state, isUnreachable, rotation }) => state === EndpointState.ENDPOINT_DRAINING || isUnreachable || rotation,
+  );
 }
 
 try {

@@ -6,7 +6,7 @@ import {
   type ObservedItem,
   type ObserveRequest,
 } from "../../../api/generated/tswarm/v1/link.js";
-import { type ClusterView, preferReachable } from "../../cluster-view.js";
+import { type ClusterView, type Endpoint, lifeState, preferReachable } from "../../cluster-view.js";
 import type { NetworkFacts } from "../network-facts.js";
 import { observedItem } from "./observed-item.js";
 
@@ -41,24 +41,25 @@ export function dnsItems(
         endpoint.networkId === row.networkId &&
         endpoint.serviceId === row.serviceId,
     );
-    const addresses = (field: "address" | "address6", withStarting = false) =>
-      preferReachable(
-        tasks.filter(
-          ({ state }) =>
-            state === EndpointState.ENDPOINT_ACTIVE || (withStarting && state === EndpointState.ENDPOINT_CONNECTED),
-        ),
-      )
+    const serving = tasks.filter(({ state }) => state === EndpointState.ENDPOINT_ACTIVE);
+    const listed = tasks.filter(
+      (task) =>
+        lifeState(task) === EndpointState.ENDPOINT_ACTIVE ||
+        (row.publishesStartingTasks && lifeState(task) === EndpointState.ENDPOINT_CONNECTED),
+    );
+    const addresses = (field: "address" | "address6", some: readonly Endpoint[] = serving) =>
+      preferReachable(some)
         .flatMap((task) => task[field] || [])
         .sort();
     const virtual6 = balancesIpv6 ? row.virtualAddress6 : "";
     const wantedAnswers: (readonly [name: string, family: 4 | 6, wanted: readonly string[]])[] = [
       [row.name, 4, row.virtualAddress === "" ? addresses("address") : [row.virtualAddress]],
-      [`tasks.${row.name}`, 4, addresses("address", row.publishesStartingTasks)],
+      [`tasks.${row.name}`, 4, addresses("address", listed)],
     ];
     if (facts.subnet6 !== undefined) {
       wantedAnswers.push(
         [row.name, 6, virtual6 === "" ? addresses("address6") : [virtual6]],
-        [`tasks.${row.name}`, 6, addresses("address6", row.publishesStartingTasks)],
+        [`tasks.${row.name}`, 6, addresses("address6", listed)],
       );
     }
     for (const [name, family, wanted] of wantedAnswers) {

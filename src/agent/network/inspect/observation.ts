@@ -10,6 +10,7 @@ import {
   type ObservedItem,
   type ObserveRequest,
   type ObserveResult,
+  RotationRole,
 } from "../../../api/generated/tswarm/v1/link.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { Endpoint } from "../../cluster-view.js";
@@ -172,7 +173,10 @@ function algorithmItem({ serviceId, name, algorithm, text }: MissingAlgorithm): 
   });
 }
 
-function whyOutOfRotation({ state }: Endpoint): string {
+function whyOutOfRotation({ state, rotation }: Endpoint): string {
+  if (state === EndpointState.ENDPOINT_DRAINING && rotation?.isStopping === false) {
+    return rotation.role === RotationRole.ROLE_UNHEALTHY ? "unhealthy" : "unconfirmed";
+  }
   return state === EndpointState.ENDPOINT_DRAINING ? "draining" : "unreachable";
 }
 

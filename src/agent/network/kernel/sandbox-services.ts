@@ -1,4 +1,5 @@
 /** The services that one sandbox balances, and the driver that programs them. */
+import { applyWithAborts } from "../../../../ipvs/aborts.js";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
@@ -75,7 +76,7 @@ export class SandboxServices {
   /** Writes what changed. The thread must be inside the sandbox. @returns the number of objects written */
   apply(): number {
     const { balancer, list } = this;
-    const apply = () => balancer?.apply(list).changed ?? 0;
+    const apply = () => (balancer ? applyWithAborts(balancer, this.#applied ?? [], list) : 0);
     const changed = balancer?.counter ? balancer.counter.around(list, apply) : apply();
     this.#applied = list;
     return changed;

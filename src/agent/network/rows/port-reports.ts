@@ -6,6 +6,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { EndpointState, type ListeningPorts, type RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import { lifeState } from "../../cluster-view.js";
 import type { LocalTask } from "../local-task.js";
 import type { StoredTask } from "../network-state-file.js";
 
@@ -26,7 +27,7 @@ export class PortReports {
    * @param tasks the node's tasks, oldest first
    */
   due(update: RowUpdate, tasks: Iterable<StoredTask>, nowMs: number): readonly LocalTask[] {
-    const starting = update.endpoints.filter((row) => row.state === EndpointState.ENDPOINT_CONNECTED);
+    const starting = update.endpoints.filter((row) => lifeState(row) === EndpointState.ENDPOINT_CONNECTED);
     const serviceIds = new Set(starting.flatMap(({ serviceId }) => serviceId || []));
     const changed: LocalTask[] = [];
     for (const { task, state } of tasks) {

@@ -1,11 +1,14 @@
 /** Publishes the rows of this node's own tasks and of its ingress sandbox, each with a later revision than the one before. */
 import type { EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import { rotatedRow } from "../../../model/rotation.js";
 import type { EndpointDirectory } from "../../cluster-view.js";
 import type { IngressFacts } from "../data-plane/data-plane-protocol.js";
 import type { LocalTask } from "../local-task.js";
 import { endpointId, ingressEndpoint, type RowAnnouncer, type RowOwner, taskEndpoints } from "./endpoint-rows.js";
+import { OwnRotation } from "./own-rotation.js";
 
 export class RowPublisher {
+  readonly rotation: OwnRotation;
   readonly #directory: EndpointDirectory;
   readonly #owner: RowOwner;
   readonly #now: () => number;
@@ -21,6 +24,7 @@ export class RowPublisher {
     this.#directory = directory;
     this.#owner = owner;
     this.#now = now;
+    this.rotation = new OwnRotation(() => directory.view().endpoints.values(), now);
   }
 
   /** The revision of the newest row. */
@@ -41,7 +45,10 @@ export class RowPublisher {
   /** Does the same as {@link publishTask}. @returns false when the deadline has passed first */
   async confirmTask(task: LocalTask, state: EndpointState, deadlineMs: number): Promise<boolean> {
     const rows = taskEndpoints(task, state, this.#nextRevision(), this.#announcer);
-    const outcomes = await Promise.all(rows.map((row) => this.#directory.publish(row, deadlineMs)));
+    const standing = this.rotation.of(task.id);
+    const outcomes = await Promise.all(
+      rows.map((row) => this.#directory.publish(rotatedRow(row, standing), deadlineMs)),
+    );
     return !outcomes.includes("deadline");
   }
 

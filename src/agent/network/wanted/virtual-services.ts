@@ -3,7 +3,7 @@
 import type { Destination, VirtualService } from "../../../../ipvs/load-balancer.js";
 import { DESTINATIONS_MAX } from "../../../../ipvs/validation.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
-import { EndpointKind, EndpointState } from "../../../api/generated/tswarm/v1/link.js";
+import { EndpointKind, EndpointState, RotationRole } from "../../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../../async/get-or-add.js";
 import { rowPorts } from "../../../model/publish-rows.js";
 import type { Endpoint, ServiceRow } from "../../cluster-view.js";
@@ -43,13 +43,13 @@ function isDestination(endpoint: Endpoint): boolean {
 function weighted(backends: readonly Endpoint[], family: "address" | "address6"): Destination[] {
   const isActive = ({ state }: Endpoint): boolean => state === EndpointState.ENDPOINT_ACTIVE;
   const hasAlternative = backends.some((backend) => isActive(backend) && !backend.isUnreachable);
-  return backends
-    .slice(0, DESTINATIONS_MAX)
-    .map((backend) =>
+  return backends.slice(0, DESTINATIONS_MAX).map((backend) => {
+    const destination =
       hasAlternative && backend.isUnreachable
         ? { address: backend[family], weight: 0, isUnreachable: true }
-        : { address: backend[family], weight: isActive(backend) ? 1 : 0 },
-    );
+        : { address: backend[family], weight: isActive(backend) ? 1 : 0 };
+    return backend.rotation?.role === RotationRole.ROLE_PRIMARY ? { ...destination, abortsClients: true } : destination;
+  });
 }
 
 /**

@@ -18,6 +18,8 @@ import { type Encryption, encryptionOf } from "../../../model/network-encryption
 import { nodeLocalDriver } from "../../../model/node-local-networks.js";
 import { restrictionOf } from "../../../model/publish-label.js";
 import { nativeAddress, openAddresses } from "../../../model/publish-nodes.js";
+import { readinessOf } from "../../../model/readiness.js";
+import { getsTraffic } from "../../../model/rotation.js";
 import { isInternalOnly } from "../../../model/service-spec.js";
 import { servicePorts } from "../../service/list.js";
 import { isRunning } from "../../task/running.js";
@@ -170,8 +172,12 @@ class Planner {
    */
   ports(service: Service, isInternal: boolean): void {
     const { addressesOf } = restrictionOf(service.spec);
+    const serves = this.#running.some(
+      (task) => task.serviceId === service.id && getsTraffic(readinessOf(task) ?? "ready"),
+    );
     for (const port of servicePorts(service)) {
-      if (port.publishedPort === 0 || port.protocol === Protocol.SCTP || !this.#runs(service)) continue;
+      if (port.publishedPort === 0 || port.protocol === Protocol.SCTP) continue;
+      if (port.publishMode === PublishMode.HOST ? !this.#runs(service) : !serves) continue;
       const subject = {
         kind: "port",
         service: serviceName(service),

@@ -13,6 +13,7 @@ import { EndpointRecord } from "../../../../src/api/generated/docker/libnetwork/
 import { TableEvent_Type } from "../../../../src/api/generated/docker/libnetwork/networkdb.js";
 import { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointState, ServiceResolution } from "../../../../src/api/generated/tswarm/v1/link.js";
+import { rotatedRow } from "../../../../src/model/rotation.js";
 import { serviceRowOfTask } from "../../../../src/model/service-row.js";
 import { forAll } from "../../../for-all.js";
 import { CAPTURED, capturedMessage, layersOf } from "./captured.js";
@@ -111,6 +112,17 @@ test("an entry keeps its key when it is disabled, and gets another when anything
   t.is(disabled.key, entry().key);
   t.true(EndpointRecord.decode(disabled.value).serviceDisabled);
   t.not(entry({ taskAliases: ["other"] }).key, entry().key);
+});
+
+test("Docker has no backend for a task that gets no traffic but may return", (t) => {
+  for (const hasPrimaryCheck of [false, true]) {
+    const row = taskRow("me", 5);
+    const endpoint = rotatedRow(row.endpoint, { readiness: "unhealthy", term: 0, hasPrimaryCheck });
+    t.deepEqual(
+      changesOf(DOCKER, [{ ...row, endpoint }]).map(({ tableName }) => tableName),
+      ["overlay_peer_table"],
+    );
+  }
 });
 
 test("Docker learns nothing of a WireGuard network", (t) => {
