@@ -27,13 +27,17 @@ export async function overrideBudget(
 
 /** Lists the tasks with a budget that still run on a node. */
 export function membersOn(nodeId: string, snapshot: Members): readonly LeavingMember[] {
-  const view: MemberView = {
+  const view = memberView(snapshot);
+  return (snapshot.tasksByNode.get(nodeId) ?? [])
+    .filter((task) => stateOf(task) === TaskState.RUNNING && hasBudget(view.service(task.serviceId)?.spec))
+    .map((task) => ({ task, wait: isWanted(task) ? budgetWait([task], view) : undefined }));
+}
+
+export function memberView(snapshot: Members): MemberView {
+  return {
     services: () => snapshot.services.values(),
     service: (id) => snapshot.services.get(id),
     tasksOf: (id) => snapshot.tasksByService.get(id) ?? [],
     node: (id) => snapshot.nodes.get(id),
   };
-  return (snapshot.tasksByNode.get(nodeId) ?? [])
-    .filter((task) => stateOf(task) === TaskState.RUNNING && hasBudget(view.service(task.serviceId)?.spec))
-    .map((task) => ({ task, wait: isWanted(task) ? budgetWait([task], view) : undefined }));
 }

@@ -1,7 +1,9 @@
 /** Finds the names that lead a service to the services of several stacks. The module is pure. */
+
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { STACK_LABEL } from "./labels/stack-labels.js";
 import { serviceNetworks } from "./service-spec.js";
+import { containerOf, readWorkload } from "./workload.js";
 
 /** The most services that a sentence names. */
 const MAX_NAMED = 3;
@@ -37,4 +39,13 @@ function nameOf(spec: ServiceSpec): string {
 
 function stackOf(spec: ServiceSpec): string | undefined {
   return spec.annotations?.labels[STACK_LABEL];
+}
+
+/** Returns the words of the environment and the command that may be host names: those that are no part of a path, of a flag or of a longer name. */
+export function mentionedNames({ task }: ServiceSpec): ReadonlySet<string> {
+  const workload = readWorkload(task);
+  const command = workload.kind === "other" ? [] : [...workload.spec.command, ...(containerOf(task)?.args ?? [])];
+  const values = workload.settings.env.map((variable) => variable.slice(variable.indexOf("=") + 1));
+  const text = [...values, ...command].join(" ").toLowerCase();
+  return new Set(text.match(/(?<=^|[\s=@,;"']|\/\/)[\w-]+(?=$|[\s:/,;"'])/g));
 }

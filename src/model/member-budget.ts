@@ -17,7 +17,7 @@ export interface MemberView {
 }
 
 /** A replica, or a global service's place on a node. */
-interface Member {
+export interface Member {
   readonly name: string;
   /** The tasks by which it takes part; none while it is away. */
   readonly serving: readonly Task[];
@@ -61,7 +61,7 @@ export function budgetWait(tasks: readonly Task[], view: MemberView): string | u
   return undefined;
 }
 
-function membersOf(service: Service, view: MemberView): readonly Member[] {
+export function membersOf(service: Service, view: MemberView): readonly Member[] {
   const { id, spec } = service;
   const name = spec?.annotations?.name ?? id;
   const kept = view.tasksOf(id).filter(({ desiredState }) => desiredState < TaskState.REMOVE);

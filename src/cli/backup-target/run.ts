@@ -1,7 +1,7 @@
 /** Starts, follows and cancels a backup, for `tsctl backup create` and `tsctl backup --target`. */
 import type { Command } from "commander";
 import { type BackupRun, BackupsService, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
-import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { getBackups } from "../../client/backups/calls.js";
 import { followRun, untilRunning } from "../../client/backups/follow-run.js";
 import { type BackupSubject, backupCommand, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
@@ -17,6 +17,7 @@ import { isJob } from "../../model/service-spec.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { warnOfVolumeStop } from "../member-warnings.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
@@ -49,6 +50,9 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
     started = await start();
   }
   await applyBudgetFlag(invocation, connection, { $case: "volume", value: subject.volume });
+  // The leader says whether the tasks will stop, which they do only after the first pass.
+  if (started.consistency === Consistency.CONSISTENCY_STOPPED)
+    await warnOfVolumeStop(invocation, connection, subject.volume);
   const what = `backing up ${subjectText(started)}${started.nodeName && ` on ${started.nodeName}`} to ${started.target}`;
   if (flags.detach === true) {
     tell(invocation, `${what}; ${runCommands(started)}`);

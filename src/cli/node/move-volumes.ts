@@ -14,6 +14,7 @@ import { isSiblingRefusal } from "../../model/sibling-refusal.js";
 import { applyBudgetFlag } from "../budget-flag.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
+import { warnOfNodeChange } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { waitForMove } from "../volume/wait-for-move.js";
 
@@ -33,12 +34,14 @@ export async function drainWithVolumes(
   const notDrained =
     before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
   // A change that cannot be made is refused before anything moves.
-  if (node.spec) drain(node.spec);
+  const spec = node.spec && drain(node.spec);
+  if (spec) await warnOfNodeChange(invocation, connection, node, spec, 1);
   printWarnings(invocation.terminal, await leftByDrain(connection, node, true));
   const staying = new Map<string, string>();
   await moveAll(invocation, connection, node, staying).catch((error: unknown) => {
     throw withOutcome(error, notDrained);
   });
+  if (spec && staying.size > 1) await warnOfNodeChange(invocation, connection, node, spec);
   await changeNode(connection, node, drain);
   await moveAll(invocation, connection, node, staying).catch(async (error: unknown) => {
     if (isInterrupt(error)) throw withOutcome(error, `node ${name} is drained`);

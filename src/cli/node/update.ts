@@ -10,6 +10,7 @@ import { ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import { forEachArgument } from "../inspect.js";
 import type { Action } from "../invocation.js";
+import { warnOfNodeChange } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
@@ -32,6 +33,7 @@ export const updateNodeCommand: Action = async (invocation) => {
     if (movesVolumes) await drainWithVolumes(invocation, connection, node, change);
     else {
       if (node.spec) printWarnings(invocation.terminal, await strandedByUpdate(connection, node, change(node.spec)));
+      if (node.spec) await warnOfNodeChange(invocation, connection, node, change(node.spec));
       await changeNode(connection, node, change);
     }
     if (drains) await waitForMembers(invocation, connection, node);

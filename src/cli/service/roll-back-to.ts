@@ -7,6 +7,7 @@ import { findRevision, listRevisions, rollBackTo } from "../../client/history/re
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { serviceName } from "../../client/objects.js";
 import type { Invocation } from "../invocation.js";
+import { warnOfUpdate } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
 import { parseWhole } from "../values/amount.js";
 import { warnOfVolumes } from "./volume-warnings.js";
@@ -32,6 +33,7 @@ export async function rollBackToRevision(
   }
   const { spec } = revision;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
+  if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
   await rollBackTo(connection, service, number);
   if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
   // Those who go back to an earlier image rarely think of the scale that the service had then.

@@ -10,6 +10,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
+import { warnOfUpdate } from "../member-warnings.js";
 import { printChanged } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { findForUpdate } from "./find-references.js";
@@ -43,6 +44,7 @@ export const updateService: Action = async (invocation) => {
       const spec = update.apply(service.spec, found);
       await checkAlgorithmSupport(connection, spec, service.spec);
       await warnOfVolumes(invocation, connection, { current: service, spec });
+      await warnOfUpdate(invocation, connection, service, spec, "update");
     }
     const change = (spec: ServiceSpec) => {
       after = update.apply(spec, found);
@@ -96,6 +98,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
 async function rollBack(invocation: Invocation, connection: Connection, service: Service): Promise<void> {
   const spec = service.previousSpec;
   if (spec) await warnOfVolumes(invocation, connection, { current: service, spec, isRollback: true });
+  if (spec) await warnOfUpdate(invocation, connection, service, spec, "rollback");
   await rollBackService(connection, service);
   if (spec && resumes(service.spec, spec)) printWarnings(invocation.terminal, [resumedText(serviceName(service))]);
 }

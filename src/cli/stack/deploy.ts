@@ -14,6 +14,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
+import { warnOfDeployment } from "../member-warnings.js";
 import { namesOf } from "../names.js";
 import { visible } from "../render/table.js";
 import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
@@ -51,6 +52,8 @@ const deployStack: Action = async (given) => {
   for (const line of [...driftLines(plan), ...rightsLines(rights), ...pauseLines(plan), ...ambiguities])
     display.warn(line);
   checkStrict("nothing was changed");
+  // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
+  await warnOfDeployment(given, connection, plan);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {

@@ -9,6 +9,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
+import { warnOfVolumeStop } from "../member-warnings.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { tell } from "./follow-operation.js";
@@ -27,6 +28,7 @@ const moveVolume: Action = async (invocation) => {
   if (target === undefined) throw new UsageError(`--to is required: use tsctl volume move ${name} --to NODE`);
   const connection = await invocation.connect();
   const node = await findNode(connection, target);
+  await warnOfVolumeStop(invocation, connection, name, node.id);
   const request = { name, toNodeId: node.id };
   const { move } = await requireSupport(
     "moving a volume",

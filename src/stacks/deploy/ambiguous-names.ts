@@ -3,9 +3,8 @@
  * its environment or its command. The module is pure.
  */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { describeRivals, rivalsFor } from "../../model/ambiguous-names.js";
+import { describeRivals, mentionedNames, rivalsFor } from "../../model/ambiguous-names.js";
 import { serviceNetworks } from "../../model/service-spec.js";
-import { containerOf, readWorkload } from "../../model/workload.js";
 import { type LiveObjects, nameOf } from "./live-stack.js";
 
 /** @param deployed the stack's services, which refer to their networks by name */
@@ -23,19 +22,10 @@ export function ambiguityLines(
   const all = [...deployed, ...others];
   const aliases = new Set(all.flatMap(serviceNetworks).flatMap((one) => one.aliases.map((name) => name.toLowerCase())));
   return all.flatMap((spec) =>
-    [...wordsOf(spec)].flatMap((name) => {
+    [...mentionedNames(spec)].flatMap((name) => {
       const rivals = aliases.has(name) ? rivalsFor(name, spec, all) : [];
       if (rivals.length === 0 || ![spec, ...rivals].some((one) => deployed.includes(one))) return [];
       return `service ${nameOf({ spec })} mentions the name ${name}, ${describeRivals(rivals)}`;
     }),
   );
-}
-
-/** Returns the words that may be host names: those that are no part of a path, of a flag or of a longer name. */
-function wordsOf({ task }: ServiceSpec): ReadonlySet<string> {
-  const workload = readWorkload(task);
-  const command = workload.kind === "other" ? [] : [...workload.spec.command, ...(containerOf(task)?.args ?? [])];
-  const values = workload.settings.env.map((variable) => variable.slice(variable.indexOf("=") + 1));
-  const text = [...values, ...command].join(" ").toLowerCase();
-  return new Set(text.match(/(?<=^|[\s=@,;"']|\/\/)[\w-]+(?=$|[\s:/,;"'])/g));
 }

@@ -1,0 +1,133 @@
+/** Finds out which members a command is about to stop, and prints the warnings for services without a budget. */
+import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import {
+  NodeSpec_Availability as Availability,
+  type NodeSpec,
+  type ServiceSpec,
+} from "../api/generated/docker/swarmkit/v1/specs.js";
+import { attempt } from "../async/attempt.js";
+import { memberView } from "../client/budgets.js";
+import { snapshotOf } from "../client/cluster-snapshot.js";
+import type { Connection } from "../client/connection.js";
+import { unlessFailed } from "../client/failure.js";
+import { groupWarnings, lacksBudget, type PlannedStop, stopWarning } from "../client/member-warnings.js";
+import { listNodes, listServices, listTasks, nodeName } from "../client/objects.js";
+import { ConstraintError, nodeMatches, parseConstraints } from "../model/constraint.js";
+import type { MemberView } from "../model/member-budget.js";
+import { DEFAULT_UPDATE } from "../model/policy-defaults.js";
+import { volumeUses } from "../model/volume-use.js";
+import type { Plan } from "../stacks/deploy/plan.js";
+import type { Invocation } from "./invocation.js";
+import { printWarnings } from "./render/warnings.js";
+
+/** Warns before a drain, or a change of labels that evicts tasks. @param atOnce how many of a service's members stop at a time */
+export async function warnOfNodeChange(
+  invocation: Invocation,
+  connection: Connection,
+  node: Node,
+  spec: NodeSpec,
+  atOnce?: number,
+): Promise<void> {
+  if (isDrained(node)) return;
+  const changed = { ...node, spec };
+  const cause = `the ${isDrained(changed) ? "drain" : "change"} of ${nodeName(node)}`;
+  await warn(invocation, connection, await servicesWithoutBudget(connection), (service, view) => {
+    const isHere = ({ nodeId }: Task) => nodeId === node.id;
+    if (!view.tasksOf(service.id).some(isHere) || (!isDrained(changed) && fits(service.spec, changed)))
+      return undefined;
+    // The tasks of a node that was drained a moment ago may not have been told to stop yet.
+    return { cause, stops: (task) => isHere(task) || isDrained(view.node(task.nodeId)), atOnce };
+  });
+}
+
+/** Warns before the tasks that use a volume stop. @param toNodeId the target of a move; tasks that are there already stay */
+export async function warnOfVolumeStop(
+  invocation: Invocation,
+  connection: Connection,
+  volume: string,
+  toNodeId?: string,
+): Promise<void> {
+  const cause = `the ${toNodeId === undefined ? "backup" : "move"} of ${volume}`;
+  const stops = (task: Task) => task.nodeId !== toNodeId && volumeUses(task).some(({ name }) => name === volume);
+  await warn(invocation, connection, await servicesWithoutBudget(connection), () => ({ cause, stops }));
+}
+
+export async function warnOfUpdate(
+  invocation: Invocation,
+  connection: Connection,
+  service: Service,
+  spec: ServiceSpec,
+  kind: "update" | "rollback",
+): Promise<void> {
+  if (!service.spec || !lacksBudget(spec)) return;
+  // The comparison is loaded only here, so that other services are updated faster.
+  const { changesBetween, replacesTasks } = await import("../stacks/deploy/service-change.js");
+  const changes = changesBetween(service.spec, spec, { network: (id) => id, payload: (id) => id });
+  const replacesAll = replacesTasks(changes) || service.spec.task?.forceUpdate !== spec.task?.forceUpdate;
+  await warn(invocation, connection, [service], (_, view) => updateStop(kind, spec, replacesAll, view));
+}
+
+export async function warnOfDeployment(
+  invocation: Invocation,
+  connection: Connection,
+  { services }: Plan,
+): Promise<void> {
+  const { replacesTasks } = await import("../stacks/deploy/service-change.js");
+  const updated = services.filter(({ action }) => action === "update");
+  const live = updated.flatMap(({ live, wanted }) => (live && lacksBudget(wanted.spec) ? live : []));
+  await warn(invocation, connection, live, (service, view) => {
+    const { wanted, changes } = updated.find((one) => one.live === service)!;
+    return updateStop("update", wanted.spec, replacesTasks(changes), view);
+  });
+  const replaced = updated.flatMap(({ wanted: { name, spec, dependsOn }, changes }) => {
+    const after = invocation.flags.waitOrder === false ? [] : dependsOn.map(({ service }) => service);
+    return replacesTasks(changes) ? { name, spec, after } : [];
+  });
+  printWarnings(invocation.terminal, groupWarnings(replaced));
+}
+
+/** @param replacesAll false when only the tasks that no longer meet the constraints are replaced */
+function updateStop(
+  kind: "update" | "rollback",
+  spec: ServiceSpec,
+  replacesAll: boolean,
+  view: MemberView,
+): PlannedStop {
+  const { parallelism } = spec[kind] ?? DEFAULT_UPDATE;
+  const stops = ({ nodeId }: Task) => replacesAll || !fits(spec, view.node(nodeId)!);
+  return { cause: `the ${kind}`, stops, atOnce: parallelism || undefined };
+}
+
+/** A command does not fail for want of its warning, as with a certificate that may not list nodes. */
+async function warn(
+  { terminal }: Invocation,
+  connection: Connection,
+  services: readonly Service[],
+  stopOf: (service: Service, view: MemberView) => PlannedStop | undefined,
+): Promise<void> {
+  if (services.length === 0) return;
+  const serviceIds = services.map(({ id }) => id);
+  const listed = await unlessFailed(Promise.all([listTasks(connection, { serviceIds }), listNodes(connection)]));
+  if (!listed) return;
+  const [tasks, nodes] = listed;
+  const view = memberView(snapshotOf({ services, tasks, nodes }));
+  const warnings = services.flatMap((service) => {
+    const stop = stopOf(service, view);
+    return (stop && stopWarning(service, view, stop)) ?? [];
+  });
+  printWarnings(terminal, warnings);
+}
+
+async function servicesWithoutBudget(connection: Connection): Promise<readonly Service[]> {
+  return ((await unlessFailed(listServices(connection))) ?? []).filter(({ spec }) => lacksBudget(spec));
+}
+
+function isDrained(node: Node | undefined): boolean {
+  return node?.spec?.availability === Availability.DRAIN;
+}
+
+/** An invalid constraint stops nothing, because the manager refuses it. */
+function fits(spec: ServiceSpec | undefined, node: Node): boolean {
+  const constraints = attempt(() => parseConstraints(spec?.task?.placement?.constraints ?? []), ConstraintError);
+  return nodeMatches(constraints ?? [], node);
+}
