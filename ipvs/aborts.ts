@@ -12,7 +12,7 @@ import { serviceChanges } from "./service-changes.js";
 import { DESTINATIONS_MAX } from "./validation.js";
 
 /** The errors of a kernel that cannot list sockets, or cannot end them. */
-const UNSUPPORTED = ["EPROTONOSUPPORT", "ENOENT", "EOPNOTSUPP"];
+const UNSUPPORTED = ["EPROTONOSUPPORT", "ENOENT", "ENOTSUP"];
 
 /** The backends whose connections are aborted, by the virtual address that leads to them. */
 export type Aborts = ReadonlyMap<string, readonly Destination[]>;
@@ -41,8 +41,13 @@ export function applyWithAborts(
   const aborts = planAborts(before, wanted);
   if (aborts.size === 0) return balancer.apply(wanted).changed;
   // The backends drain first, so that the resets still reach them, and a client that connects again at once does not.
-  const { changed } = balancer.apply(wanted.map((service) => withDraining(service, aborts)));
-  return changed + abortClients(aborts) + balancer.apply(wanted).changed;
+  let { changed } = balancer.apply(wanted.map((service) => withDraining(service, aborts)));
+  try {
+    changed += abortClients(aborts);
+  } finally {
+    changed += balancer.apply(wanted).changed;
+  }
+  return changed;
 }
 
 function withDraining(service: VirtualService, aborts: Aborts): VirtualService {

@@ -67,7 +67,7 @@ export interface TcpEnds {
 /**
  * Ends some connections of the thread's namespace. Their programs get ECONNABORTED, and their peers a reset.
  * @returns their number
- * @throws as {@link tcpListeners}, and NetlinkError EOPNOTSUPP when the kernel lacks CONFIG_INET_DIAG_DESTROY
+ * @throws as {@link tcpListeners}, and NetlinkError ENOTSUP when the kernel lacks CONFIG_INET_DIAG_DESTROY
  */
 export function endTcpSockets(matches: (ends: TcpEnds) => boolean): number {
   using socket = NetlinkSocket.open(NETLINK_SOCK_DIAG, { strictCheck: false });

@@ -123,7 +123,7 @@ async function canEndSockets(client: TestHost, server: string): Promise<boolean>
     client.inside(() => endTcpConnections(new Set([server])));
     return true;
   } catch (error) {
-    if (!["EPROTONOSUPPORT", "ENOENT", "EOPNOTSUPP"].includes(codeOf(error))) throw error;
+    if (!["EPROTONOSUPPORT", "ENOENT", "ENOTSUP"].includes(codeOf(error))) throw error;
     return false;
   } finally {
     conversation.close();
