@@ -1,13 +1,15 @@
 /** Follows the labels for unhealthy tasks and primaries from a Compose file to the manager's checks, and to the nodes that may apply them. */
 import test from "ava";
-import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Node, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { checkServiceSpec } from "../../src/manager/control/validation/service-spec.js";
+import { checkPromotion } from "../../src/manager/feature-use.js";
 import { FEATURES } from "../../src/manager/features.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { serviceLimits } from "../../src/model/docker-limits.js";
 import { primaryCheckOf, usesReadiness } from "../../src/model/readiness-checks.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
+import { processService, TestCluster } from "../manager/test-cluster.js";
 import { shop } from "./deploy/shop.js";
 
 const CHECK = "com.tswarm.primary-check";
@@ -73,3 +75,14 @@ for (const [title, labels, keys, warning] of [
     t.regex(specWarnings(undefined, specOf(labels, keys)).join(), warning);
   });
 }
+
+test("a node of the last release is not promoted while a service has a primary check", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  await cluster.createService(
+    processService("db", 0, { task: { runtime: specOf({ [CHECK]: "a" }, PROCESS).task!.runtime } }),
+  );
+  const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.3.0" } } });
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
+    message: /older tswarm, which would ignore the label com.tswarm.primary-check of service db/,
+  });
+});

@@ -2,7 +2,8 @@
 
 const OUTPUT = "only containers have log drivers; nodes store the recent output of processes themselves";
 const SYSCTL = "kernel parameters can only be set for containers";
-const LABEL = "only containers have their own labels: use --label for service labels";
+const LABEL =
+  "only containers have their own labels: use --label for service labels, and --env for the hooks and checks of a process";
 const NO_IMAGE = "a process has no image";
 const DEVICES = "a process sees the host's devices: choose a --user that has permission to open them";
 
