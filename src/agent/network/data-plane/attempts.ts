@@ -4,7 +4,7 @@ import { type TunnelNeeds, usesWireguard } from "../encryption/tunnel-wanted.js"
 import type { KernelPort } from "../kernel/kernel-port.js";
 import type { DataPlaneProblem } from "./data-plane-protocol.js";
 
-export function attempt(place: string, work: () => void): readonly DataPlaneProblem[] {
+export function problemsOf(place: string, work: () => void): readonly DataPlaneProblem[] {
   try {
     work();
     return [];
@@ -14,14 +14,14 @@ export function attempt(place: string, work: () => void): readonly DataPlaneProb
 }
 
 /** Returns a problem for each network that needs the WireGuard device, so that no task starts on one that it cannot use. */
-export function attemptTunnel(
+export function tunnelProblems(
   { tunnel }: KernelPort,
   part: "extend" | "trim",
   wanted: NodeWanted,
   needs: TunnelNeeds | undefined,
   verify: boolean,
 ): readonly DataPlaneProblem[] {
-  const problems = attempt("host", () => {
+  const problems = problemsOf("host", () => {
     if (needs && !tunnel) throw new Error("the kernel has no WireGuard");
     tunnel?.[part](needs, verify);
   });

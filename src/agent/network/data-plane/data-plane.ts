@@ -25,7 +25,7 @@ import { RowFilter } from "../wanted/row-filter.js";
 import { ServiceMarks } from "../wanted/service-marks.js";
 import { key6Of, SharedDestinations } from "../wanted/virtual-services.js";
 import { WantedState } from "../wanted/wanted-state.js";
-import { attempt, attemptTunnel } from "./attempts.js";
+import { problemsOf, tunnelProblems } from "./attempts.js";
 import type {
   ContainerChange,
   DataPlaneChange,
@@ -174,7 +174,7 @@ export class DataPlane {
     // The services of a sandbox that has just changed are not computed until the next flush, which also repairs it.
     if (this.#dirty.sandboxIds.has(sandboxId)) return [];
     const sandbox = this.#sandboxes.get(sandboxId);
-    return sandbox ? attempt(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
+    return sandbox ? problemsOf(sandboxId, () => this.#repairSandbox(sandboxId, sandbox)) : [];
   }
 
   /** Adds what the load balancer of a sandbox has counted to {@link traffic}. */
@@ -197,7 +197,7 @@ export class DataPlane {
       sandbox.rebuild();
       this.#sandboxes.set(sandboxId, sandbox);
       const problems = [() => old?.clear(), () => sandbox.apply()].flatMap((step) =>
-        attempt(sandboxId, () => kernel.inside<unknown>({ sandboxId }, step)),
+        problemsOf(sandboxId, () => kernel.inside<unknown>({ sandboxId }, step)),
       );
       if (problems.length > 0) this.#dirty.sandboxIds.add(sandboxId);
       return problems;
@@ -233,7 +233,7 @@ export class DataPlane {
     this.#phase = "down";
     const { packetFilter, hostFirewall } = this.#kernel;
     const problems = [packetFilter, hostFirewall].flatMap((rules) =>
-      attempt("host", () => this.#kernel.inside("host", () => rules?.clear())),
+      problemsOf("host", () => this.#kernel.inside("host", () => rules?.clear())),
     );
     this.#hostRules = [];
     this.#sandboxes.clear();
@@ -241,7 +241,7 @@ export class DataPlane {
     problems.push(...this.#kernel.overlay.removeAll(this.wanted.node()));
     // The VXLAN devices of encrypted networks need what the rest removes.
     if (problems.length > 0) return problems;
-    return [...this.#encrypted.clear(), ...attempt("host", () => this.#kernel.tunnel?.trim(undefined, true))];
+    return [...this.#encrypted.clear(), ...problemsOf("host", () => this.#kernel.tunnel?.trim(undefined, true))];
   }
 
   /** Takes the tasks and rows that have arrived into the wanted state, as far as they contradict nothing. */
@@ -252,7 +252,10 @@ export class DataPlane {
       this.#refusals.push({ place: taskId, text });
     }
     if (this.#rows.isStale) this.#settleRows();
-    if (this.wanted.followIpv6()) this.#dirty.everything = true;
+    const followIpv6 = () => {
+      if (this.wanted.followIpv6()) this.#dirty.everything = true;
+    };
+    this.#refusals.push(...problemsOf("host", followIpv6));
   }
 
   #settleRows(): void {
@@ -334,19 +337,19 @@ export class DataPlane {
   #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
     const wanted = this.#node(dirty);
     const scopes = this.#scopes(dirty, wanted);
-    const problems: DataPlaneProblem[] = [...attempt("gateway addresses", () => this.wanted.saveAddresses())];
-    problems.push(...attempt(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
+    const problems: DataPlaneProblem[] = [...problemsOf("gateway addresses", () => this.wanted.saveAddresses())];
+    problems.push(...problemsOf(ENCRYPTION, () => this.wanted.chooseKeys(performance.now())));
     const { hostFirewall, inside } = this.#kernel;
     const hasIpv6 = wanted.gatewayBridge.addressPrefix6 !== undefined;
     // Before the overlay, which would turn forwarding on without any limit.
-    problems.push(...attempt("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
+    problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.turnOnForwarding?.(hasIpv6))));
     const hostWanted = this.wanted.hostRules();
     problems.push(...this.#applyHostRules(stillWanted(this.#hostRules, hostWanted), false));
     problems.push(...this.#changeContainers(wanted));
     const ipsec = this.wanted.ipsec();
     // VXLAN devices of networks that WireGuard encrypts are created in the namespace of its device, and removed before it.
     const tunnel = this.wanted.tunnel(wanted);
-    problems.push(...attemptTunnel(this.#kernel, "extend", wanted, tunnel, verify));
+    problems.push(...tunnelProblems(this.#kernel, "extend", wanted, tunnel, verify));
     problems.push(
       ...this.#encrypted.bringUpEncrypted(ipsec, wanted, verify, (node) =>
         this.#kernel.overlay.extend(node, scopes.extend),
@@ -354,7 +357,8 @@ export class DataPlane {
     );
     if (!verify) problems.push(...this.#reconcileSandboxes(dirty));
     problems.push(...this.#applyHostRules(hostWanted, verify));
-    if (dirty.everything || verify) problems.push(...attempt("host", () => inside("host", () => hostFirewall.apply())));
+    if (dirty.everything || verify)
+      problems.push(...problemsOf("host", () => inside("host", () => hostFirewall.apply())));
     if (dirty.everything || dirty.goneSandboxIds.size > 0) {
       problems.push(...this.#releaseContainers((id) => this.wanted.tasks.has(id)));
     }
@@ -363,12 +367,12 @@ export class DataPlane {
     if (trimmed.length === 0) {
       problems.push(
         ...this.#encrypted.trim(ipsec, verify),
-        ...attemptTunnel(this.#kernel, "trim", wanted, tunnel, verify),
+        ...tunnelProblems(this.#kernel, "trim", wanted, tunnel, verify),
       );
     }
     if (dirty.goneSandboxIds.size > 0) {
       this.wanted.releaseAddresses();
-      problems.push(...attempt("gateway addresses", () => this.wanted.saveAddresses()));
+      problems.push(...problemsOf("gateway addresses", () => this.wanted.saveAddresses()));
     }
     this.#releaseMarks(dirty.serviceKeys);
     if (!problems.some(({ place }) => place === ENCRYPTION)) this.#receivingKey = this.wanted.keys.newest;
@@ -398,7 +402,7 @@ export class DataPlane {
     const changes = [...this.#containerChanges];
     this.#containerChanges.clear();
     return changes.flatMap(([id, { namespacePath, files }]) =>
-      attempt(id, () => {
+      problemsOf(id, () => {
         if (files) containers?.writeFiles(id, files);
         if (namespacePath === undefined || containers?.isAdopted(id, namespacePath)) return;
         const others = { ...wanted, sandboxes: wanted.sandboxes.filter((sandbox) => sandbox.id !== id) };
@@ -414,7 +418,7 @@ export class DataPlane {
   #releaseContainers(isWanted: (sandboxId: string) => boolean): readonly DataPlaneProblem[] {
     const { containers } = this.#kernel;
     const unwanted = containers?.shared().filter((id) => !isWanted(id)) ?? [];
-    return unwanted.flatMap((id) => attempt(id, () => containers?.release(id)));
+    return unwanted.flatMap((id) => problemsOf(id, () => containers?.release(id)));
   }
 
   #reconcileSandboxes(dirty: DirtyState): readonly DataPlaneProblem[] {
@@ -423,7 +427,7 @@ export class DataPlane {
       const whole = dirty.everything || dirty.sandboxIds.has(sandboxId);
       if (!whole && !sandbox.concerns(dirty.networkIds)) continue;
       problems.push(
-        ...attempt(sandboxId, () => {
+        ...problemsOf(sandboxId, () => {
           if (whole) {
             sandbox.rebuild();
             this.#kernel.inside({ sandboxId }, () => {
@@ -454,7 +458,7 @@ export class DataPlane {
     const { packetFilter } = this.#kernel;
     if (!packetFilter || (!verify && sameRules(rules, this.#hostRules))) return [];
     const udpPorts = changedUdpPorts(this.#hostRules, rules);
-    return attempt("host", () => {
+    return problemsOf("host", () => {
       this.#kernel.inside("host", () => {
         const { changed } = packetFilter.apply(rules);
         if (changed > 0 && sameRules(rules, this.#hostRules)) this.#kernel.repairs?.note("rules", changed);

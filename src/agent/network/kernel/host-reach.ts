@@ -1,6 +1,6 @@
 /** Reads from the routes of the host what its tasks can reach. The thread must be in the host's namespace. */
 import { AF, type Family } from "../../../../ipvs/family.js";
-import { NetlinkError } from "../../../../native-bindings/netlink/errors.js";
+import { NetlinkError, NetlinkTransportError } from "../../../../native-bindings/netlink/errors.js";
 import { RouteSocket } from "../../../../native-bindings/route/index.js";
 import { isIpv6 } from "../../../../overlay/ipv6.js";
 import { PAIRED_RANGE } from "../../../../overlay/paired-ipv6.js";
@@ -12,6 +12,8 @@ import type { Destinations, HostReach } from "../wanted/ipv6-egress.js";
 const OUTSIDE = { ip: "198.41.0.4", ip6: "2001:503:ba3e::2:30" } as const;
 /** The ranges to which a route says nothing about the world around the host. */
 const NOT_OUTSIDE = ["127.0.0.0/8", "::1/128", "fe80::/10", "ff00::/8", PAIRED_RANGE].map((text) => parseRange(text)!);
+/** The kernel's answers for no route, for routes of the types unreachable, prohibit, blackhole and throw, and for a family that it lacks. */
+const NO_WAY_OUT = ["ENETUNREACH", "EHOSTUNREACH", "EACCES", "EINVAL", "EAGAIN", "ENOTSUP"];
 /** Each prefix is a rule in every sandbox. A host with more counts as reaching all, and refuses the rest itself. */
 const MAX_PREFIXES = 64;
 /** A burst of changes shares one reading. */
@@ -28,24 +30,36 @@ export class HostReachReader {
     this.#hasIpv6Tunnels = isIpv6(tunnelAddress);
   }
 
-  /** @param evenWithIpv4 false when only a host without IPv4 is of interest; any other is then not read, and the result may be undefined */
+  /**
+   * @param evenWithIpv4 false when only a host without IPv4 is of interest; any other is then not read, and the result may be undefined
+   * @throws NetlinkError
+   */
   read(evenWithIpv4: boolean): HostReach | undefined {
     if (this.#hadIpv4 && !evenWithIpv4) return undefined;
     if (performance.now() - this.#readMs < MAX_AGE_MS) return this.#last;
     this.#readMs = performance.now();
     // The kernel interrupts a dump when routes change, and the next resync reads again.
-    this.#last = attempt(() => this.#read(), NetlinkError) ?? this.#last;
+    this.#last = attempt(() => this.#read(), NetlinkTransportError) ?? this.#last;
     return this.#last;
   }
 
   #read(): HostReach {
     using socket = RouteSocket.open();
-    const leadsOut = (family: Family) => attempt(() => socket.routeTo({ destination: OUTSIDE[family] }), NetlinkError);
-    this.#hadIpv4 ||= leadsOut("ip") !== undefined;
-    const ip6 = leadsOut("ip6") ? "all" : prefixesOf(socket, "ip6");
+    this.#hadIpv4 ||= leadsOut(socket, "ip");
+    const ip6 = leadsOut(socket, "ip6") ? "all" : prefixesOf(socket, "ip6");
     // A network that is cut off from the internet has no default route of either family.
     const lacksIpv4 = !this.#hadIpv4 && (ip6 === "all" || this.#hasIpv6Tunnels);
     return lacksIpv4 ? { ip: prefixesOf(socket, "ip"), ip6 } : { ip6 };
+  }
+}
+
+function leadsOut(socket: RouteSocket, family: Family): boolean {
+  try {
+    socket.routeTo({ destination: OUTSIDE[family] });
+    return true;
+  } catch (error) {
+    if (error instanceof NetlinkError && NO_WAY_OUT.includes(error.code)) return false;
+    throw error;
   }
 }
 
