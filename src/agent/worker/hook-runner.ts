@@ -57,10 +57,11 @@ export class HookRunner {
     const known = this.#results.get(key);
     if (known !== undefined) return known;
     const task = this.#task();
-    const done = `${key} has run`;
-    if (task.status?.message.startsWith(done) || !(await controller.isRunning())) return "";
+    if (task.status?.message.startsWith(succeeded(key)) || !(await controller.isRunning())) return "";
+    const refusal = await this.#deps.refusal?.(task).catch((error: Error) => error);
     // A task that the node's policy refuses is still stopped, but nothing more is run in it.
-    if ((await this.#deps.refusal?.(task).catch(String)) !== undefined || this.#isDetached) return "";
+    if (typeof refusal === "string" || this.#isDetached) return "";
+    if (refusal) return this.#conclude(key, `task: ${key} was not run: cannot check host access: ${refusal.message}`);
     this.#say(`${key} is running`);
     const over = new AbortController();
     this.#running = over;
@@ -70,8 +71,13 @@ export class HookRunner {
     const signal = cancellation ? AbortSignal.any([over.signal, cancellation]) : over.signal;
     const failure = await this.#runAll(key, controller, signal).finally(end);
     if (this.#isDetached) throw new Error("the agent is stopping");
+    return this.#conclude(key, failure);
+  }
+
+  #conclude(key: HookKey, failure: string): string {
+    const task = this.#task();
     this.#results.set(key, failure);
-    this.#say(failure === "" ? done : `${key} has failed`);
+    this.#say(failure === "" ? succeeded(key) : `${key} has failed`);
     if (failure !== "") {
       this.#deps.log(`${taskLabel(task)}: ${withoutValues(withoutOutput(failure), task.spec)}`, "warning");
     }
@@ -99,6 +105,10 @@ export class HookRunner {
     }
     return "";
   }
+}
+
+function succeeded(key: HookKey): string {
+  return `${key} has run`;
 }
 
 /** Runs one hook. Once `limit` is aborted, it kills the hook and returns without waiting for the runtime. */

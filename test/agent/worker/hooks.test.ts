@@ -14,7 +14,12 @@ const UP = "until [ -e up ]; do sleep 0.02; done";
 const GO = "until [ -e go ]; do sleep 0.02; done";
 
 /** Starts a worker with one task. @param lines the shell lines of its hooks, which run in a folder of their own */
-async function begin(t: ExecutionContext, lines: Partial<Record<HookKey, readonly string[]>>, graceSeconds = 60) {
+async function begin(
+  t: ExecutionContext,
+  lines: Partial<Record<HookKey, readonly string[]>>,
+  graceSeconds = 60,
+  refusal?: () => Promise<undefined>,
+) {
   const bed = makeTaskBed(t);
   const env = Object.entries(lines).map(([key, own]) => {
     const hooks = own.map((line) => ({ command: ["sh", "-c", line], environment: { KEY: key } }));
@@ -22,7 +27,7 @@ async function begin(t: ExecutionContext, lines: Partial<Record<HookKey, readonl
   });
   const spec = { env, dir: bed.stateDir, stopGracePeriod: { seconds: graceSeconds, nanos: 0 } };
   const task: Task = { ...processTask("one", ["sh", "-c", SERVE], spec), desiredState: TaskState.RUNNING };
-  const agent = await startWorker(t, bed);
+  const agent = await startWorker(t, bed, undefined, refusal);
   agent.worker.apply(complete([task]));
   const path = join(bed.stateDir, "log");
   return {
@@ -52,6 +57,25 @@ test("post_start runs before a task gets traffic, and pre_stop before it loses i
   t.is(log(), "post_start,second,pre_stop,signal");
   t.true(journal.of("one").includes("drain"));
   t.is(statuses.get("one")!.err, "");
+});
+
+test("a hook that is not run because the node's policy cannot be checked has failed", async (t) => {
+  let isBroken = false;
+  const { worker, journal, statuses, stopping, log } = await begin(
+    t,
+    { post_start: [UP], pre_stop: ["echo $KEY >>log"] },
+    60,
+    async () => {
+      if (isBroken) throw new Error("no engine");
+      return undefined;
+    },
+  );
+  await journal.seen("RUNNING one");
+  isBroken = true;
+  worker.apply(stopping);
+  await journal.seen("SHUTDOWN one");
+  t.is(statuses.get("one")!.err, "task: pre_stop was not run: cannot check host access: no engine");
+  t.is(log(), "signal");
 });
 
 test("a failure of post_start stops the task, and no further hook runs", async (t) => {

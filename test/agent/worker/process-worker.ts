@@ -1,6 +1,7 @@
 /** A worker with real processes, on a fake network that knows one real sandbox. */
 import type { ExecutionContext } from "ava";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
+import type { TaskDependencies } from "../../../src/agent/worker/task-dependencies.js";
 import { Worker } from "../../../src/agent/worker/worker.js";
 import type { TaskStatus } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { seededRandom } from "../../chance.js";
@@ -8,7 +9,12 @@ import type { TaskBed } from "../runtime/task-bed.js";
 import { FakeNetwork, Journal, stateName } from "./fakes.js";
 
 /** Starts a worker. @param connect replaces the default, which gives every task the same sandbox */
-export async function startWorker(t: ExecutionContext, bed: TaskBed, connect?: FakeNetwork["connect"]) {
+export async function startWorker(
+  t: ExecutionContext,
+  bed: TaskBed,
+  connect?: FakeNetwork["connect"],
+  refusal?: TaskDependencies["refusal"],
+) {
   const journal = new Journal();
   const statuses = new Map<string, TaskStatus>();
   const network = new FakeNetwork(journal);
@@ -21,6 +27,7 @@ export async function startWorker(t: ExecutionContext, bed: TaskBed, connect?: F
     stateDir: bed.stateDir,
     executors: [executor],
     network,
+    refusal,
     random: seededRandom(),
     report: (taskId, status) => {
       statuses.set(taskId, status);
