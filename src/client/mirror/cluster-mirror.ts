@@ -172,7 +172,7 @@ export class ClusterMirror {
     for (let seen = 0; ; ) {
       seen = await this.#outdated.pins.after(seen, signal);
       if (signal.aborted) return;
-      const pins = await askForPins(this.#connection).catch(() => undefined);
+      const pins = await this.#ask(askForPins(this.#connection));
       if (this.#objects.setPins(pins)) this.#objectsChanged.wake();
       if (!pins) this.#outdated.pins.wake();
       await pause(pins ? LEADER_PAUSE_MS : RETRY_MS, signal);
@@ -183,7 +183,7 @@ export class ClusterMirror {
     for (let seen = 0; ; ) {
       seen = await this.#outdated.ingress.after(seen, signal, INGRESS_INTERVAL_MS[this.#isIngressOn ? "on" : "off"]);
       if (signal.aborted) return;
-      const ingress = await askForIngress(this.#connection).catch(() => undefined);
+      const ingress = await this.#ask(askForIngress(this.#connection));
       if (ingress) this.#isIngressOn = ingress.settings?.isEnabled ?? false;
       if (this.#objects.setIngress(ingress)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
@@ -194,7 +194,7 @@ export class ClusterMirror {
     for (let seen = 0; ; ) {
       seen = await this.#outdated.backups.after(seen, signal, BACKUPS_INTERVAL_MS[this.#hasBackups ? "on" : "off"]);
       if (signal.aborted) return;
-      const backups = await findBackups(this.#connection).catch(() => undefined);
+      const backups = await this.#ask(findBackups(this.#connection));
       if (backups) this.#hasBackups = backups.targets.length > 0;
       if (this.#objects.setBackups(backups)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
@@ -206,7 +206,7 @@ export class ClusterMirror {
       const intervalMs = SCHEDULES_INTERVAL_MS[this.#objects.hasSchedules ? "on" : "off"];
       seen = await this.#outdated.schedules.after(seen, signal, intervalMs);
       if (signal.aborted) return;
-      const schedules = await findSchedules(this.#connection).catch(() => undefined);
+      const schedules = await this.#ask(findSchedules(this.#connection));
       if (this.#objects.setSchedules(schedules)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
     }
@@ -216,9 +216,9 @@ export class ClusterMirror {
     for (let seen = 0; ; ) {
       seen = await this.#outdated.notifications.after(seen, signal, NOTIFICATIONS_INTERVAL_MS);
       if (signal.aborted) return;
-      const targets = await findNotificationTargets(this.#connection).catch(() => undefined);
+      const targets = await this.#ask(findNotificationTargets(this.#connection));
       if (this.#objects.setNotifications(targets)) this.#objectsChanged.wake();
-      const strategy = await askForStrategy(this.#connection).catch(() => undefined);
+      const strategy = await this.#ask(askForStrategy(this.#connection));
       if (strategy && this.#objects.setStrategy(strategy)) this.#objectsChanged.wake();
       await pause(LEADER_PAUSE_MS, signal);
     }
@@ -227,7 +227,7 @@ export class ClusterMirror {
   async #followImages(signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await pause(IMAGES_INTERVAL_MS, signal)) {
       const services = this.#snapshot?.services.values() ?? [];
-      const images = await findUsedImages(this.#connection, services).catch(() => undefined);
+      const images = await this.#ask(findUsedImages(this.#connection, services));
       if (this.#objects.setImages(images)) this.#objectsChanged.wake();
     }
   }
@@ -268,6 +268,14 @@ export class ClusterMirror {
       this.#snapshotTaken.wake();
       await pause(SNAPSHOT_PAUSE_MS, signal);
     }
+  }
+
+  /** The questions have no answer when a manager fails. Any other error is a defect, which {@link stale} shows until the next probe. */
+  #ask<T>(question: Promise<T | undefined>): Promise<T | undefined> {
+    return question.catch((error: unknown) => {
+      this.#probeProblem = this.#explain(error);
+      return undefined;
+    });
   }
 
   #explain(error: unknown): string {

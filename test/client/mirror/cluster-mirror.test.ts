@@ -23,7 +23,7 @@ function mirrorOf(t: ExecutionContext, path: string) {
     const { nodes, services, tasks, networks, pins } = await takeSnapshot(connection);
     return isDeepStrictEqual({ ...mirror.snapshot, nodes, services, tasks, networks, pins }, mirror.snapshot);
   };
-  return { mirror, isCurrent };
+  return { mirror, isCurrent, connection };
 }
 
 test("a mirror that begins while the cluster changes misses nothing, and follows pins", async (t) => {
@@ -44,4 +44,17 @@ test("a mirror that begins while the cluster changes misses nothing, and follows
   await until("the pin is known", () => mirror.snapshot?.pins?.pins[0]?.name === "data");
   t.is(mirror.snapshot!.services.size, 6);
   t.is(mirror.snapshot!.services.get(steadyId), steady);
+});
+
+test("a mirror shows an unexpected error of a question that it repeats", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const { mirror, connection } = mirrorOf(t, cluster.socket);
+  const call = connection.call.bind(connection);
+  let asked = 0;
+  connection.call = (method, ...rest) =>
+    Object.is(method, ControlService.listClusters) && ++asked > 1
+      ? Promise.reject(new TypeError("a defect"))
+      : call(method, ...rest);
+  await until("the error is shown", () => mirror.stale !== "");
+  t.is(mirror.stale, "a defect");
 });
