@@ -12,6 +12,7 @@ import { wantedTasks } from "../../model/service-spec.js";
 import { ownerName } from "../../model/sidecars.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { anonymousData, unpinnedBinds } from "../../model/unpinned-data.js";
+import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
 import { type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { containerOf } from "../../model/workload.js";
 import { isUpdating } from "../convergence/assess.js";
@@ -67,10 +68,13 @@ function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | un
   const free = pin && !isMoving ? freeNode(the, last, new Set(byNode.keys())) : undefined;
   if (!pin || !free) return undefined;
   const host = hostOf(snapshot, last.nodeId);
+  const target = nodeArgument(snapshot, free);
+  const directory = volumeUses(last).find(({ name }) => directoryOf(name) !== undefined)?.name;
+  const how = directory ? `; a directory of a host is not moved: ${movingByRestore(directory, target)}` : "";
   return {
     summary: `its members ${nameList(members.map((task) => shownTaskName(snapshot, task)))} share node ${host}`,
-    cause: `their volumes are on ${host}, so they stop together when it fails or is drained, and ${hostOf(snapshot, free.id)} has no member`,
-    command: tsctl("volume move --to", nodeArgument(snapshot, free), pin.name),
+    cause: `their volumes are on ${host}, so they stop together when it fails or is drained, and ${hostOf(snapshot, free.id)} has no member${how}`,
+    command: directory ? tsctl("volume inspect", directory) : tsctl("volume move --to", target, pin.name),
   };
 }
 

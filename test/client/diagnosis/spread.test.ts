@@ -1,4 +1,5 @@
 /** Tests when `why` says that replicas share a node, and when that is no problem. */
+
 import test from "ava";
 import type { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -8,6 +9,7 @@ import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { COLD_START_REASON } from "../../../src/model/cold-start.js";
 import { STRATEGY_LABEL } from "../../../src/model/labels/spec-labels.js";
+import { volumeUses } from "../../../src/model/volume-use.js";
 import { DOWN, idOf, NOW_MS, node, pending, service, type TaskSpecFields, task } from "./sample-cluster.js";
 
 interface Case {
@@ -28,7 +30,7 @@ function spread({ on, spec, labels, others = [node("h2"), node("h3")], strategy 
   const db = service("db", spec, { spec: { annotations: { name: "db", labels }, mode } });
   const tasks = on.map((host, at) => task(db, { slot: at + 1, on: host }));
   const pins = ListPinsResponse.fromPartial({
-    pins: on.map((host, at) => ({ name: `data${at + 1}`, nodeId: idOf(host) })),
+    pins: on.map((host, at) => ({ name: volumeUses(tasks[at]!)[0]?.name, nodeId: idOf(host) })),
   });
   const snapshot = snapshotOf({ nodes: [node("h1"), ...others], services: [db], tasks, pins, strategy });
   return findProblems(snapshot, NOW_MS).filter(({ key }) => key.endsWith("/spread"));
@@ -65,6 +67,13 @@ test("services of a group that share a node are named once", (t) => {
     findProblems(snapshot, NOW_MS).map(({ summary, command }) => [summary, command]),
     [["its members e1.1, e3.1 share node h1", "tsctl volume move --to h3 e3"]],
   );
+});
+
+test("members in directories of a host are separated by a restore, because a move is refused", (t) => {
+  const spec = mounting("/srv/db{{.Task.Slot}}", MountType.BIND);
+  const [problem] = spread({ on: TOGETHER, spec, labels: { "tswarm.volume.pin": "/data" } });
+  t.regex(problem!.cause, /then run "tsctl backup create (\S+)" and "tsctl backup restore \1 --to h2"$/);
+  t.regex(problem!.command!, /^tsctl volume inspect /);
 });
 
 test("replicas that are all on one node are named, with the rebalancing", (t) => {
