@@ -30,6 +30,25 @@ export function hasIpv6Guests(bridge: string): boolean {
   });
 }
 
+/** An address of the host, with the name of its link. */
+export interface OuterAddress {
+  readonly link: string;
+  readonly address: string;
+  /** Whether the link is up, and the address has a wider scope than the link. */
+  readonly isUsable: boolean;
+}
+
+/** Lists the addresses in the calling thread's namespace, except those of the loopback, of our bridge and of the bridges of guests. */
+export function outerAddresses(bridge: string, family: RuleFamily): readonly OuterAddress[] {
+  using socket = RouteSocket.open();
+  const links = socket.links();
+  const inner = [bridge, "lo", ...guestBridges(links, routesOf(socket, family))];
+  return socket.addresses(family === "ip6" ? { family: AF_INET6 } : {}).flatMap(({ linkIndex, address, scope }) => {
+    const link = links.find(({ index }) => index === linkIndex);
+    return link && !inner.includes(link.name) ? { link: link.name, address, isUsable: link.up && !scope } : [];
+  });
+}
+
 /** A bridge that leads out by IPv4 does so for IPv6 too. */
 function routesOf(socket: RouteSocket, family: RuleFamily): readonly Route[] {
   return [...socket.routes(), ...(family === "ip6" ? socket.routes({ family: AF_INET6 }) : [])];

@@ -1,10 +1,9 @@
 /** Compares what the host's IPv6 rules do with the clients of a port when it is relayed, past the input chain, and when it is native, past the forward chain. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { AF_INET6 } from "../../native-bindings/libc.js";
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "../../netns/host-firewall/firewalls.js";
 import { nftRuleTexts } from "../../netns/host-firewall/nftables-text.js";
-import { guestBridges } from "../../netns/host-firewall/other-bridges.js";
+import { outerAddresses } from "../../netns/host-firewall/other-bridges.js";
 import { PacketFilterError } from "../../netns/packet-filter/rules.js";
 import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
 import type { NativePort, NativePortChange } from "../api/generated/tswarm/v1/probe.js";
@@ -45,13 +44,9 @@ function ruleTexts(...table: Parameters<typeof nftRuleTexts>): ReturnType<typeof
 
 /** Returns the addresses of both families at which other hosts reach this one. @throws NetlinkError */
 export function hostEntrances(bridge: string): readonly Entrance[] {
-  using socket = RouteSocket.open();
-  const links = socket.links();
-  const inner = [bridge, "lo", ...guestBridges(links, socket.routes())];
-  return [...socket.addresses(), ...socket.addresses({ family: AF_INET6 })].flatMap(({ linkIndex, address }) => {
-    const link = links.find(({ index }) => index === linkIndex)?.name;
-    return link && !inner.includes(link) && scopeOf(address) === "global" ? { link, address } : [];
-  });
+  return [...outerAddresses(bridge, "ip"), ...outerAddresses(bridge, "ip6")].flatMap(({ link, address }) =>
+    scopeOf(address) === "global" ? { link, address } : [],
+  );
 }
 
 /** Returns a change for each port. Other work runs between them, since a long ruleset takes milliseconds for each. */

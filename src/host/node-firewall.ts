@@ -1,10 +1,8 @@
 /** Finds the rules that keep other nodes from this host's ports, in the address family that they use. */
 import { isIPv6 } from "node:net";
-import { AF_INET, AF_INET6 } from "../../native-bindings/libc.js";
-import { RouteSocket } from "../../native-bindings/route/index.js";
 import { findBlockingRule } from "../../netns/host-firewall/evaluate.js";
 import { firewallsOf, readRuleset } from "../../netns/host-firewall/firewalls.js";
-import { guestBridges } from "../../netns/host-firewall/other-bridges.js";
+import { outerAddresses } from "../../netns/host-firewall/other-bridges.js";
 import { remedy } from "../../netns/host-firewall/remedy.js";
 import {
   checkPort,
@@ -49,8 +47,8 @@ function withIpv6(ofIpv4: readonly Obstacle[], port: IncomingPort): readonly Obs
 function ipv6Obstacles([protocol, port, nodes]: IncomingPort): readonly Obstacle[] {
   // The addresses become part of a command.
   const known = [...new Set(nodes)].filter((address) => isIPv6(address)).sort();
-  if (nodes ? known.length === 0 : uplinks(AF_INET).length > 0) return [];
-  const links = uplinks(AF_INET6);
+  if (nodes ? known.length === 0 : uplinks("ip").length > 0) return [];
+  const links = uplinks("ip6");
   if (links.length === 0) return [];
   const packet = {
     hook: "input",
@@ -77,12 +75,6 @@ function ipv6Obstacles([protocol, port, nodes]: IncomingPort): readonly Obstacle
 }
 
 /** Names the links through which other hosts are reached in a family. */
-function uplinks(family: number): readonly string[] {
-  using socket = RouteSocket.open();
-  const links = socket.links();
-  const inner = new Set([GATEWAY_BRIDGE, "lo", ...guestBridges(links, socket.routes({ family }))]);
-  const addresses = socket.addresses({ family }).filter(({ scope }) => !scope);
-  return links
-    .filter(({ name, index, up }) => up && !inner.has(name) && addresses.some(({ linkIndex }) => linkIndex === index))
-    .map(({ name }) => name);
+function uplinks(family: "ip" | "ip6"): readonly string[] {
+  return [...new Set(outerAddresses(GATEWAY_BRIDGE, family).flatMap(({ link, isUsable }) => (isUsable ? link : [])))];
 }
