@@ -219,3 +219,42 @@ test.serial(
     await cluster.until("they get traffic", () => !reaches().includes(false));
   },
 );
+
+test.serial("the services of a group bind their own names, and reach each other before they are healthy", async (t) => {
+  const health = ["--health-interval", "500ms", "--health-retries", "1000", "--health-cmd", "test -e /go"];
+  for (const [name, host, flags] of [
+    ["e1", "host1", ["--hostname", "e1"]],
+    ["e2", "host2", []],
+  ] as const) {
+    const member = ["-d", "--label", "tswarm.group=etcd", "--constraint", `node.hostname==${host}`];
+    const address = `$(nslookup -type=a ${name} | grep -o '10[.].*')`;
+    create(name, [...member, ...flags, ...health], `trap exit TERM; httpd -f -p ${address}:80 & wait`);
+  }
+  await cluster.until("both listen", () =>
+    ["e1", "e2"].every((name) => tasks(cluster, name).some(({ id }) => listens(id))),
+  );
+  const [first, second] = ["e1", "e2"].map((name) => tasks(cluster, name)[0]!.id);
+  const reaches = (task: string, name: string) => inTask(task, `nc -w 20 ${name} 80 -e true`).status === 0;
+  await cluster.until("they reach each other", () => reaches(first!, "e2") && reaches(second!, "e1"));
+  t.deepEqual(lookUp("e1"), [virtualIp(cluster, "e1")]);
+  t.false(reaches("caller.1", "e1"));
+
+  update("e2", "--label-rm", "tswarm.group");
+  await cluster.until("a service that has left the group is refused", () => !reaches(second!, "e1"));
+  cluster.control(["service", "rm", "e1", "e2"]);
+});
+
+test.serial("a member that stops waits for its clients, but not for the other members", async (t) => {
+  create("members", [...FOR_EVER, "--label", "tswarm.group=ring", "--hostname", "ring-{{.Task.Slot}}"], SERVER);
+  const client = await pooled(t, "members");
+  const { id } = running(cluster, "members")[0]!;
+  create("arbiter", ["--label", "tswarm.group=ring"], "trap exit TERM; sleep 1000000 | nc members 80 & wait");
+  inTask(id, "(sleep 1000000 | nc ring-1 80) >/dev/null 2>&1 &");
+  const accepted = () => inTask(id, "netstat -tn").stdout.match(/:80 +\S+ +ESTABLISHED/g)?.length;
+  await cluster.until("a client, the group and the service itself are connected", () => accepted() === 3);
+  await replaced("members");
+  t.true(await client.lasts(2));
+  t.is(accepted(), 3);
+  client.close();
+  await stopped("members", id);
+});
