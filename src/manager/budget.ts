@@ -2,7 +2,7 @@
  * Guards the budget of members that may be away. Whatever stops a healthy task of its own accord asks here, in the transaction that stops it, so that
  * two operations cannot both spend the same budget. Nothing else is stored, and a new leader counts the same.
  */
-import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../api/time.js";
 import { budgetServices, budgetWait, type MemberView } from "../model/member-budget.js";
@@ -12,6 +12,11 @@ import { stateOf } from "./task-life.js";
 /** The label of a task that may be stopped beyond the budget. Its value names the one operation that may. */
 export const OVERRIDE_LABEL = "tswarm.ignores-budget";
 
+/**
+ * A host that has rebooted is ready before it reports that its tasks have ended. The time of its return is not stored, so its members are not relied on
+ * for this long after any change of the node.
+ */
+const NODE_SETTLE_MS = 5000;
 /** How long a move or a backup waits for the budget. */
 export const BUDGET_WAIT_LIMIT_MS = 3_600_000;
 /** How often they ask, which reads only memory. */
@@ -28,15 +33,18 @@ export function orchestrationOf(service: Service | undefined): string {
 
 /**
  * Says why the tasks must not be stopped now; undefined when they may be.
+ * @param nowMs left out by a caller that asks again only when something changes, and so cannot wait for nodes to settle
  * @param operations the ids of the operations that would stop them
  */
 export function whyBudgetWaits(
   read: StoreReader,
   tasks: readonly Task[],
+  nowMs = Number.POSITIVE_INFINITY,
   operations: readonly string[] = [],
 ): string | undefined {
   const guarded = tasks.filter(({ annotations }) => !operations.includes(annotations?.labels[OVERRIDE_LABEL] ?? ""));
-  return budgetWait(guarded, memberView(read));
+  const isJustBack = ({ meta }: Node) => nowMs < Math.floor(timestampMs(meta?.updatedAt)) + NODE_SETTLE_MS;
+  return budgetWait(guarded, { ...memberView(read), isJustBack });
 }
 
 /** Returns when a member that shares the service's budget last came up or stopped, in ms since 1970; 0 without a budget. */

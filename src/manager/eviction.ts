@@ -6,6 +6,7 @@
 import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL } from "../model/labels/task-label.js";
+import { readinessOf, withReadinessNote } from "../model/readiness.js";
 import type { Transaction } from "../store/transaction.js";
 
 type Labels = Readonly<Record<string, string>>;
@@ -27,6 +28,8 @@ export function evictInOrder(tx: Transaction, task: Task, reason: string): void 
 
 function write(tx: Transaction, task: Task, desiredState: TaskState, reason: string, labels: Labels = {}): void {
   const { annotations, status } = task;
+  // A task that goes on running still counts as what its checks say.
+  const readiness = (desiredState === task.desiredState && readinessOf(task)) || "ready";
   tx.update("task", {
     ...task,
     desiredState,
@@ -35,6 +38,6 @@ function write(tx: Transaction, task: Task, desiredState: TaskState, reason: str
       indices: annotations?.indices ?? [],
       labels: { ...annotations?.labels, ...labels, [EVICTED_LABEL]: reason },
     },
-    ...(status ? { status: { ...status, message: reason } } : {}),
+    ...(status ? { status: { ...status, message: withReadinessNote(reason, readiness) } } : {}),
   });
 }

@@ -5,7 +5,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../api/generated/docke
 import { groupBy } from "../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "./constraint.js";
 import { groupOf, hasBudget, statedBudget } from "./members.js";
-import { readinessOf } from "./readiness.js";
+import { isReadinessError, readinessOf } from "./readiness.js";
 import { isJob, wantedTasks } from "./service-spec.js";
 import { isWanted, stateOf } from "./task-states.js";
 
@@ -14,6 +14,8 @@ export interface MemberView {
   service(id: string): Service | undefined;
   tasksOf(serviceId: string): readonly Task[];
   node(id: string): Node | undefined;
+  /** Whether a node may have come back so recently that it has yet to report the tasks that it has lost. */
+  isJustBack?(node: Node): boolean;
 }
 
 /** A replica, or a global service's place on a node. */
@@ -82,9 +84,16 @@ export function membersOf(service: Service, view: MemberView): readonly Member[]
 function memberOf(name: string, tasks: readonly Task[], view: MemberView): Member {
   const serving = tasks.filter((task) => isServing(task, view));
   if (serving.length === 0) return { name, serving, absence: absenceOf(tasks, view) };
-  // After a change of leader it is open whether a node is still there, so its member is neither relied on nor given up.
-  const isKnown = serving.some(({ nodeId }) => view.node(nodeId)?.status?.state === NodeState.READY);
-  return { name, serving, absence: isKnown ? undefined : "is on a node that has not reported yet" };
+  // A member that may or may not run is neither relied on nor given up.
+  const isKnown = serving.some((task) => isConfirmed(task, view));
+  return { name, serving, absence: isKnown ? undefined : "is not confirmed by its node yet" };
+}
+
+/** A node is not ready until it has reported to a new leader, and a running task has an error while its engine does not answer. */
+function isConfirmed({ nodeId, status }: Task, view: MemberView): boolean {
+  const node = view.node(nodeId)!;
+  if (node.status?.state !== NodeState.READY || view.isJustBack?.(node)) return false;
+  return !status?.err || isReadinessError(status.err);
 }
 
 function isServing(task: Task, view: MemberView): boolean {

@@ -8,6 +8,8 @@ const ONLY_ONE = "and only 1 member may be away at a time";
 
 async function startCluster(t: ExecutionContext) {
   const cluster = await TestCluster.start(t, 3);
+  // Members count only when their nodes have been there for a while.
+  await cluster.pass(5000);
   const words = (line: string) => ["-s", cluster.socket, ...line.split(" ")];
   return { cluster, tsctl: (line: string) => execute(words(line)), begin: (line: string) => start(words(line)) };
 }

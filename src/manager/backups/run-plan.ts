@@ -166,7 +166,7 @@ function planStop(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
     ? `job ${job.serviceAnnotations?.name} has used the volume for over an hour, and is not stopped for a backup: choose another time`
     : group.map((one) => whyNoStop(one, read)).find(Boolean);
   const ids = group.map(({ id }) => id);
-  const budgetWait = problem ? undefined : whyBudgetWaits(read, users, ids);
+  const budgetWait = problem ? undefined : whyBudgetWaits(read, users, nowMs, ids);
   if (budgetWait !== undefined) {
     const isLate = nowMs > preparedMs + BUDGET_WAIT_LIMIT_MS;
     if (isLate) return { kind: "write", runs: group.map((one) => failed(one, waitedTooLong(budgetWait), nowMs)) };

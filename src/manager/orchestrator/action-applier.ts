@@ -34,7 +34,7 @@ export class ActionApplier {
 
   /** @returns false when nothing was done, because the step has to wait for the service's budget */
   perform(tx: Transaction, serviceId: string, step: Step): boolean {
-    if (exceedsBudget(tx, serviceId, step)) return false;
+    if (exceedsBudget(tx, serviceId, step, this.#clock.now())) return false;
     for (const action of step) this.#act(tx, serviceId, action);
     return true;
   }
@@ -82,7 +82,7 @@ export class ActionApplier {
 }
 
 /** Whether a step would take a member away that the others cannot spare. Removals never wait. */
-function exceedsBudget(read: StoreReader, serviceId: string, step: Step): boolean {
+function exceedsBudget(read: StoreReader, serviceId: string, step: Step, nowMs: number): boolean {
   const service = read.get("service", serviceId);
   if (!hasBudget(service?.spec)) return false;
   const stopped = step.flatMap((action) =>
@@ -90,7 +90,7 @@ function exceedsBudget(read: StoreReader, serviceId: string, step: Step): boolea
       ? (read.get("task", action.taskId) ?? [])
       : [],
   );
-  return whyBudgetWaits(read, stopped, [orchestrationOf(service)]) !== undefined;
+  return whyBudgetWaits(read, stopped, nowMs, [orchestrationOf(service)]) !== undefined;
 }
 
 function desire(

@@ -26,6 +26,8 @@ export interface OrchestratorOptions extends Dependencies<"store" | "clock" | "r
 const MAX_STEPS_PER_TURN = 2000;
 /** A pass yields to the event loop after this time, so that a large service does not delay heartbeats. */
 const SLICE_MS = 2;
+/** No event tells that a node has been back for long enough for its members to count. */
+const BUDGET_RETRY_MS = 1000;
 
 export class ServiceOrchestrator implements Reconciler {
   readonly name = "orchestrator";
@@ -45,8 +47,9 @@ export class ServiceOrchestrator implements Reconciler {
   readonly #dirty = new Set<ServiceReconciler>();
   readonly #timers = new TimerQueue<string, { readonly serviceId: string; readonly key: ServiceTimer["key"] }>();
   readonly #orphans = new Set<string>();
-  /** Reconcilers with a step that waits for their budget. They decide anew when a member or a node has changed. */
+  /** Reconcilers with a step that waits for their budget. They decide anew when a member or a node has changed, and every second. */
   readonly #waiting = new Set<ServiceReconciler>();
+  #retryAtMs = 0;
 
   constructor({ store, clock, random, features }: OrchestratorOptions) {
     this.#store = store;
@@ -82,10 +85,7 @@ export class ServiceOrchestrator implements Reconciler {
         default:
       }
     }
-    if (this.#waiting.size > 0 && events.some((event) => this.#mayFreeBudget(event))) {
-      this.#resync(this.#waiting);
-      this.#waiting.clear();
-    }
+    if (this.#waiting.size > 0 && events.some((event) => this.#mayFreeBudget(event))) this.#retryWaiting();
     return this.#dirty.size > 0 || this.#orphans.size > 0;
   }
 
@@ -96,6 +96,7 @@ export class ServiceOrchestrator implements Reconciler {
       reconciler.ring(key);
       this.#dirty.add(reconciler);
     }
+    if (this.#clock.now() >= this.#retryAtMs) this.#retryWaiting();
     await this.#removeOrphans();
     for (let done = 0; this.#dirty.size > 0 && done < MAX_STEPS_PER_TURN; ) {
       const [reconciler] = this.#dirty;
@@ -104,7 +105,10 @@ export class ServiceOrchestrator implements Reconciler {
       if (this.#store.view((read) => this.#features.ownsTasks(read, reconciler!.id))) this.#close(reconciler!);
       else done += await this.#serve(reconciler!);
     }
-    return this.#dirty.size > 0 ? this.#clock.now() : this.#timers.nextMs;
+    if (this.#dirty.size > 0) return this.#clock.now();
+    return this.#waiting.size > 0
+      ? Math.min(this.#retryAtMs, this.#timers.nextMs ?? this.#retryAtMs)
+      : this.#timers.nextMs;
   }
 
   /**
@@ -205,6 +209,12 @@ export class ServiceOrchestrator implements Reconciler {
       reconciler.handleNode(node.id, task);
       this.#dirty.add(reconciler);
     }
+  }
+
+  #retryWaiting(): void {
+    this.#resync(this.#waiting);
+    this.#waiting.clear();
+    this.#retryAtMs = this.#clock.now() + BUDGET_RETRY_MS;
   }
 
   #mayFreeBudget(event: StoreEvent): boolean {

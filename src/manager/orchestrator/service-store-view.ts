@@ -51,7 +51,7 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
     isHeldBack: (service) => view((read) => features.isHeldBack(read, service)),
     replacesForRoutes: (service) => view((read) => features.replacesForRoutes(read, service)),
     isProxied: (serviceId) => view((read) => features.isProxied(read, serviceId)),
-    budgetWait: (service, task) => view((read) => whyBudgetWaits(read, [task], [orchestrationOf(service)])),
+    budgetWait: (service, task) => view((read) => whyBudgetWaits(read, [task], nowMs, [orchestrationOf(service)])),
     lastMemberChangeMs: (service) => view((read) => lastMemberChangeMs(read, service)),
   };
 }

@@ -65,7 +65,8 @@ export class SidecarKeeper implements Reconciler {
   #moveOwner(tx: Transaction, sidecar: Task): void {
     const { store, features } = this.#context;
     const owner = chooseOwnerTask(tx, sidecar);
-    if (typeof owner === "string" || owner.slot === 0 || whyBudgetWaits(tx, [owner]) !== undefined) return;
+    if (typeof owner === "string" || owner.slot === 0 || whyBudgetWaits(tx, [owner], store.clock.now()) !== undefined)
+      return;
     const refusals = groupRefusals(tx, placementView(tx, store.clock.now(), features), owner);
     const refusal = refusals.get(owner.nodeId);
     if (refusal === undefined || ![...refusals.values()].includes(undefined)) return;

@@ -104,7 +104,7 @@ export class MoveRun {
     const nowMs = store.clock.now();
     const next = advanced(move, this.#answers, nowMs);
     const isDue = next.phase === Phase.STOPPING || move.budgetWait !== undefined;
-    const budgetWait = isDue ? store.view((read) => whyMoveWaits(read, move)) : undefined;
+    const budgetWait = isDue ? store.view((read) => whyMoveWaits(read, move, nowMs)) : undefined;
     if (budgetWait === undefined) return this.#write(move, next);
     if (budgetWait !== move.budgetWait) {
       return this.#write(move, { ...move, budgetWait, since: move.budgetWait ? move.since : timestampOf(nowMs) });

@@ -25,7 +25,7 @@ export function writeMove(
   const problem = isUnderWay(seen) && wanted.phase !== Phase.FAILED ? obstacle(tx, wanted, names) : undefined;
   let move = problem === undefined ? wanted : failed(seen, problem, nowMs);
   if (move.phase === Phase.STOPPING) {
-    if (whyMoveWaits(tx, move) !== undefined) return;
+    if (whyMoveWaits(tx, move, nowMs) !== undefined) return;
     const users = liveUsers(tx, move.fromNodeId, names);
     for (const { id } of users) {
       restartElsewhere(tx, id, `its volume ${names[0]} moves to node ${move.toNodeName}`, random, nowMs);
@@ -45,9 +45,13 @@ export function writeMove(
 }
 
 /** Says why the budget of members does not let a move stop its tasks now. */
-export function whyMoveWaits(read: StoreReader, { id, fromNodeId, volumes }: VolumeMove): string | undefined {
+export function whyMoveWaits(
+  read: StoreReader,
+  { id, fromNodeId, volumes }: VolumeMove,
+  nowMs: number,
+): string | undefined {
   const names = volumes.map(({ name }) => name);
-  return whyBudgetWaits(read, liveUsers(read, fromNodeId, names), [id]);
+  return whyBudgetWaits(read, liveUsers(read, fromNodeId, names), nowMs, [id]);
 }
 
 /** Checks again what may have changed since the move began. @returns why the move must not enter its next phase */

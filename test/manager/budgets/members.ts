@@ -7,6 +7,8 @@ import { type Readiness, readinessNote } from "../../../src/model/readiness.js";
 import { BackupWorld } from "../backups/backup-world.js";
 import type { VolumeWorld, Wish } from "../volumes/volume-world.js";
 
+/** For this long after a change of a node, its members are not relied on. */
+export const SETTLE_MS = 5000;
 /** Three replicas with a volume each, of which one may be away. */
 export const DB: Wish = { replicas: 3, volumes: ["db-{{.Task.Slot}}"], labels: { [BUDGET_LABEL]: "1" } };
 export const GROUP = ["e1", "e2", "e3"];
@@ -19,7 +21,7 @@ export function groupMember(name: string, labels: Wish["labels"] = {}): Wish {
 export async function withMembers(t: ExecutionContext, wish: Wish = {}): Promise<BackupWorld> {
   const world = await BackupWorld.of(t, null);
   await world.deploy("db", { ...DB, ...wish });
-  await world.volumes.pass(1000);
+  await world.volumes.pass(SETTLE_MS);
   return world;
 }
 

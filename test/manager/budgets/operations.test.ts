@@ -13,13 +13,15 @@ import { VolumeMove_Phase as MovePhase } from "../../../src/api/generated/tswarm
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { overrideBudget } from "../../../src/manager/budgets/override.js";
+import { evictInOrder } from "../../../src/manager/eviction.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { STACK_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { BUDGET_LABEL } from "../../../src/model/members.js";
+import { readinessOf } from "../../../src/model/readiness.js";
 import { isSiblingRefusal } from "../../../src/model/sibling-refusal.js";
 import { BackupWorld, HOUR_MS, MINUTE_MS } from "../backups/backup-world.js";
 import type { VolumeWorld } from "../volumes/volume-world.js";
-import { DB, GROUP, groupMember, imageOf, member, setReadiness, withMembers } from "./members.js";
+import { DB, GROUP, groupMember, imageOf, member, SETTLE_MS, setReadiness, withMembers } from "./members.js";
 
 const ONLY_ONE = "and only 1 member may be away at a time";
 
@@ -52,6 +54,7 @@ test("a second drain waits until the first node's member is back, and why says s
     },
   );
   await world.setNode(first.nodeId, "up");
+  await world.pass(SETTLE_MS + 1000);
   t.deepEqual(slotsOf(world).sort(), [1, 3]);
 });
 
@@ -75,6 +78,7 @@ test("a global service leaves drained nodes one at a time", async (t) => {
   await world.setNode("b", "drained");
   t.deepEqual([...world.nodesOf("db")].sort(), ["b", "c"]);
   await world.setNode("a", "up");
+  await world.pass(SETTLE_MS + 1000);
   t.deepEqual([...world.nodesOf("db")].sort(), ["a", "c"]);
 });
 
@@ -85,7 +89,32 @@ test("a member on a node that has not reported to a new leader is not relied on"
   await world.setNode(drained, "drained");
   t.is(slotsOf(world).length, 3);
   await world.setNode(unknown, "up");
+  await world.pass(SETTLE_MS + 1000);
   t.deepEqual(slotsOf(world).sort(), [1, 3]);
+});
+
+test("a host that has rebooted does not free the budget before it reports its lost member", async (t) => {
+  const { volumes: world } = await withMembers(t);
+  const [lost, waiting] = [member(world, 1), member(world, 2)];
+  await world.setNode(lost.nodeId, "down");
+  await world.setNode(waiting.nodeId, "drained");
+  await world.pass(MINUTE_MS);
+  await world.setNode(lost.nodeId, "up");
+  await world.pass(2000);
+  await world.report(lost, TaskState.RUNNING, "the Docker Engine does not answer");
+  await world.pass(MINUTE_MS);
+  t.is(member(world, 2).id, waiting.id);
+});
+
+test("an unhealthy member that has to leave its node still counts as away", async (t) => {
+  const { volumes: world } = await withMembers(t);
+  const ill = member(world, 1);
+  await setReadiness(world, ill, "unhealthy");
+  const status = await world.store.update((tx) => {
+    evictInOrder(tx, tx.get("task", ill.id)!, "assigned node no longer meets constraints");
+    return tx.get("task", ill.id)!.status;
+  });
+  t.is(readinessOf({ status }), "unhealthy");
 });
 
 test("an update of all replicas at once takes one at a time, and the primary last", async (t) => {
@@ -159,6 +188,7 @@ test("an override lets one update pass, and not the next", async (t) => {
 test("a larger budget takes effect on a drain that waits", async (t) => {
   const { volumes: world } = await withMembers(t);
   for (const slot of [1, 2]) await world.setNode(member(world, slot).nodeId, "drained");
+  await world.pass(MINUTE_MS);
   await world.deploy("db", { ...DB, labels: { [BUDGET_LABEL]: "2" } });
   t.deepEqual(slotsOf(world), [3]);
 });
@@ -191,6 +221,7 @@ test("the services of a group take turns, however long that takes, and another s
   const all = [...GROUP, "other"];
   const wishOf = (name: string) => groupMember(name, { [STACK_LABEL]: name === "other" ? "staging" : "shop" });
   for (const name of all) await world.deploy(name, wishOf(name));
+  await world.pass(SETTLE_MS);
   const allowed = new Set<string>();
   world.stalls = (task) => isStarting(task) && !allowed.has(task.serviceAnnotations!.name);
   for (const name of all) await world.deploy(name, { ...wishOf(name), image: "two" });
@@ -278,6 +309,6 @@ test("rebalancing waits for the budget, and says so", async (t) => {
   await world.pass(5000);
   t.deepEqual(world.nodesOf("db"), ["a", "a", "a"]);
   await setReadiness(world, member(world, 1, "e1"), "ready");
-  await world.pass(5000);
+  await world.pass(10_000);
   t.deepEqual([...world.nodesOf("db")].sort(), ["a", "b", "c"]);
 });
