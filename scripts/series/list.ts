@@ -52,6 +52,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
     "cluster/primaries",
+    "cluster/primaries-old-node",
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/task-churn",
@@ -134,7 +135,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "packaging/system-updates",
     "packaging/upgrade",
   ],
-  "2b5ef5b7": ["packaging/upgrade"],
+  "2b5ef5b7": ["cluster/primaries-old-node", "packaging/upgrade"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

@@ -94,7 +94,7 @@ test.serial("the virtual IP and the ports follow the primary, whatever has becom
     web.pass(H3);
     await web.rotation.until(ALL, [H3], 3);
     t.regex(await web.untilClosed(pooled), ENDED, "a client that only waits");
-    t.regex(await ask(outside), ENDED);
+    t.regex(await web.rotation.untilReset(outside), ENDED);
     t.is(await ask(member), H2);
 
     for (const host of [H2, H3]) await cluster.install(host);

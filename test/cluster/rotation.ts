@@ -69,6 +69,16 @@ export class Rotation {
     return socket!;
   }
 
+  /** Sends requests on a connection until it fails. @returns the error */
+  async untilReset(socket: Socket): Promise<string> {
+    let outcome = "";
+    await this.#cluster.until("a connection is reset", async () => {
+      outcome = await ask(socket);
+      return !this.#taskIds.has(outcome);
+    });
+    return outcome;
+  }
+
   /**
    * Waits until the published port, the virtual IP and DNS lead to the tasks of exactly these hosts, as each of the entries sees them.
    * @param addresses the number of tasks in DNS, if not all of them get traffic

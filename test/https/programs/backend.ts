@@ -74,6 +74,6 @@ function echoFrames(socket: Duplex): void {
   });
 }
 
-server.listen(8000, "0.0.0.0");
+server.listen(8000, process.env.ADDRESS ?? "0.0.0.0");
 // As process 1 of its namespace it would ignore the signal.
 process.once("SIGTERM", () => process.exit(0));
