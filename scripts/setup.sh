@@ -7,8 +7,9 @@
 #   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test     that, and what the tests and the bench need
-#   setup.sh promises that, the packages' Node, hosts with sshd, the example application and HAProxy 3.0
+#   setup.sh promises that, the packages' Node, hosts with sshd, the example applications and HAProxy 3.0
 #   setup.sh soak     that, and the servers of the long tests
+#   setup.sh replication  a Docker Engine, and the images of the replicated databases
 #   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
 #   setup.sh systems  what the tests need, and what boots whole machines
 #   setup.sh ipvs     what the demo with --ipvs needs, with User-Mode Linux where the kernel has no IPVS
@@ -25,7 +26,7 @@ fail() {
 }
 
 mode="${1:-test}"
-case $mode in build | run | demo | migrate | ipvs | test | promises | soak | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, promises, soak, engines or systems" ;; esac
+case $mode in build | run | demo | migrate | ipvs | test | promises | soak | replication | engines | systems) ;; *) fail "unknown mode \"$mode\": use build, run, demo, migrate, ipvs, test, promises, soak, replication, engines or systems" ;; esac
 
 [ "$(uname -s)" = Linux ] || fail "tswarm runs on Linux; this is $(uname -s)"
 [ "$mode" = build ] || [ "$(id -u)" = 0 ] ||
@@ -108,7 +109,15 @@ wireguard-go wireguard-go
 openvpn openvpn
 dnsmasq dnsmasq-base
 ssh openssh-client
-libatomic.so.1 libatomic1'
+libatomic.so.1 libatomic1
+mmdebstrap mmdebstrap'
+
+# The libraries are those of MariaDB's client, which is only unpacked.
+packages_of_replication='
+mmdebstrap mmdebstrap
+restic restic
+libedit.so.2 libedit2
+libncurses.so.6 libncurses6'
 
 # gencat comes with the headers of libc.
 packages_of_compiler='
@@ -207,12 +216,19 @@ test | promises | soak | engines)
   bash scripts/setup/fetch-package.sh postfix usr/sbin/postfix 9>&-
   bash scripts/setup/fetch-docker-cli.sh 9>&-
   ;;
+replication)
+  install "$packages_to_run$packages_of_engine$packages_of_replication"
+  bash scripts/setup/fetch-docker-cli.sh 9>&-
+  bash scripts/setup/fetch-package.sh mariadb-client-core usr/bin/mariadb 9>&-
+  for example in postgres-ha etcd galera; do bash scripts/setup/fetch-debian-image.sh "examples/$example" 9>&-; done
+  ;;
 systems) install "$packages_to_run$packages_of_engine$packages_of_test$packages_of_systems" ;;
 esac
 
 if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   install "$packages_of_promises"
   bash scripts/setup/fetch-miniflux.sh 9>&-
+  bash scripts/setup/fetch-debian-image.sh examples/postgres-ha 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
 fi
@@ -227,6 +243,7 @@ if [ "$mode" = soak ]; then
   install "$packages_of_soak"
   # The server of backup targets.
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
+  bash scripts/setup/fetch-debian-image.sh test/cluster/replication/redis 9>&-
   bash scripts/setup/fetch-needrestart.sh 9>&-
   # It has the containerd image store.
   bash scripts/setup/fetch-engine.sh forky 9>&-

@@ -21,14 +21,14 @@ export class LoadAwareDeadline {
   /** Whether the limit is exceeded. It must be read at each poll, because the load is sampled then. */
   get isOver(): boolean {
     const now = performance.now();
-    this.#leftMs -= (now - this.#seenMs) * share();
+    this.#leftMs -= (now - this.#seenMs) * processorShare();
     this.#seenMs = now;
     return this.#leftMs < 0;
   }
 }
 
 /** Returns the share of a processor that a runnable program gets at present. */
-function share(): number {
+export function processorShare(): number {
   const [, running] = / (\d+)\/\d+ /.exec(readFileSync("/proc/loadavg", "utf8")) ?? [];
   return Math.min(1, PROCESSORS / Number(running ?? 1));
 }

@@ -3,7 +3,7 @@
  * A file that no series names runs in `npm test`.
  */
 
-export type Series = "test" | "promises" | "timed" | "soak" | "systems" | "engines";
+export type Series = "test" | "promises" | "timed" | "soak" | "replication" | "systems" | "engines";
 
 /** The series beside `npm test`. A file may be in several. */
 export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>> = {
@@ -28,7 +28,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation-cluster/planted",
   ],
   /** The first part of `npm run test:promises`: these depend on a time, so nothing runs beside them. */
-  timed: ["cluster/failover-time", "cluster/upgrade-under-load", "packaging/three-commands"],
+  timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "packaging/three-commands"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
     "agent/volumes/transfer-upgrade",
@@ -53,6 +53,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/orchestration-thousand",
     "cluster/primaries",
     "cluster/primaries-old-node",
+    "cluster/redis-hand-over",
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/task-churn",
@@ -80,6 +81,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "simulation/planted",
     "simulation-cluster/planted",
   ],
+  /** `npm run replication`: replicated databases under random operations and power losses. */
+  replication: ["cluster/replication"],
   /** `npm run systems`: these need whole machines. */
   systems: ["systems/*"],
   /** `npm run engines`: these need programs that Debian 12 lacks. */

@@ -3,6 +3,7 @@
  * scripts/database. DATABASE_SEEDS=17, or 17-20, plays only those sequences.
  */
 import test, { type ExecutionContext } from "ava";
+import { seedsIn } from "../seed-ranges.js";
 import { IS_SOAK } from "../soak.js";
 import { describeStep, sequenceOf } from "./database/sequence.js";
 import { type Damage, type Setting, Trial } from "./database/trial.js";
@@ -17,21 +18,7 @@ const SETTINGS: readonly Setting[] = [
 const NONE: Damage = { lostCommits: 0, secondWriters: 0, emptyStarts: 0 };
 const SEQUENCE_LIMIT_MS = 1_200_000;
 /** These need only one of the clusters, and have a move, an update, and the loss of a leader, a host and an engine. */
-const FEW_SEEDS = [28, 36];
-
-function chosenSeeds(): readonly number[] {
-  const text = process.env.DATABASE_SEEDS;
-  if (text === undefined) return IS_SOAK ? range(0, 199) : FEW_SEEDS;
-  return text.split(",").flatMap((part) => {
-    const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(part) ?? [];
-    if (first === undefined) throw new Error(`DATABASE_SEEDS: "${part}" is neither a seed nor a range such as 17-20`);
-    return range(Number(first), Number(last));
-  });
-}
-
-function range(first: number, last: number): readonly number[] {
-  return Array.from({ length: last - first + 1 }, (_, at) => first + at);
-}
+const FEW_SEEDS = "28,36";
 
 /** The start of a cluster takes much CPU time, and daemons give up when they get too little of it, so one cluster starts at a time. */
 let starting: Promise<unknown> = Promise.resolve();
@@ -83,7 +70,7 @@ class Lane {
 }
 
 const lanes = SETTINGS.map((setting, at) => new Lane(`${"pqrs"[at]}${process.pid % 100_000}`, setting));
-const seeds = chosenSeeds();
+const seeds = seedsIn("DATABASE_SEEDS", IS_SOAK ? "0-199" : FEW_SEEDS);
 
 test.after.always("remove the clusters", async () => {
   await Promise.all(lanes.map((lane) => lane.clear()));
