@@ -5,6 +5,7 @@ import { BACKUP, VOLUMES } from "./data.js";
 import { DOCKER, MIGRATE } from "./docker.js";
 import { MAINTENANCE } from "./maintenance.js";
 import { MONITORING } from "./monitoring.js";
+import { REPLICATION } from "./replication.js";
 import { CONTAINERS, IMAGES, PRE_START, SCHEDULES, STACKS } from "./services.js";
 import { INGRESS, NETWORKING, ROUTES } from "./traffic.js";
 
@@ -24,6 +25,7 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   maintenance: MAINTENANCE,
   monitoring: MONITORING,
   failover: FAILOVER,
+  replication: REPLICATION,
   raft: RAFT,
   security: SECURITY,
   upgrade: UPGRADE,
