@@ -31,7 +31,7 @@ services:
       # The service's name leads to the member that passes this check.
       com.tswarm.primary-check: curl -fsS localhost:8008/primary
     pre_stop:
-      - command: sh -c 'while curl -fso /dev/null localhost:8008/primary; do patronictl switchover --force; done'
+      - command: sh -c 'while curl -fso /dev/null localhost:8008/primary; do timeout 20 patronictl switchover --force; done'
     stop_grace_period: 1m
     deploy:
       replicas: 3
