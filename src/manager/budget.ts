@@ -5,12 +5,10 @@
 import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../api/time.js";
+import { OVERRIDE_LABEL } from "../model/labels/task-label.js";
 import { budgetServices, budgetWait, type MemberView } from "../model/member-budget.js";
 import type { StoreReader } from "../store/tables.js";
 import { stateOf } from "./task-life.js";
-
-/** The label of a task that may be stopped beyond the budget. Its value names the one operation that may. */
-export const OVERRIDE_LABEL = "tswarm.ignores-budget";
 
 /**
  * A host that has rebooted is ready before it reports that its tasks have ended. The time of its return is not stored, so its members are not relied on

@@ -1,11 +1,12 @@
 /** Marks the tasks that one operation may stop beyond their budget. The marks end with the tasks, and no other operation heeds them. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { OverrideBudgetRequest } from "../../api/generated/tswarm/v1/budgets.js";
+import { OVERRIDE_LABEL } from "../../model/labels/task-label.js";
 import { hasBudget } from "../../model/members.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
-import { OVERRIDE_LABEL, orchestrationOf } from "../budget.js";
+import { orchestrationOf } from "../budget.js";
 import type { FeatureContext } from "../feature.js";
 import { hostnameOf } from "../names.js";
 import { setTaskLabel } from "../orchestrator/action-applier.js";

@@ -11,6 +11,8 @@ export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
 export const EXCLUSIVE_LABEL = "tswarm.exclusive";
 /** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
+/** The label of a task that may be stopped beyond its budget. Its value names the one operation that may. */
+export const OVERRIDE_LABEL = "tswarm.ignores-budget";
 /** A sidecar's task gets this label with its node. Its value is the id of the task in whose sandbox it runs. */
 export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
 /** The label of a task that may connect to IPv6 addresses outside of the cluster; its value says on which hosts. */
