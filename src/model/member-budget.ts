@@ -5,6 +5,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../api/generated/docke
 import { groupBy } from "../async/get-or-add.js";
 import { nodeMatches, parseConstraints } from "./constraint.js";
 import { groupOf, hasBudget, statedBudget } from "./members.js";
+import { nodeName } from "./node-name.js";
 import { isReadinessError, readinessOf } from "./readiness.js";
 import { isJob, wantedTasks } from "./service-spec.js";
 import { isWanted, stateOf } from "./task-states.js";
@@ -118,8 +119,8 @@ function absenceOf(tasks: readonly Task[], view: MemberView): string {
     : "does not run";
 }
 
-function hostname({ id, description }: Node): string {
-  return description?.hostname || id;
+function hostname(node: Node): string {
+  return nodeName(node) || node.id;
 }
 
 function listed(parts: readonly string[]): string {
