@@ -55,6 +55,14 @@ test("--ignore-budget ends the wait of a drain, and needs one", async (t) => {
   t.is(cluster.running(id).length, 2);
 });
 
+test("--ignore-budget is refused where a backup or a move is cancelled", async (t) => {
+  const { tsctl } = await startCluster(t);
+  const stderr = "tsctl: --ignore-budget: cannot be combined with --cancel\n";
+  for (const command of ["backup create", "volume move"]) {
+    t.like(await tsctl(`${command} data --cancel --ignore-budget`), { status: 2, stderr });
+  }
+});
+
 test("--force is an ordinary update, which only --ignore-budget lets pass", async (t) => {
   const { cluster, tsctl, begin } = await startCluster(t);
   const create = (name: string) => tsctl(`service create -q --name ${name} -l tswarm.group=etcd -- true`);

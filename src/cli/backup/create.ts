@@ -19,6 +19,9 @@ const create: Action = async (invocation) => {
   const subject = subjectOf(invocation);
   if (subject.volume === "")
     new FlagReader(invocation.flags).refuse(["--accept-size", "--ignore-budget"], "requires a volume");
+  if (invocation.flags.cancel === true) {
+    new FlagReader(invocation.flags).refuse(["--ignore-budget"], "cannot be combined with --cancel");
+  }
   return runBackup(invocation, subject);
 };
 
