@@ -19,6 +19,7 @@ import type { ProxyLinks } from "./link/link-service.js";
 import type { Reconciler } from "./loop/control-loop.js";
 import type { TaskHooks } from "./orchestrator/task-hooks.js";
 import { NO_TASK_HOOKS } from "./orchestrator/task-hooks.js";
+import type { RestoreHook } from "./state-restore.js";
 import type { WatchRules } from "./watch/watch-stream.js";
 
 export interface FeatureContext extends Pick<ControlContext, "store" | "clock" | "random" | "causeOf" | "log"> {
@@ -88,6 +89,7 @@ export type RecordChange = StoreEvent & {
 
 export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends MemberPart = MemberPart>
   extends ControlFeature<Leader>,
+    RestoreHook,
     WatchRules {
   readonly tasks?: Partial<TaskHooks>;
   readonly rpcs?: readonly Rpc<Leader, Member>[];

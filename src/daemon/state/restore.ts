@@ -4,9 +4,11 @@ import { join } from "node:path";
 import { attempt } from "../../async/attempt.js";
 import { wrapText } from "../../host/wrapping-command.js";
 import { isLogLocked } from "../../manager/member/log-keys.js";
+import { writeRestoreNote } from "../../manager/member/restore-note.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
+import { newObjectId, systemRandom } from "../../store/object-id.js";
 import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
 import { type Membership, readMembership } from "./membership.js";
 import type { RestoreFlags } from "./restore-options.js";
@@ -42,12 +44,22 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
 }
 
 /** Unpacks a manager's state into a new folder. @throws ArchiveError */
-export async function unpackState(archive: string, key: Uint8Array, folder: string): Promise<Membership> {
+export async function unpackState(
+  archive: string,
+  key: Uint8Array,
+  folder: string,
+  isRehearsal = false,
+): Promise<Membership> {
   await unpackArchive(archive, key, folder);
   const membership = readMembership(folder);
   if (!membership) throw new ArchiveError("it contains no manager state");
   // With these files systemd would start the manager at once, with the addresses of the lost host. The daemon writes them anew.
   for (const name of [ENABLED_FILE, FLAGS_FILE]) await rm(join(folder, MANAGER_FOLDER, name), { force: true });
+  await writeRestoreNote(join(folder, MANAGER_FOLDER), {
+    id: newObjectId(systemRandom),
+    timeMs: Date.now(),
+    isRehearsal,
+  });
   return membership;
 }
 

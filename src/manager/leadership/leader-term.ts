@@ -34,6 +34,7 @@ import { ConstraintEnforcer } from "../scheduler/constraint-enforcer.js";
 import { Planner, type Planning } from "../scheduler/planner-service.js";
 import { Rebalancer } from "../scheduler/rebalancer.js";
 import { Scheduler } from "../scheduler/scheduler.js";
+import { type PendingRestore, recordRestore } from "../state-restore.js";
 import type { LeaderServices } from "./core-rpcs.js";
 import { CORE_RPCS } from "./core-rpcs.js";
 import type { Term } from "./terms.js";
@@ -46,6 +47,7 @@ export interface LeaderTermOptions extends FeatureContext {
   readonly external: ExternalSigner;
   /** Whether this manager has known no leader since it started, as after all hosts were off. */
   readonly isFirst?: boolean;
+  readonly pendingRestore?: PendingRestore | undefined;
 }
 
 export class LeaderTerm implements Term {
@@ -137,6 +139,7 @@ export class LeaderTerm implements Term {
     const { store, raft, random, nodeId, features, log } = this.#options;
     const { clock } = store;
     await bootstrapCluster(store, random, nodeId, () => this.#newCluster());
+    await recordRestore(store, this.#options.pendingRestore, features.all);
     // The term does not wait for this write, which would delay every failover.
     void recordEvent(store, (read) => leaderElection(nodeId, raft.leadership.term, read), log);
     await addNodeLocalNetworks(store, random, log);

@@ -32,6 +32,7 @@ import type { NewCluster } from "../new-cluster.js";
 import type { ServiceHost } from "../serving/services.js";
 import { logFolder, openLogKeys, sealedKeys } from "./log-keys.js";
 import type { ManagerCertificate } from "./manager-certificate.js";
+import { RestoreNote } from "./restore-note.js";
 import { isRestored, unmarkRestored } from "./restored-mark.js";
 import { RunningMember } from "./running-member.js";
 
@@ -148,6 +149,7 @@ export class MemberStarter {
       ...this.#options,
       store: replicated.store,
       raft,
+      pendingRestore: new RestoreNote(stateDir),
       keys: sealedKeys(keys, storage, certificate),
       channelTo: (address, isBulk) =>
         openChannel(grpcTarget(address), tls.channelCredentials(), true, isBulk ? BULK_FORWARDING : {}),

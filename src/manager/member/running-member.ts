@@ -31,6 +31,7 @@ import { withComputedStatuses } from "../membership/computed-statuses.js";
 import type { NewCluster } from "../new-cluster.js";
 import { StandIns } from "../serving/docker-leader/stand-ins.js";
 import { dispatcherServices, ServedMember } from "../serving/served-member.js";
+import type { PendingRestore } from "../state-restore.js";
 import { StoreWatch } from "../watch/watch-service.js";
 import { RaftSettingsWatcher } from "./raft-settings-watcher.js";
 
@@ -50,6 +51,7 @@ export interface RunningMemberOptions
   readonly features: Features;
   /** The initial settings of the cluster, where this manager has decided them already. */
   readonly newCluster?: NewCluster | undefined;
+  readonly pendingRestore?: PendingRestore | undefined;
   /** Returns the certificate that this manager presents to authorities outside of the cluster. */
   readonly ownCertificate?: (() => NodeCertificate | undefined) | undefined;
   /** Called when another manager leads, or none, so that streams to the leader must end. */
@@ -226,9 +228,18 @@ export class RunningMember {
     if (leadership.leader !== this.#leader) {
       this.#leader = leadership.leader;
       if (leadership.leader !== NOBODY) this.#leaderCount++;
+      if (leadership.leader !== NOBODY && leadership.leader !== this.raft.id) this.#forgetRestore();
       this.#options.onLeaderChange();
     }
     this.#changed();
+  }
+
+  /** A restored manager that finds a leader has only replaced one member, and the cluster has lost nothing. */
+  #forgetRestore(): void {
+    const { pendingRestore, log } = this.#options;
+    pendingRestore
+      ?.forget()
+      .catch((error: Error) => log(`cannot remove the note of a restore: ${error.message}`, "warning"));
   }
 
   #changed(): void {

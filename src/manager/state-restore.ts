@@ -1,0 +1,53 @@
+/** The record that the cluster's state was restored from a backup, which the first leader writes before it does anything else. */
+import type { Store } from "../store/store.js";
+import type { StoreReader } from "../store/tables.js";
+import type { Transaction } from "../store/transaction.js";
+import { addExtension, jsonCodec, Records } from "./resource-records.js";
+
+export interface StateRestore {
+  /** Random. It tells this copy of the cluster from the original, and from other copies. */
+  readonly id: string;
+  /** When `tswarmd restore` ran, by its host's clock. */
+  readonly timeMs: number;
+  /** Whether the copy runs beside the original, and must not act in its place. */
+  readonly isRehearsal: boolean;
+}
+
+/** A restore that the store may not know of yet. */
+export interface PendingRestore {
+  /** Undefined once it is forgotten. */
+  readonly restore: StateRestore | undefined;
+  forget(): Promise<void>;
+}
+
+export interface RestoreHook {
+  /** Changes what must not go on as it was in the backup. It runs once for each restore, while {@link lastRestore} still returns the one before. */
+  afterRestore?(tx: Transaction, restore: StateRestore): void;
+}
+
+const KEY = "last";
+const RESTORES = new Records("tswarm.state-restore", "tswarm.StateRestore", jsonCodec<StateRestore>(), () => KEY);
+
+export function lastRestore(read: StoreReader): StateRestore | undefined {
+  return RESTORES.get(read, KEY);
+}
+
+export function isRehearsal(read: StoreReader): boolean {
+  return lastRestore(read)?.isRehearsal ?? false;
+}
+
+export async function recordRestore(
+  store: Store,
+  pending: PendingRestore | undefined,
+  hooks: readonly RestoreHook[],
+): Promise<void> {
+  const restore = pending?.restore;
+  if (!restore) return;
+  await store.update((tx) => {
+    if (lastRestore(tx)?.id === restore.id) return;
+    for (const hook of hooks) hook.afterRestore?.(tx, restore);
+    addExtension(tx, RESTORES.kind);
+    RESTORES.put(tx, restore);
+  });
+  await pending.forget();
+}
