@@ -1,6 +1,6 @@
 /** The one list of the manager's features. Only the code that assembles a manager imports it. */
 
-import { BACKUPS } from "./backups/feature.js";
+import { BACKUP_MAKERS, BACKUPS } from "./backups/feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
@@ -45,6 +45,7 @@ export const FEATURES: Features = combineFeatures([
   HOST_DIRECTORIES,
   VOLUMES,
   BACKUPS,
+  BACKUP_MAKERS,
   BUDGETS,
   DNS_CHALLENGES,
   PRE_START,

@@ -330,6 +330,9 @@ export class Restic {
   }
 
   async #run({ data, isBackground = false, ...command }: Command, signal: AbortSignal): Promise<void> {
+    if (this.#repository.isReadOnly && !command.args.includes("--no-lock")) {
+      throw new ResticError(`${this.name} is read-only for this cluster`);
+    }
     const { nodeId, folder, noHostAccess, stallMs = command.stallMs ?? STALL_MS } = this.#host;
     for (const name of ["root", "cache", "tmp"]) mkdirSync(join(folder, name), { recursive: true, mode: 0o700 });
     const path = localFolderOf(this.#repository.location);

@@ -33,6 +33,7 @@ function fieldsOf(target: BackupTarget): Fields {
   fields.set("cluster-schedule", target.clusterSchedule);
   fields.set("time-zone", target.timeZone);
   fields.set("cluster-keep", target.clusterKeep);
+  fields.set("read-only", target.isReadOnly ? "true" : "");
   return fields;
 }
 

@@ -16,6 +16,7 @@ import { addBackups } from "./backup-series.js";
 import { checkBackupLabels, labelsOf } from "./label-checks.js";
 import { LeaderBackups } from "./leader-backups.js";
 import { backupOverview } from "./overview.js";
+import { beginRehearsal, checkSchedules } from "./read-only.js";
 import { BACKUPS as RECORDS, RUNS, TARGETS } from "./records.js";
 import { restoreEvents } from "./restore-events.js";
 import { RESTORES } from "./restore-records.js";
@@ -107,6 +108,21 @@ export const BACKUPS: Feature<Leader> = {
     return runEvent(previous && RUNS.of(previous), run, PINS.get(tx, run.volume)?.serviceIds[0] ?? "");
   },
   metrics: (page, store) => addBackups(page, overviewOf(store)),
+};
+
+/** Several clusters at one target. */
+export const BACKUP_MAKERS: Feature = {
+  use: {
+    capability: "backup-makers",
+    byCluster: (read) =>
+      TARGETS.all(read).flatMap(({ name, isReadOnly }) =>
+        isReadOnly ? { what: `that backup target ${name} is read-only` } : [],
+      ),
+  },
+  admission: [{ paths: [...CHOSEN, "advice"], check: checkSchedules }],
+  afterRestore(tx, restore) {
+    if (restore.isRehearsal) beginRehearsal(tx, restore.timeMs);
+  },
 };
 
 function overviewOf(store: Store): BackupOverview {

@@ -33,8 +33,9 @@ import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
 import { backupOverview, shownRun } from "./overview.js";
+import { checkWritable } from "./read-only.js";
 import { isRunning, RUNS } from "./records.js";
-import { targetFor } from "./repositories.js";
+import { targetFor, targetForBackup } from "./repositories.js";
 import { failed } from "./run-plan.js";
 import { startAsked } from "./run-start.js";
 import { writeRun } from "./run-writes.js";
@@ -122,7 +123,9 @@ export class LeaderBackups {
     const survey = isUnheld ? (await new Surveyor(store, caller).survey([volume]))(volume) : undefined;
     const id = newObjectId(random);
     return store.update((tx) => {
-      const { name: target } = targetFor(tx, volume, asked);
+      const chosen = targetForBackup(tx, volume, asked);
+      const target = chosen.name;
+      checkWritable(tx, chosen, "no backup can be made there");
       checkManagers(tx, selfId, "backups", "a backup");
       if (survey && PINS.get(tx, volume) === before) {
         PINS.put(tx, planPin({ name: volume, pin: before, askers: [], survey, isPatient: false }, tx));

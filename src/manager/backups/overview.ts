@@ -28,7 +28,9 @@ export function backupOverview(read: StoreReader, now: Now): BackupOverview {
   return {
     targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
     statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),
-    volumesWithoutBackups: TARGETS.all(read).length === 0 ? [] : volumesWithoutBackups(read, statuses),
+    volumesWithoutBackups: TARGETS.all(read).every((one) => one.isReadOnly)
+      ? []
+      : volumesWithoutBackups(read, statuses),
     restorable: { volumes: restorableVolumes(read, now.hostMs) },
   };
 }

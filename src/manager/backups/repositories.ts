@@ -17,7 +17,16 @@ import { targetsWithBackups } from "./restorable.js";
  * @throws StatusError
  */
 export function targetFor(read: StoreReader, volume: string, asked = ""): BackupTarget {
-  const used = targetsWithBackups(read, volume);
+  return targetAmong(read, volume, asked, targetsWithBackups(read, volume));
+}
+
+/** Does the same as {@link targetFor} for a new backup, for which the backups on read-only targets do not count. @throws StatusError */
+export function targetForBackup(read: StoreReader, volume: string, asked: string): BackupTarget {
+  const used = targetsWithBackups(read, volume).filter((name) => !TARGETS.get(read, name)!.isReadOnly);
+  return targetAmong(read, volume, asked, used);
+}
+
+function targetAmong(read: StoreReader, volume: string, asked: string, used: readonly string[]): BackupTarget {
   const labelled = volumePolicies(read).get(volume)?.labels[BACKUP_LABEL.target]?.trim();
   const named = asked || labelled || (used.length === 1 ? used[0]! : "");
   const { target, problem } = chosenTarget(read, named);
@@ -32,7 +41,8 @@ export function repositoryOf(read: StoreReader, target: BackupTarget, volume: st
   const key = dataOf(passwordSecret);
   const environment = environmentSecret === "" ? undefined : dataOf(environmentSecret);
   const files = Object.fromEntries(Object.entries(fileSecrets).map(([purpose, name]) => [purpose, dataOf(name)]));
-  return orInvalid(BackupSettingError, () => repositoryAt({ location, key, environment, files, options }, volume));
+  const place = { location, key, environment, files, options };
+  return { ...orInvalid(BackupSettingError, () => repositoryAt(place, volume)), isReadOnly: target.isReadOnly };
 }
 
 /** @throws StatusError */

@@ -3,10 +3,11 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import { VolumeCopy_Kind as CopyKind } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isRehearsal } from "../state-restore.js";
 import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
 import { backupAgentProblem } from "./node-steps.js";
-import { chosenTarget, type VolumePolicy, volumePolicies } from "./policies.js";
+import { chosenTarget, readOnlyProblem, type VolumePolicy, volumePolicies } from "./policies.js";
 import { type Subject, TARGETS } from "./records.js";
 import { type Timetable, timetableProblem } from "./timetable.js";
 
@@ -17,8 +18,9 @@ export interface WantedSubject extends Subject, Timetable {
   readonly labels: VolumePolicy | undefined;
 }
 
-/** Lists all that has a schedule, or labels that cannot be read. */
+/** Lists all that has a schedule, or labels that cannot be read. A rehearsal follows no schedules. */
 export function wantedSubjects(read: StoreReader, services?: readonly Service[]): readonly WantedSubject[] {
+  if (isRehearsal(read)) return [];
   const states = TARGETS.all(read).flatMap(({ name: target, clusterSchedule: schedule, timeZone }) =>
     schedule === "" ? [] : { volume: "", target, schedule, timeZone, problem: "", labels: undefined },
   );
@@ -41,6 +43,7 @@ function volumeSubject(volume: string, labels: VolumePolicy, read: StoreReader):
     labels.problem ||
     (ofTimes && `label ${BACKUP_LABEL[ofTimes.setting]}: ${ofTimes.reason}`) ||
     (ofTarget && ofTarget + choice) ||
+    readOnlyProblem(read, target) ||
     (holder && backupAgentProblem(holder)) ||
     (isUndecided ? undecidedReason(pin) : "");
   return { volume, target, schedule: ofTimes ? "" : schedule, timeZone, problem, labels };

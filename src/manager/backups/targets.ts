@@ -21,6 +21,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { checkManagers } from "../manager-support.js";
 import { orInvalid } from "../refusals.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
+import { isRehearsal } from "../state-restore.js";
 import { checkBackupNode, runSteps, type StepDependencies } from "./node-steps.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, RUNS, subjectKey, subjectText, TARGETS } from "./records.js";
@@ -38,17 +39,21 @@ const MAX_TARGET_BYTES = 8192;
 /** Stores a target, once this manager's node has opened or created the repository of the cluster's state there. @returns warnings @throws StatusError */
 export async function putTarget(
   dependencies: StepDependencies,
-  { target, isUpdate }: PutTargetRequest,
+  { target: asked, isUpdate }: PutTargetRequest,
   cause: Cause | undefined,
 ): Promise<readonly string[]> {
   const { store, nodeId } = dependencies;
-  if (!target) throw invalidArgument("invalid argument: the target is missing");
-  checkSettings(target);
+  if (!asked) throw invalidArgument("invalid argument: the target is missing");
+  checkSettings(asked);
+  const before = store.view((read) => TARGETS.get(read, asked.name));
+  const target = {
+    ...asked,
+    isReadOnly: asked.isReadOnly ?? before?.isReadOnly ?? (store.view(isRehearsal) || undefined),
+  };
   const repository = store.view((read) => checkAgainstCluster(read, target, isUpdate, nodeId));
-  const before = store.view((read) => TARGETS.get(read, target.name));
   const isNewPlace = !before || !isSamePlace(before, target);
   // A repository that has vanished is not created again: without it, nothing would notice another key.
-  const open = { $case: "open", value: { creates: isNewPlace } } as const;
+  const open = { $case: "open", value: { creates: isNewPlace && !target.isReadOnly } } as const;
   const steps = isNewPlace ? ([open, { $case: "list", value: {} }] as const) : [open];
   const { snapshots } = await runSteps(dependencies, { nodeId, volume: "", repository }, steps);
   return store.update((tx) => {
@@ -93,12 +98,21 @@ function checkAgainstCluster(read: StoreReader, target: BackupTarget, isUpdate: 
   const twin = others.find((other) => isSamePlace(other, target));
   if (twin) throw alreadyExists(`backup target ${twin.name} already has this repository`);
   checkManagers(read, selfId, "backups", "a backup target");
+  checkAccess(read, target, selfId);
   const node = read.get("node", selfId);
   if (node) checkBackupNode(node);
-  if (before && !isSamePlace(before, target)) checkIdle(read, name, "");
+  if (before && (target.isReadOnly || !isSamePlace(before, target))) checkIdle(read, name, "");
   checkKeysStayHere([...others, target]);
   checkSecretsUnused(read, target);
   return repositoryOf(read, target, "");
+}
+
+function checkAccess(read: StoreReader, { name, isReadOnly, clusterSchedule }: BackupTarget, selfId: string): void {
+  if (!isReadOnly && isRehearsal(read)) throw failedPrecondition("the targets of a rehearsal stay read-only");
+  if (!isReadOnly) return;
+  checkManagers(read, selfId, "backup-makers", "a read-only backup target");
+  if (clusterSchedule === "") return;
+  throw failedPrecondition(`backup target ${name} cannot be read-only and have a schedule: use --cluster-schedule ""`);
 }
 
 /** All other secrets of a target go to the nodes that make backups. */

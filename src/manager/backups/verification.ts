@@ -4,7 +4,7 @@
  */
 import { type VerifyBackupsRequest, VerifyBackupsResponse } from "../../api/generated/tswarm/v1/backups.js";
 import { ResticService, ResticStepRequest } from "../../api/generated/tswarm/v1/restic.js";
-import { hasFeature } from "../../model/labels/node-labels.js";
+import { type Feature, hasFeature } from "../../model/labels/node-labels.js";
 import { failedPrecondition, invalidArgument, StatusError } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -13,6 +13,7 @@ import { CALL_TIMEOUT_MS, isPassing, nodeError } from "../volumes/operation-driv
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
 import { ALL_DATA, noteCheck } from "./checks.js";
 import { readyVolumeNode, type Step, type StepDependencies } from "./node-steps.js";
+import { checkWritable } from "./read-only.js";
 import { isRunning, newestRun, recordOf } from "./records.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 
@@ -25,10 +26,13 @@ export async function verifyBackups(
   if (!/^[\w-]{1,64}$/.test(id)) throw invalidArgument("the verification needs an ID of up to 64 letters and digits");
   if (volume !== "") checkVolumeName(volume);
   const target = store.view((read) => targetFor(read, volume, asked));
+  if (removesDamaged) store.view((read) => checkWritable(read, target, "no backup can be removed"));
   const subject = { volume, target: target.name };
   const run = store.view((read) => newestRun(read, recordOf(read, subject)));
   if (run && isRunning(run) && !hasBegun) return VerifyBackupsResponse.fromPartial(subject);
-  const nodeId = store.view((read) => checkingNode(read, volume)) ?? selfId;
+  // An older node would repair a read-only repository, and remove the backups of other clusters.
+  const feature = target.isReadOnly || removesDamaged ? "backup-makers" : "backup-checks";
+  const nodeId = store.view((read) => checkingNode(read, volume, feature)) ?? selfId;
   const nodeName = store.view((read) => nodeNameOf(read, nodeId));
   const repository = ends ? undefined : store.view((read) => repositoryOf(read, target, volume));
   const ask = async (step: Step, damagedIds: readonly string[] = []) => {
@@ -59,7 +63,7 @@ export async function verifyBackups(
   return response;
 }
 
-function checkingNode(read: StoreReader, volume: string): string | undefined {
+function checkingNode(read: StoreReader, volume: string, feature: Feature): string | undefined {
   const nodeId = readyVolumeNode(read, volume);
-  return hasFeature(read.get("node", nodeId ?? "")?.description, "backup-checks") ? nodeId : undefined;
+  return hasFeature(read.get("node", nodeId ?? "")?.description, feature) ? nodeId : undefined;
 }

@@ -136,6 +136,7 @@ export class VolumeCatalog implements Reconciler {
   }
 
   #unnoted(target: BackupTarget): string[] {
+    if (target.isReadOnly) return [];
     const { noted } = this.#listingOf(target);
     return this.#backedUp(target).filter((volume) => !noted?.has(volume));
   }

@@ -65,6 +65,7 @@ export const FEATURES = [
   "run-timeouts",
   "backups",
   "backup-checks",
+  "backup-makers",
   "pinned-directories",
   "anonymous-volumes",
   "route-rules",

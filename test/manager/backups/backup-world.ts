@@ -14,7 +14,9 @@ import {
 import { NodeVolume, type VolumeListRequest } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import { timestampOf } from "../../../src/api/time.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
+import { BACKUP_MAKERS } from "../../../src/manager/backups/feature.js";
 import { LeaderBackups } from "../../../src/manager/backups/leader-backups.js";
+import { recordRestore, type StateRestore } from "../../../src/manager/state-restore.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { seededBytes } from "../manual-clock.js";
 import { VolumeWorld, type Wish } from "../volumes/volume-world.js";
@@ -76,6 +78,16 @@ export class BackupWorld {
     this.volumes.clock.advance(awayMs);
     await this.volumes.beginTerm();
     this.#beginTerm(nodeId);
+    await this.settle();
+  }
+
+  /** Begins the first term after `tswarmd restore`. */
+  async restoreState(restore: Omit<StateRestore, "timeMs">): Promise<void> {
+    const { store, clock } = this.volumes;
+    await this.#endTerm();
+    const pending = { restore: { ...restore, timeMs: clock.now() }, forget: async () => {} };
+    await recordRestore(store, pending, [BACKUP_MAKERS]);
+    this.#beginTerm("a");
     await this.settle();
   }
 
