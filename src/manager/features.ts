@@ -22,7 +22,7 @@ import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
 import { RESTARTS } from "./restarts/feature.js";
-import { RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
+import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
 import { SECRET_VARIABLES } from "./secret-variables/feature.js";
 import { SIDECARS } from "./sidecars/feature.js";
 import { SOCKETS } from "./sockets/feature.js";
@@ -54,6 +54,7 @@ export const FEATURES: Features = combineFeatures([
   SIDECARS,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,
+  RESTORE_PAUSES,
   IMAGES,
   CLUSTER_IMAGES,
   SOCKETS,

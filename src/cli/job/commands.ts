@@ -46,7 +46,7 @@ Example:
       load: async () => (await import("./pause.js")).JOB_PAUSE_COMMAND,
     },
     {
-      usage: "resume <job...>",
+      usage: "resume [job...]",
       summary: "Resume the schedule of one or more jobs",
       details: "The times that have passed meanwhile do not run",
       load: async () => (await import("./pause.js")).JOB_RESUME_COMMAND,

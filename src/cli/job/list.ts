@@ -1,4 +1,8 @@
-import { JobRun_State as RunState, type ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
+import {
+  RestorePause,
+  JobRun_State as RunState,
+  type ScheduleStatus,
+} from "../../api/generated/tswarm/v1/schedules.js";
 import { listSchedules } from "../../client/jobs/calls.js";
 import { runState, skippedText, timeLimitText, timeText } from "../../client/jobs/wording.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -6,6 +10,12 @@ import type { Action } from "../invocation.js";
 import { addListFlags, printList, printRemarks, shortId } from "../render/list.js";
 import { timestampText } from "../render/time-ago.js";
 import { runJson } from "./runs.js";
+
+const RESTORE_PAUSES: Readonly<Record<number, string>> = {
+  [RestorePause.RESTORE_PAUSE_UNTIL_RESUMED]:
+    'schedules are paused since the restore: when their data is back, run "tsctl job resume --restored"',
+  [RestorePause.RESTORE_PAUSE_REHEARSAL]: 'a rehearsal runs no schedules: "tsctl job run" starts a job by hand',
+};
 
 /** Implements `tsctl job ls`. */
 const listJobs: Action = async (invocation) => {
@@ -41,7 +51,8 @@ const listJobs: Action = async (invocation) => {
       problem: status.problem,
     }),
   });
-  printRemarks(invocation, schedules.flatMap(remarksOf), "tsctl job ls");
+  const pause = new Set(schedules.flatMap(({ restorePause }) => RESTORE_PAUSES[restorePause ?? 0] ?? []));
+  printRemarks(invocation, [...pause, ...schedules.flatMap(remarksOf)], "tsctl job ls");
 };
 
 /** Defines `tsctl job ls` and its flags. */

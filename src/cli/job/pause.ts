@@ -1,11 +1,13 @@
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
-import { findJob } from "../../client/jobs/calls.js";
+import { findJob, resumeRestored } from "../../client/jobs/calls.js";
 import { isPaused as hasPauseLabel, withPause } from "../../client/jobs/pause-label.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError } from "../failure.js";
+import { CommandError, UsageError } from "../failure.js";
+import type { Action } from "../invocation.js";
 import { removeAction as eachArgument } from "../remove.js";
+import { printChanged } from "../render/list.js";
 
 async function setPaused(connection: Connection, argument: string, isPaused: boolean) {
   const { service, status } = await findJob(connection, argument);
@@ -16,11 +18,31 @@ async function setPaused(connection: Connection, argument: string, isPaused: boo
   }
   if (hasPauseLabel(service.spec) !== isPaused)
     await changeService(connection, service, (spec) => withPause(spec, isPaused));
-  if (!isPaused && status.isCronjob && (await findJob(connection, service.id)).status.isPaused) {
+  if (isPaused) return { id: service.id, name };
+  const resumed = (await findJob(connection, service.id)).status;
+  if (resumed.restorePause) await resumeRestored(connection, [service.id]);
+  else if (resumed.isCronjob && resumed.isPaused) {
     throw new CommandError(`job ${name} stays paused: set its label swarm.cronjob.enable to true`);
   }
   return { id: service.id, name };
 }
+
+/** Implements `tsctl job resume --restored`. */
+const resumeAll: Action = async (invocation) => {
+  if (invocation.args.length > 0) throw new UsageError("give jobs or --restored, not both");
+  const jobs = await resumeRestored(await invocation.connect(), []);
+  const resumed = jobs.filter(({ isPaused }) => !isPaused);
+  printChanged(
+    invocation,
+    resumed.map(({ serviceId, serviceName }) => ({ id: serviceId, name: serviceName })),
+    "name",
+  );
+  for (const { serviceName } of jobs.filter(({ isPaused }) => isPaused)) {
+    invocation.terminal.writeError(`job ${serviceName} stays paused by its own label\n`);
+  }
+};
+
+const resumeEach = eachArgument((connection, argument) => setPaused(connection, argument, false));
 
 /** Defines `tsctl job pause`. */
 export const JOB_PAUSE_COMMAND: CommandDefinition = {
@@ -29,5 +51,12 @@ export const JOB_PAUSE_COMMAND: CommandDefinition = {
 
 /** Defines `tsctl job resume`. */
 export const JOB_RESUME_COMMAND: CommandDefinition = {
-  run: eachArgument((connection, argument) => setPaused(connection, argument, false)),
+  configure(command) {
+    command.option("--restored", "Resume all jobs that a restore of the cluster has paused");
+  },
+  run(invocation) {
+    if (invocation.flags.restored === true) return resumeAll(invocation);
+    if (invocation.args.length === 0) throw new UsageError("missing required argument 'job', or --restored");
+    return resumeEach(invocation);
+  },
 };

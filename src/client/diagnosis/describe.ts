@@ -36,6 +36,7 @@ import { foldEffects } from "./reports/fold.js";
 import { missedServices } from "./reports/missed-names.js";
 import { routeProblems } from "./route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "./routes.js";
+import { restoredScheduleProblems } from "./schedule-problems.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
 import { spreadProblems } from "./spread-problems.js";
@@ -100,6 +101,7 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
       ...routeWayProblems(snapshot, routes, nowMs),
       ...problemsOf(moveProblems(snapshot, nowMs), id),
       ...serviceBackupProblems(the),
+      ...problemsOf(restoredScheduleProblems(snapshot), id),
       ...problemsOf(imageProblems(snapshot), id),
       ...emptyVolumeProblems(snapshot, id),
       ...serviceLabelProblems(service),

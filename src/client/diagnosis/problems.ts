@@ -22,6 +22,7 @@ import { reportedProblems } from "./reports/checks.js";
 import { foldEffects } from "./reports/fold.js";
 import { routeProblems } from "./route-problems.js";
 import { routesOf } from "./routes.js";
+import { restoredScheduleProblems } from "./schedule-problems.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
 import { spreadProblems } from "./spread-problems.js";
 import { isLeaderless, leaderlessProblems } from "./without-leader.js";
@@ -89,6 +90,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
     ...moveProblems(snapshot, nowMs),
     ...backupProblems(snapshot, nowMs),
     ...emptyVolumeProblems(snapshot),
+    ...restoredScheduleProblems(snapshot),
     ...imageProblems(snapshot),
     ...notificationProblems(snapshot),
     ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),

@@ -1,14 +1,16 @@
 /** Finds what is wrong with the runs of a scheduled job. That it runs nothing between them is not. This module is pure. */
-import { type JobRun, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
+import { type JobRun, RestorePause, JobRun_State as RunState } from "../../api/generated/tswarm/v1/schedules.js";
 import { timestampMs } from "../../api/time.js";
 import { timeoutText } from "../../model/schedules/labels.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { idleText, skippedText, timeLimitAdvice, timeText } from "../jobs/wording.js";
+import { nameList } from "../name-list.js";
 import { createdMs, serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import type { Problem } from "./problem.js";
 import { isFailure } from "./slots.js";
-import { readable, serviceSubject, tsctl } from "./wording.js";
+import { CLUSTER, readable, serviceSubject, tsctl } from "./wording.js";
 
 /** One skipped time may be a slow run; more mean that it hangs, or that the schedule is too tight. */
 const MIN_SKIPPED = 2;
@@ -19,7 +21,28 @@ export function scheduleSummary({ snapshot, service }: ServiceCase): string {
   const status = snapshot.schedules.get(service.id);
   const [run] = status?.active ?? [];
   if (run) return `run ${run.number} is under way`;
+  if (status?.restorePause) return "its schedule is paused since the cluster was restored";
   return status?.next ? `its next run is at ${timeText(status.next)}` : idleText(service);
+}
+
+export function restoredScheduleProblems({ schedules, services }: ClusterSnapshot): readonly Problem[] {
+  const affected = [...schedules.values()]
+    .filter(({ restorePause }) => restorePause === RestorePause.RESTORE_PAUSE_UNTIL_RESUMED)
+    .flatMap(({ serviceId }) => services.get(serviceId) ?? [])
+    .map(serviceSubject);
+  if (affected.length === 0) return [];
+  return [
+    {
+      key: "cluster/restored-schedules",
+      severity: "warning",
+      subject: CLUSTER,
+      affected,
+      summary: `the schedules of jobs are paused: ${nameList(affected.map(({ name }) => name))}`,
+      cause: "the cluster was restored from a backup; resume them when their data is back",
+      command: "tsctl job resume --restored",
+      sinceMs: undefined,
+    },
+  ];
 }
 
 export function scheduleProblems(the: ServiceCase): readonly Problem[] {

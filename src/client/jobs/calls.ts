@@ -63,6 +63,14 @@ export async function findJob(connection: Connection, argument: string): Promise
   throw new ClientError(`service ${serviceName(service)} has no schedule: "tsctl job ls" lists those that have one`);
 }
 
+/** Ends the pause after a restore. @param serviceIds none for all @returns the jobs that had one @throws ClientError */
+export async function resumeRestored(
+  connection: Connection,
+  serviceIds: readonly string[],
+): Promise<readonly ScheduleStatus[]> {
+  return (await connection.call(SchedulesService.resumeRestored, { serviceIds })).schedules;
+}
+
 /** Returns the runs, the newest first. @throws ClientError */
 export async function listRuns(connection: Connection, serviceId: string): Promise<readonly JobRun[]> {
   return (await connection.call(SchedulesService.listRuns, { serviceId }).catch(explainOutdated)).runs;

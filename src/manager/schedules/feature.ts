@@ -6,7 +6,8 @@ import { hasSchedule, runsOnSchedule, SCHEDULE_LABEL, TIMEOUT_LABEL } from "../.
 import { SCHEDULE_LABELS } from "../../model/schedules/schedule.js";
 import type { Feature } from "../feature.js";
 import { addJobs } from "./job-series.js";
-import { hasRuns } from "./records.js";
+import { hasRuns, SCHEDULES } from "./records.js";
+import { pauseAfterRestore } from "./restore-pause.js";
 import { checkScheduleLabels } from "./schedule-checks.js";
 import { scheduleEvents } from "./schedule-events.js";
 import { scheduleLoop } from "./schedule-runner.js";
@@ -33,6 +34,18 @@ export const RUN_TIMEOUTS: Feature = {
     capability: "run-timeouts",
     byService: ({ spec }) => spec?.annotations?.labels[TIMEOUT_LABEL] !== undefined && TIME_LIMIT,
     guardsRollback: true,
+  },
+};
+
+/** A leader that does not know this pause would end it. */
+export const RESTORE_PAUSES: Feature = {
+  afterRestore: pauseAfterRestore,
+  use: {
+    capability: "restore-pauses",
+    byCluster: (read) =>
+      SCHEDULES.all(read).some(({ isPausedByRestore }) => isPausedByRestore)
+        ? [{ what: "the pause of schedules after the restore" }]
+        : [],
   },
 };
 

@@ -1,6 +1,6 @@
 /** Looks at a scheduled job when its time comes, and when its service, its tasks or their nodes change. It never looks at the others. */
 
-import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Resource, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TimerQueue } from "../../async/timer-queue.js";
 import { hasCronjobLabels } from "../../model/schedules/cronjob-labels.js";
@@ -39,6 +39,7 @@ class ScheduleRunner implements Reconciler {
     { kind: "task" },
     { kind: "node" },
     SCHEDULE_SETTINGS.selector,
+    SCHEDULES.selector,
   ];
   readonly #options: RunnerOptions;
   readonly #steady: Clock;
@@ -63,7 +64,9 @@ class ScheduleRunner implements Reconciler {
   noticed(events: readonly StoreEvent[]): boolean {
     this.#options.store.view((read) => {
       for (const event of events) {
-        if (event.kind === "resource") this.begin(read);
+        if (event.kind === "resource" && event.object.kind === SCHEDULES.kind)
+          this.#seeRecord(event.object, event.previous);
+        else if (event.kind === "resource") this.begin(read);
         else if (event.kind === "service") this.#seeService(event.object, read);
         else if (event.kind === "node")
           this.#seeNode(event.object, event.action === "update" ? event.previous : undefined, read);
@@ -119,6 +122,12 @@ class ScheduleRunner implements Reconciler {
     else this.#times.set(id, timers.nextMs, id);
     if (timers?.wakeAtMs === undefined) this.#wakes.delete(id);
     else this.#wakes.set(id, timers.wakeAtMs, id);
+  }
+
+  /** Only the end of a pause after a restore is written without the service. */
+  #seeRecord(resource: Resource, previous: Resource | undefined): void {
+    const { serviceId, isPausedByRestore } = SCHEDULES.of(resource);
+    if (previous && SCHEDULES.of(previous).isPausedByRestore && !isPausedByRestore) this.#due.add(serviceId);
   }
 
   #seeService({ id }: Service, read: StoreReader): void {

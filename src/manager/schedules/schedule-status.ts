@@ -13,6 +13,7 @@ import { serviceName } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isOver } from "../task-life.js";
 import { isActive, isPassedOver, SCHEDULES, scheduleSettings } from "./records.js";
+import { restorePauseOf } from "./restore-pause.js";
 import { isOfRun } from "./run-plan.js";
 import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";
 
@@ -35,13 +36,15 @@ export function scheduleStatus(read: StoreReader, service: Service, nowMs: numbe
   const { schedule, expression = "", isCronjob = false } = wanted ?? {};
   const runs = runsOf(read, service.id);
   const active = runs.filter(isActive);
+  const restorePause = (schedule && !schedule.isPaused && restorePauseOf(read, record)) || undefined;
   const nextMs = schedule && record && !record.isPaused ? nextTime(schedule.cron, record.spans, nowMs) : undefined;
   return {
     ...{ serviceId: service.id, serviceName: serviceName(service), expression, isCronjob, active },
     timeZone: schedule?.cron.timeZone ?? "",
     overlap: schedule?.overlap ?? "",
     timeoutMs: schedule?.timeoutMs,
-    isPaused: schedule?.isPaused ?? false,
+    isPaused: schedule?.isPaused === true || restorePause !== undefined,
+    restorePause,
     next: nextMs === undefined ? undefined : timestampOf(nextMs),
     last: runs.find((run) => !isActive(run) && run.state !== RunState.SKIPPED),
     lastSuccess: runs.find(({ state }) => state === RunState.SUCCEEDED)?.ended,

@@ -8,6 +8,7 @@ import {
   type ListRunsResponse,
   type ListSchedulesRequest,
   type ListSchedulesResponse,
+  type ResumeRestoredRequest,
   SchedulesService,
   type StartRunRequest,
   type StopRunsRequest,
@@ -23,6 +24,7 @@ import { existing } from "../refusals.js";
 import { addExtension } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { isPassedOver, SCHEDULE_SETTINGS, scheduleSettings } from "./records.js";
+import { endRestorePause } from "./restore-pause.js";
 import { checkScheduleSettings } from "./schedule-checks.js";
 import type { RunnerOptions } from "./schedule-runner.js";
 import { runsOf, scheduleStatus, scheduleStatuses } from "./schedule-status.js";
@@ -36,6 +38,7 @@ export function schedulesService(options: RunnerOptions & Dependencies<"causeOf"
     listRuns: (request) => store.view((read) => listRuns(read, request, clock.now())),
     startRun: (request, cause) => startRun(options, request, cause),
     stopRuns: (request, cause) => stopRuns(options, request, cause),
+    resumeRestored: (request, cause) => resumeRestored(options, request, cause),
     configureSchedules: (request, cause) => configure(options, request, cause),
   });
 }
@@ -92,6 +95,18 @@ function stopRuns(
       throw notFound(`job ${name} has no run ${number}: "tsctl job runs ${name}" lists those that are kept`);
     }
     return job.stopNow(number);
+  }, cause);
+}
+
+function resumeRestored(
+  { store, clock }: RunnerOptions,
+  { serviceIds }: ResumeRestoredRequest,
+  cause: Cause | undefined,
+): Promise<ListSchedulesResponse> {
+  return store.update((tx) => {
+    const resumed = endRestorePause(tx, serviceIds);
+    const schedules = scheduleStatuses(tx, clock.now()).filter(({ serviceId }) => resumed.includes(serviceId));
+    return { schedules, settings: scheduleSettings(tx) };
   }, cause);
 }
 

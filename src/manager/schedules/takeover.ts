@@ -4,7 +4,7 @@
  */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateStatus_UpdateState as UpdateState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { JobRun, ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
+import { JobRun, RestorePause, ScheduleRecord } from "../../api/generated/tswarm/v1/schedules.js";
 import { beginningAt, changedAt } from "../../model/schedules/due-time.js";
 import { OFF_SCHEDULE, ON_SCHEDULE } from "../../model/schedules/labels.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -16,6 +16,7 @@ import { isJob, iterationOf, specVersionOf } from "../orchestrator/new-task.js";
 import { addExtension } from "../resource-records.js";
 import { isOver } from "../task-life.js";
 import { SCHEDULES, scheduleSettings } from "./records.js";
+import { restorePauseOf } from "./restore-pause.js";
 import { type WantedSchedule, wantedSchedule } from "./wanted-schedule.js";
 
 export interface TakeoverFacts {
@@ -44,7 +45,7 @@ export function withoutStartingRun(
   const record = stored ?? newRecord(tx, before ?? sent, wanted, facts);
   if (!record) return sent;
   const written = { specVersion: specVersionOf(sent), writtenAfter: before?.meta?.version?.index ?? 0 };
-  SCHEDULES.put(tx, { ...retimed(record, wanted, facts.nowMs), ...written });
+  SCHEDULES.put(tx, { ...retimed(tx, record, wanted, facts.nowMs), ...written });
   const held = { ...sent, jobStatus: before?.jobStatus };
   // The history knows a rollback by its status, so that stays until the next transaction.
   const isRollback = sent.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
@@ -69,7 +70,7 @@ export function currentRecord(tx: Transaction, service: Service, facts: Takeover
   }
   const next = marked(tx, service, wanted);
   if (next !== service) tx.update("service", next);
-  return retimed(record, wanted, facts.nowMs);
+  return retimed(tx, record, wanted, facts.nowMs);
 }
 
 /** Returns the service's present version in place of the one that a client has read, if only runs have changed the service since. */
@@ -100,10 +101,18 @@ function newRecord(
 }
 
 /** A schedule that is new, changed or resumed begins now. */
-function retimed(record: ScheduleRecord, wanted: WantedSchedule | undefined, nowMs: number): ScheduleRecord {
+function retimed(
+  read: StoreReader,
+  record: ScheduleRecord,
+  wanted: WantedSchedule | undefined,
+  nowMs: number,
+): ScheduleRecord {
   const { schedule, size } = wanted ?? {};
   const timing = schedule ? `${schedule.cron.timeZone} ${schedule.cron.expression}` : "";
-  const isPaused = schedule?.isPaused === true || size?.completions === 0;
+  const isPaused =
+    schedule?.isPaused === true ||
+    size?.completions === 0 ||
+    restorePauseOf(read, record) !== RestorePause.RESTORE_PAUSE_NONE;
   if (timing !== record.timing) return { ...record, timing, isPaused, spans: changedAt(record.spans, nowMs) };
   if (isPaused === record.isPaused) return record;
   return { ...record, isPaused, spans: isPaused ? record.spans : beginningAt(record.spans, nowMs) };

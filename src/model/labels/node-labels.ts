@@ -63,6 +63,7 @@ export const FEATURES = [
   "publish-address",
   "schedules",
   "run-timeouts",
+  "restore-pauses",
   "backups",
   "backup-checks",
   "backup-makers",
