@@ -15,3 +15,10 @@ export function isWanted(task: Task): boolean {
 export function hasEnded(task: Task): boolean {
   return stateOf(task) > TaskState.RUNNING;
 }
+
+/** The exit status of a task that got SIGKILL, as Docker reports it. */
+export const KILLED_STATUS = 137;
+
+export function wasKilled({ status }: Task): boolean {
+  return status?.runtimeStatus?.value.exitCode === KILLED_STATUS;
+}

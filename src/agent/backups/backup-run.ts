@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type {
   ResticStepRequest_Dump as Dump,
+  ResticStepRequest_Open as Open,
   ResticStepRequest_Prune as Prune,
   Repository,
   ResticProgress,
@@ -32,7 +33,7 @@ import { ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { writeDump } from "./dump-file.js";
 import { Restic, type SaveRequest } from "./restic.js";
 import { type CheckResult, RepositoryCheck } from "./restic-check.js";
-import { isProblem } from "./restic-errors.js";
+import { isProblem, ResticError } from "./restic-errors.js";
 import {
   backupsOf,
   DUMP_FILE,
@@ -121,15 +122,16 @@ export class BackupRun {
     }
     switch (step.$case) {
       case "open":
-        if (this.#name !== "") await this.#volume();
-        this.#found = await (step.value.creates ? restic.openOrCreate(signal) : restic.snapshots(signal));
+        await this.#open(restic, step.value, signal);
         return {};
       case "prepare":
         await this.#prepare(restic, signal);
         return {};
       case "copy":
         return {
-          snapshots: await (step.value.isLive ? this.#copyLive(restic, signal) : this.#copyExactly(restic, signal)),
+          snapshots: await (step.value.isLive
+            ? this.#copyLive(restic, signal)
+            : this.#copyExactly(restic, step.value.wasKilled, signal)),
         };
       case "dump":
         return { snapshots: await this.#dump(restic, step.value, signal) };
@@ -174,6 +176,19 @@ export class BackupRun {
     return this.#folder;
   }
 
+  async #open(restic: Restic, { creates, faultyIds }: Open, signal: AbortSignal): Promise<void> {
+    if (this.#name !== "") await this.#volume();
+    const explain = (error: unknown): never => {
+      if (!isProblem(error, "missing")) throw error;
+      const command = `tsctl backup create --new-repository ${this.#name || "--cluster"}`;
+      throw new ResticError(`${error.message}; if its backups are gone for good, run "${command}"`, "missing");
+    };
+    const found = await (creates ? restic.openOrCreate(signal) : restic.snapshots(signal).catch(explain));
+    const faulty = found.filter(({ id, kind }) => kind !== "prepare" && faultyIds.includes(id));
+    for (const { id } of faulty) await restic.noteFaulty(id, signal);
+    this.#found = faulty.length > 0 ? await restic.snapshots(signal) : found;
+  }
+
   async #prepare(restic: Restic, signal: AbortSignal): Promise<void> {
     const volume = await this.#volume();
     const references = await this.#node.volumes.references(this.#name);
@@ -199,7 +214,11 @@ export class BackupRun {
    * restic does not read a file whose inode, times and size are those in the parent snapshot. That is exact for a parent that was made at rest,
    * and for this run's first pass once the files that may have changed since have a new change time. No other snapshot is a parent.
    */
-  async #copyExactly(restic: Restic, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  async #copyExactly(
+    restic: Restic,
+    wasKilled: boolean | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly Snapshot[]> {
     const volume = await this.#volume();
     await this.#checkUnused();
     const place = { data: volume.mountpoint, folder: this.#ownFolder };
@@ -215,7 +234,7 @@ export class BackupRun {
       await this.#volume();
       await this.#checkUnused();
     };
-    return this.#save(restic, "stopped", { ...content, parent, verify }, signal);
+    return this.#save(restic, "stopped", { ...content, parent, verify, wasKilled }, signal);
   }
 
   /** Sets the access time, and with it the change time, of the files that had not settled before the first pass. @returns whether all have one */
@@ -299,8 +318,8 @@ export class BackupRun {
   }
 
   async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
-    const { bytes, labels, ...request } = content;
-    const facts = { kind, timeMs, bytes, labels, nodeName: this.#node.nodeName };
+    const { bytes, labels, wasKilled, ...request } = content;
+    const facts = { kind, timeMs, bytes, labels, wasKilled, nodeName: this.#node.nodeName };
     const snapshot = await restic.save({ ...request, facts, onProgress: this.#onProgress }, signal);
     this.#made.push(snapshot);
     if (bytes > 0) this.progress = { bytes, totalBytes: bytes };
@@ -322,8 +341,9 @@ export class BackupRun {
   }
 
   async #measure(volume: Volume, signal: AbortSignal): Promise<Omit<Content, "parent">> {
-    const sum = `awk '{ sum += $1 } END { printf "%.0f\\n", sum }'`;
-    const text = `find ${quote(volume.mountpoint)} -type f -printf '%s\\n' 2>/dev/null | ${sum} >&2`;
+    // A file with several names takes its space once.
+    const sum = `awk '$2 == 1 || !seen[$3]++ { sum += $1 } END { printf "%.0f\\n", sum }'`;
+    const text = `find ${quote(volume.mountpoint)} -type f -printf '%s %n %D:%i\\n' 2>/dev/null | ${sum} >&2`;
     const bytes = Number(await this.#scripts.check(`measure volume ${this.#name}`, { text }, signal));
     return { data: volume.mountpoint, bytes, labels: ownLabels(volume) };
   }
@@ -346,7 +366,7 @@ export class BackupRun {
   }
 }
 
-type Content = Pick<SaveRequest, "data" | "parent" | "verify"> & Pick<StoredSnapshot, "bytes" | "labels">;
+type Content = Pick<SaveRequest, "data" | "parent" | "verify"> & Pick<StoredSnapshot, "bytes" | "labels" | "wasKilled">;
 
 interface OneFile extends Pick<StoredSnapshot, "labels"> {
   readonly file: string;

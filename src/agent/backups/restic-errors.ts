@@ -1,7 +1,7 @@
 /** Turns what restic writes to its standard error into one line with a remedy. The texts are those of restic 0.12 to 0.18. Pure. */
 import type { Repository } from "../../api/generated/tswarm/v1/restic.js";
 import { backendOf, localFolderOf, RESTIC_REMEDY } from "../../model/backups/repository-settings.js";
-import { NO_REPOSITORY, NO_TARGET, REPOSITORY_PATH } from "./restic-scripts.js";
+import { NO_CONFIG, NO_REPOSITORY, NO_TARGET, REPOSITORY_PATH } from "./restic-scripts.js";
 
 /** "missing" means that the repository surely does not exist. */
 export type ResticProblem =
@@ -19,6 +19,8 @@ export class ResticError extends Error {
   constructor(
     message: string,
     readonly problem: ResticProblem = "other",
+    /** The id of a key that the password opens, and that does not fit the repository's configuration. */
+    readonly strayKey?: string,
   ) {
     super(message);
   }
@@ -94,7 +96,23 @@ export function resticFailure(
     const remedy = "mount or create it, at the same path on all nodes";
     return new ResticError(`cannot reach ${name}: the target's folder is missing or empty: ${remedy}`, "unreachable");
   }
+  if (lines.includes(NO_CONFIG)) {
+    return new ResticError(`${name} has lost its file "config": put that back, or move the repository away`);
+  }
   const text = lines.join("\n");
+  if (find(/repository already contains (keys|snapshots)/)) {
+    const remedy = 'if its folder "data" has no files, delete its folder "keys"; otherwise put "config" back';
+    return new ResticError(`${name} has keys, but no file "config": ${remedy}`);
+  }
+  const key = /config or key (\w+) is damaged/.exec(text)?.[1];
+  if (key !== undefined) {
+    const remedy = 'put back the file "config", or move the repository away';
+    return new ResticError(
+      `${name} is damaged: its key ${key} does not open its configuration: ${remedy}`,
+      "other",
+      key,
+    );
+  }
   if (status === STATUS.missing || lines.includes(NO_REPOSITORY) || find(MISSING) || MISSING_ON_AZURE.test(text)) {
     return new ResticError(`${name} does not exist: check the target's location`, "missing");
   }

@@ -15,6 +15,8 @@ export const REPOSITORY_PATH = "/repository";
 /** What the script reports when a local repository is not there; the folder of its target is, or is not. */
 export const NO_REPOSITORY = "tswarm: no repository";
 export const NO_TARGET = "tswarm: no target";
+/** What it reports for a local repository that has data, but no configuration. */
+export const NO_CONFIG = "tswarm: no configuration";
 /** The script's regular report of the bytes that restic has read and written. */
 export const IO_LINE = /^tswarm: io (\d+) (\d+)/;
 /** How long restic has to remove its lock after the end of the script's input. */
@@ -171,10 +173,13 @@ function sameDirectoryLine(path: string): string {
 /** The agent does not look at the folder itself, because a share that hangs would block it. */
 function localLines({ path, proof, creates }: LocalRepository): readonly string[] {
   const fail = (line: string) => `{ echo ${quote(line)} >&2; exit 1; }`;
+  const data = ["data", "index", "snapshots"].map((name) => quote(posix.join(path, name))).join(" ");
   return [
     `if [ ! -e ${quote(posix.join(path, "config"))} ]; then`,
     `  [ -e ${quote(proof)} ] || ${fail(NO_TARGET)}`,
-    `  ${creates ? `(umask 077; mkdir -p ${quote(path)})` : fail(NO_REPOSITORY)}`,
+    `  [ -z "$(find ${data} -type f -print -quit 2>/dev/null)" ] || ${fail(NO_CONFIG)}`,
+    // An interrupted init has left any key that is there.
+    `  ${creates ? `(umask 077; mkdir -p ${quote(path)}; rm -f ${quote(path)}/keys/*)` : fail(NO_REPOSITORY)}`,
     "fi",
   ];
 }

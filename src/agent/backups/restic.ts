@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { getSystemErrorMap } from "node:util";
 import type { Repository, ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
 import { pause } from "../../async/timeout.js";
+import { faultyBackupText, unreadableBackupText } from "../../model/backups/fault-texts.js";
 import {
   backendOf,
   localFolderOf,
@@ -18,6 +19,7 @@ import { hostAccessRefusal } from "../../model/host-access.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import { readLines, ScriptRunner } from "../volumes/transfer/script-runner.js";
 import { isProblem, ResticError, resticFailure, shownLocation } from "./restic-errors.js";
+import { findKeyHint, type KeyedRun, settleKeys } from "./restic-keys.js";
 import { parseMessage, type ResticCommand, type ResticMessage, runRestic } from "./restic-process.js";
 import { type Confinement, DATA_PATH } from "./restic-scripts.js";
 import {
@@ -72,6 +74,7 @@ const LOCK_RETRY_MS = 3000;
 const DISCARD_MS = 15_000;
 /** The start of the host name in the locks of all nodes. */
 const HOST_PREFIX = "tswarm-";
+const MAX_KEY_LINES = 100;
 const MAX_LIST_BYTES = 64 << 20;
 /** The kernel limits the size of an argument to 128 KiB. */
 const MAX_TAG_LENGTH = 100_000;
@@ -85,6 +88,8 @@ const HELPERS: Record<string, { program: string; packageName: string; option: st
 
 /** The locations of the commands of this process that take a lock, one entry for each. */
 const locking: string[] = [];
+/** How the id of the right key begins, by location, for the few repositories that have a stray one. */
+const keyHints = new Map<string, string>();
 
 export class Restic {
   readonly #host: ResticHost;
@@ -141,13 +146,21 @@ export class Restic {
 
   /** Lists the snapshots, after creating the repository if it surely does not exist. @throws ResticError */
   async openOrCreate(signal: AbortSignal): Promise<readonly StoredSnapshot[]> {
-    try {
-      return await this.snapshots(signal);
-    } catch (error) {
+    const snapshots = await this.snapshots(signal).catch(async (error: unknown) => {
       if (!isProblem(error, "missing")) throw error;
-    }
-    await this.#run({ args: ["init"], stallMs: SHORT_STALL_MS }, signal);
-    return [];
+      // It moves no data while it derives its key, which takes long on a busy host.
+      await this.#run({ args: ["init"], stallMs: LONG_STALL_MS }, signal);
+      return undefined;
+    });
+    // The script has looked into a local folder before init.
+    const isKnownNew = !snapshots && localFolderOf(this.#repository.location) !== undefined;
+    if (!snapshots?.length && !isKnownNew) await settleKeys(this.#keyedRun(signal), this.name);
+    return snapshots ?? [];
+  }
+
+  /** Notes that a snapshot is no backup. @throws ResticError */
+  async noteFaulty(id: string, signal: AbortSignal): Promise<void> {
+    await this.#note(faultTags(id), signal);
   }
 
   /** Makes a snapshot. Files may vanish meanwhile if its kind is "live" or "prepare"; any other failure leaves no snapshot. @throws ResticError */
@@ -177,7 +190,7 @@ export class Restic {
       readLines(output, (line) => {
         const { message_type: type, snapshot_id, bytes_done = 0, total_bytes = 0 } = parseMessage(line) ?? {};
         if (type === "summary" && snapshot_id) id = shortId(snapshot_id);
-        if (type === "status") onProgress?.({ bytes: bytes_done, totalBytes: facts.bytes || total_bytes });
+        if (type === "status") onProgress?.({ bytes: bytes_done, totalBytes: Math.max(facts.bytes, total_bytes) });
       });
     const isInUse = facts.kind === "live" || facts.kind === "prepare";
     const onUnreadable = (message: ResticMessage) => {
@@ -275,8 +288,7 @@ export class Restic {
       await this.#run(command, signal);
     } catch (error) {
       if (!isProblem(error, "damaged")) throw error;
-      const remedy = 'choose another backup; "tsctl backup verify" finds those that are whole';
-      throw new ResticError(`backup ${id} cannot be restored, because ${error.message}: ${remedy}`, "damaged");
+      throw new ResticError(unreadableBackupText(id, error.message), "damaged");
     }
   }
 
@@ -292,11 +304,10 @@ export class Restic {
     const signal = AbortSignal.timeout(DISCARD_MS);
     try {
       await this.#runLocking({ args: ["forget", "--quiet", id], waitMs: 0 }, signal).catch(() =>
-        this.#note(faultTags(id), signal),
+        this.noteFaulty(id, signal),
       );
     } catch {
-      const remedy = `do not restore it, and remove it with "restic forget ${id}"`;
-      throw new ResticError(`${cause.message}; the faulty backup ${id} is still in ${this.name}: ${remedy}`);
+      throw new ResticError(faultyBackupText(id, cause.message, this.name));
     }
   }
 
@@ -329,7 +340,35 @@ export class Restic {
     }
   }
 
-  async #run({ data, isBackground = false, ...command }: Command, signal: AbortSignal): Promise<void> {
+  /** If restic comes across a stray key, it is started again with the right one. */
+  async #run(command: Command, signal: AbortSignal): Promise<void> {
+    const { location } = this.#repository;
+    try {
+      await this.#start(command, keyHints.get(location), signal);
+    } catch (error) {
+      if (!(error instanceof ResticError) || error.strayKey === undefined) throw error;
+      const hint = await findKeyHint(this.#keyedRun(signal), error.strayKey);
+      if (hint === undefined) throw error;
+      keyHints.set(location, hint);
+      await this.#start(command, hint, signal);
+    }
+  }
+
+  #keyedRun(signal: AbortSignal): KeyedRun {
+    return async (args, hint) => {
+      const lines: string[] = [];
+      const read = (output: Readable) => readLines(output, (line) => lines.length < MAX_KEY_LINES && lines.push(line));
+      const command = { args, read, stallMs: SHORT_STALL_MS };
+      await (hint === undefined ? this.#run(command, signal) : this.#start(command, hint, signal));
+      return lines;
+    };
+  }
+
+  async #start(
+    { data, isBackground = false, ...command }: Command,
+    keyHint: string | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (this.#repository.isReadOnly && !command.args.includes("--no-lock")) {
       throw new ResticError(`${this.name} is read-only for this cluster`);
     }
@@ -343,7 +382,8 @@ export class Restic {
         directoryOf(this.#volume) !== undefined && data?.path.startsWith(directoryOf(this.#volume)!) === true,
       judgesLocks: command.args[0] === "unlock",
     };
-    await runRestic(this.#scripts, confinement, this.#repository, { ...command, stallMs }, signal);
+    const args = keyHint === undefined ? command.args : [`--key-hint=${keyHint}`, ...command.args];
+    await runRestic(this.#scripts, confinement, this.#repository, { ...command, args, stallMs }, signal);
   }
 
   /** An unmounted share is an empty folder, so only the cluster's repository shows that a volume's belongs here. */

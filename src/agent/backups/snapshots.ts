@@ -14,6 +14,7 @@ export interface SnapshotFacts {
   readonly timeMs: number;
   readonly bytes: number;
   readonly nodeName: string;
+  readonly wasKilled?: boolean | undefined;
   /** The volume's labels. A backup of the state has the cluster's id as "cluster", unless an earlier release made it. */
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -35,6 +36,7 @@ const CONSISTENCIES = {
 const NOTE_TAG = "tswarm=volumes";
 const VOLUME_TAG = "volume=";
 const FAULT_TAG = "tswarm=faulty";
+const KILLED_TAG = "killed=true";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 /** The period of a time, in UTC, for each rule. Weeks begin on Monday; 1 January 1970 was a Thursday. */
@@ -48,10 +50,11 @@ const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number
 };
 
 /** restic splits tags at commas, so texts are encoded. */
-export function tagsOf({ kind, bytes, nodeName, labels }: SnapshotFacts): readonly string[] {
+export function tagsOf({ kind, bytes, nodeName, labels, wasKilled }: SnapshotFacts): readonly string[] {
   const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
   return [
     ...[`tswarm=${kind}`, `node=${encodeURIComponent(nodeName)}`, `bytes=${bytes}`],
+    ...(wasKilled ? [KILLED_TAG] : []),
     ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
   ];
 }
@@ -94,16 +97,26 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
     if (kind !== "prepare" && !Object.hasOwn(CONSISTENCIES, kind)) return [];
     const labels = JSON.parse(Buffer.from(tag("labels"), "base64url").toString() || "{}");
     const facts = { bytes: Number(tag("bytes")) || 0, nodeName: decodeURIComponent(tag("node")), labels };
-    return [{ id: shortId(id), kind: kind as SnapshotKind, timeMs: Date.parse(time), ...facts }];
+    return [
+      {
+        id: shortId(id),
+        kind: kind as SnapshotKind,
+        timeMs: Date.parse(time),
+        ...facts,
+        ...(tags.includes(KILLED_TAG) && { wasKilled: true }),
+      },
+    ];
   });
   return snapshots.sort((one, other) => one.timeMs - other.timeMs);
 }
 
 export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup[] {
-  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels }) => {
+  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled }) => {
     if (kind === "prepare") return [];
     const time = timestampOf(timeMs);
-    return [{ ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName }), labels }];
+    return [
+      { ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName, wasKilled }), labels },
+    ];
   });
 }
 

@@ -172,6 +172,8 @@ export interface TaskController {
   wait(): Promise<TaskExit>;
   /** Sends the stop signal, and SIGKILL after the grace period; resolves when no process of the task is left. */
   shutdown(): Promise<void>;
+  /** Whether `shutdown` has sent SIGKILL because the grace period had ended. */
+  readonly wasKilled?: boolean;
   /**
    * Does the same as `shutdown`, and spends more effort on making sure that nothing of the task runs or can still start. A runtime whose
    * `shutdown` leaves no doubt needs none.

@@ -16,6 +16,7 @@ import { aborted } from "../../async/timeout.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { EXCLUSIVE_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { ownerName } from "../../model/sidecars.js";
+import { KILLED_STATUS } from "../../model/task-states.js";
 import { backOffMs, MAX_RETRY_BACKOFF_MS } from "../clock.js";
 import { withoutOutput } from "../health/health-text.js";
 import { firstEvent } from "../health/health-watch.js";
@@ -252,7 +253,8 @@ export class TaskManager {
         case "wait":
           return await this.#wait(controller, change);
         case "shutdown":
-          await this.#shutdown(controller);
+          await this.#stop(controller);
+          if (this.#state >= TaskState.STARTING) await this.#sandbox.stopped();
           return { kind: "done" };
       }
     } catch (error) {
@@ -413,11 +415,7 @@ export class TaskManager {
     await (this.#shared.isSidecar ? this.#shared.killIfOrphaned() : this.#shared.stopSidecars());
     if (this.#detached) throw CHANGED;
     await controller.shutdown();
-  }
-
-  async #shutdown(controller: TaskController): Promise<void> {
-    await this.#stop(controller);
-    if (this.#state >= TaskState.STARTING) await this.#sandbox.stopped();
+    if (controller.wasKilled) this.#facts = { pid: 0, ...this.#facts, exitCode: KILLED_STATUS };
   }
 
   /**

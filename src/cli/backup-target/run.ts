@@ -39,7 +39,11 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   const { flags, settings, terminal } = invocation;
   const connection = await invocation.connect();
   if (flags.cancel === true) return cancelBackup(invocation, connection, subject);
-  const request = { ...subject, acceptsSize: flags.acceptSize === true || undefined };
+  const request = {
+    ...subject,
+    acceptsSize: flags.acceptSize === true || undefined,
+    createsRepository: flags.newRepository === true || undefined,
+  };
   const start = () => {
     const call = connection.call(BackupsService.startBackup, request, settings.longTimeoutMs);
     return requireSupport(`backing up ${subjectText(subject)}`, call);

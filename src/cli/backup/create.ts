@@ -12,6 +12,7 @@ const HOW =
 
 function addFlags(command: Command): void {
   addRunFlags(command.option("--accept-size", "Do not warn if the backup is empty or has shrunk"));
+  command.option("--new-repository", "Create the repository again if it was deleted from the target");
   addBudgetFlag(command);
 }
 
@@ -20,7 +21,10 @@ const create: Action = async (invocation) => {
   if (subject.volume === "")
     new FlagReader(invocation.flags).refuse(["--accept-size", "--ignore-budget"], "requires a volume");
   if (invocation.flags.cancel === true) {
-    new FlagReader(invocation.flags).refuse(["--ignore-budget"], "cannot be combined with --cancel");
+    new FlagReader(invocation.flags).refuse(
+      ["--ignore-budget", "--new-repository"],
+      "cannot be combined with --cancel",
+    );
   }
   return runBackup(invocation, subject);
 };

@@ -114,7 +114,7 @@ export class LeaderBackups {
     return { target: target.name, snapshots: await listSnapshots(this.#options, target, volume) };
   }
 
-  async startBackup({ volume, target: asked, acceptsSize }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
+  async startBackup({ volume, target: asked, ...wishes }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {
     const { store, caller, random, nodeId: selfId } = this.#options;
     if (volume !== "") checkVolumeName(volume);
     const before = store.view((read) => PINS.get(read, volume));
@@ -131,7 +131,7 @@ export class LeaderBackups {
         PINS.put(tx, planPin({ name: volume, pin: before, askers: [], survey, isPatient: false }, tx));
       }
       return shownRun(
-        startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, now: this.#now(), acceptsSize }),
+        startAsked(tx, { id, groupId: id, attempt: 0, volume, target, selfId, now: this.#now(), ...wishes }),
       );
     }, cause);
   }

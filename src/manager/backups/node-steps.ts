@@ -19,6 +19,8 @@ import { hostnameOf, nodeNameOf } from "../names.js";
 import type { MoveDependencies } from "../volumes/move-run.js";
 import { CALL_TIMEOUT_MS, nodeError } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
+import { noteMissing } from "./faults.js";
+import { recordOf } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 
 export type Step = NonNullable<ResticStepRequest["step"]>;
@@ -61,7 +63,12 @@ export async function listSnapshots(
   const { store } = dependencies;
   const nodeId = onNodeId ?? store.view((read) => readyVolumeNode(read, volume)) ?? dependencies.nodeId;
   const repository = store.view((read) => repositoryOf(read, target, volume));
-  return (await runSteps(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }])).snapshots;
+  const subject = { volume, target: target.name };
+  const { last, faultyIds } = store.view((read) => recordOf(read, subject));
+  const { snapshots } = await runSteps(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }]);
+  if (last && !snapshots.some(({ id }) => id === last.id))
+    await store.update((tx) => noteMissing(tx, subject, last.id));
+  return snapshots.filter(({ id }) => !faultyIds.includes(id));
 }
 
 export function readyVolumeNode(read: StoreReader, volume: string): string | undefined {

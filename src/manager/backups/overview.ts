@@ -52,7 +52,8 @@ function volumesWithoutBackups(read: StoreReader, statuses: readonly BackupStatu
 /** Of a volume that was removed, only the last backup is still of interest. */
 function unscheduledStatus(record: BackupRecord, read: StoreReader): BackupStatus | readonly [] {
   const { volume, target, last, runIds, checks } = record;
-  if (volume === "" || PINS.get(read, volume)) return last || runIds.length > 0 ? statusOf(record, read, []) : [];
+  if (volume === "" || PINS.get(read, volume))
+    return last || runIds.length > 0 || checks?.damage ? statusOf(record, read, []) : [];
   return last
     ? BackupStatus.fromPartial({ volume, target, last, checks: checks && { ...checks, damage: undefined } })
     : [];

@@ -87,6 +87,8 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }
+  if (snapshot.wasKilled)
+    warnings.push(`a task was killed for backup ${snapshot.id}, so its files are as after a crash`);
   return { restore, risks: current.flatMap((nodeId) => riskOn(nodeId, order, read) ?? []), warnings };
 }
 

@@ -14,6 +14,7 @@ import { giveUpUnreachable } from "../volumes/pin-changes.js";
 import { newPin, PINS, pinnedTo } from "../volumes/records.js";
 import { liveUsers, restartElsewhere } from "../volumes/users.js";
 import { locked, unlocked } from "../volumes/volume-lock.js";
+import { noteUnreadable } from "./faults.js";
 import { noteRestored } from "./lineage.js";
 import { isReady, whyNoSwitch } from "./restore-plan.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
@@ -56,6 +57,7 @@ export function writeRestore(
   const restore = { ...seen, ...outcome, since: timestampOf(moment.nowMs) };
   const pin = PINS.get(tx, restore.volume);
   RESTORES.put(tx, restore);
+  if (change.error) noteUnreadable(tx, { volume: restore.source, target: restore.target }, change.error);
   if (pin?.moveId !== restore.id) return;
   if (restore.phase === Phase.STOPPING) {
     PINS.put(tx, { ...pin, isFrozen: true });

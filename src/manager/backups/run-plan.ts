@@ -10,6 +10,7 @@ import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { hasBudget } from "../../model/members.js";
+import { wasKilled } from "../../model/task-states.js";
 import type { StoreReader } from "../../store/tables.js";
 import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong, whyBudgetWaits } from "../budget.js";
 import { nodeNameOf } from "../names.js";
@@ -20,6 +21,7 @@ import { followsVolumes, lateUser, liveUsers, STOP_POLL_MS } from "../volumes/us
 import { checkAfter } from "./checks.js";
 import { backupNodeProblem, type Step } from "./node-steps.js";
 import { RUNS, recordOf, TARGETS } from "./records.js";
+import { CATALOGS } from "./restore-records.js";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -64,14 +66,13 @@ export function planRun(run: BackupRun, read: StoreReader, context: RunContext):
   if (problem !== undefined) return write(failed(run, problem, nowMs));
   switch (run.phase) {
     case Phase.CHECKING:
-      // A repository that has vanished is on a share that is not mounted, more likely than not.
-      return ask({ $case: "open", value: { creates: run.volume !== "" && !recordOf(read, run).last } });
+      return ask(openingStep(run, read));
     case Phase.COPYING:
       return run.prepared ? planStop(run, read, nowMs) : ask(copyingStep(run));
     case Phase.STOPPING:
       return awaitUsers(run, read, nowMs);
     case Phase.FINISHING:
-      return ask({ $case: "copy", value: { isLive: false } });
+      return ask({ $case: "copy", value: { isLive: false, wasKilled: run.wasKilled } });
     default: {
       const record = recordOf(read, run);
       if (run.isUnchecked) return ask({ $case: "check", value: checkAfter(run, record) });
@@ -144,6 +145,14 @@ export function whyNoStop(run: BackupRun, read: StoreReader): string | undefined
   return `node ${run.nodeName} is paused or drained, so stopped tasks would not start again: make it active, or ${otherwise}`;
 }
 
+/** A repository that has vanished is on a share that is not mounted, more likely than not, so only the operator has it created again. */
+function openingStep(run: BackupRun, read: StoreReader): Step {
+  const { volume, target, createsRepository } = run;
+  const { last, faultyIds } = recordOf(read, run);
+  const hasExisted = volume === "" || last !== undefined || CATALOGS.get(read, target)?.volumes.includes(volume);
+  return { $case: "open", value: { creates: createsRepository || !hasExisted, faultyIds } };
+}
+
 function copyingStep({ volume, consistency, taskId, command }: BackupRun): Step {
   if (volume === "") return { $case: "copyState", value: {} };
   if (consistency === Consistency.CONSISTENCY_DUMP) return { $case: "dump", value: { taskId, command } };
@@ -191,11 +200,21 @@ function hasStartingReplica(users: readonly Task[], read: StoreReader, nowMs: nu
 
 function awaitUsers(run: BackupRun, read: StoreReader, nowMs: number): RunAction {
   const users = usersOf(run, read);
-  if (users.length === 0) return write(entering(run, Phase.FINISHING, nowMs));
+  if (users.length === 0) return write(entering(withKills(run, read), Phase.FINISHING, nowMs));
   const late = lateUser(read, users, timestampMs(run.since), nowMs);
   return late
     ? write(failed(run, `task ${taskName(late)} did not stop in time`, nowMs))
     : { kind: "wait", pauseMs: STOP_POLL_MS };
+}
+
+/** Warns of the tasks that were stopped for the run, and did not end by themselves. */
+function withKills(run: BackupRun, read: StoreReader): BackupRun {
+  const killed = run.stoppedTaskIds.flatMap((id) => read.get("task", id) ?? []).filter(wasKilled);
+  const remedy = `raise its stop grace period, check that it handles its stop signal, or set ${BACKUP_LABEL.dump}`;
+  const warnings = killed.map(
+    (task) => `task ${taskName(task)} was killed instead of stopping, so the backup is as after a crash: ${remedy}`,
+  );
+  return killed.length > 0 ? warned({ ...run, wasKilled: true }, ...warnings) : run;
 }
 
 /** Checks again what may have changed since the run began. A node is asked nothing about a volume that it does not hold. */

@@ -30,6 +30,7 @@ export interface RunRequest extends Subject {
   readonly selfId: string;
   readonly now: Now;
   readonly acceptsSize?: boolean | undefined;
+  readonly createsRepository?: boolean | undefined;
 }
 
 /** Records a run that a client asks for. @returns the run, which may have been under way already @throws StatusError */
@@ -71,14 +72,14 @@ function checkVolumeNode(read: StoreReader, volume: string): void {
  * @param labels undefined for a volume without labels, of whose backups none is removed: nobody has said how many to keep
  */
 export function newRun(read: StoreReader, request: RunRequest, labels: VolumePolicy | undefined): BackupRun {
-  const { id, groupId, attempt, volume, target, selfId, now, acceptsSize } = request;
+  const { id, groupId, attempt, volume, target, selfId, now, acceptsSize, createsRepository } = request;
   const pin = PINS.get(read, volume);
   const nodeId = pin?.nodeId ?? selfId;
   const nodeName = nodeNameOf(read, nodeId, pin?.nodeName);
   const { dump, isLive } = labels?.policy ?? {};
   const { CONSISTENCY_DUMP, CONSISTENCY_LIVE, CONSISTENCY_STOPPED } = Consistency;
   const run = BackupRun.fromPartial({
-    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, acceptsSize, command: dump ?? [] },
+    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, acceptsSize, createsRepository, command: dump ?? [] },
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
     started: timestampOf(now.hostMs),

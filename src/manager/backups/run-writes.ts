@@ -7,9 +7,12 @@ import { isWanted } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
 import { restartElsewhere } from "../volumes/users.js";
 import { unlocked } from "../volumes/volume-lock.js";
+import { noteFaulty } from "./faults.js";
 import { noteBackup, noteLineage, noteStateRestored } from "./lineage.js";
 import { isRunning, RUNS, TARGETS } from "./records.js";
 import { usersOf, warned } from "./run-plan.js";
+
+const MAX_STOPPED_IDS = 100;
 
 /** Replaces a run by its next state, which does not stop tasks. */
 export function writeRun(tx: Transaction, run: BackupRun): void {
@@ -20,6 +23,7 @@ export function writeRun(tx: Transaction, run: BackupRun): void {
   const isNewBackup = snapshot && !run.isUnchecked && (!before?.snapshot || before.isUnchecked);
   const shrinkage = isNewBackup ? noteBackup(tx, run, snapshot) : undefined;
   RUNS.put(tx, shrinkage ? warned(run, shrinkageText(snapshot!, shrinkage)) : run);
+  noteFaulty(tx, run);
   const pin = PINS.get(tx, run.volume);
   if (pin?.moveId !== run.id) return;
   const isFrozen = run.phase === Phase.STOPPING || run.phase === Phase.FINISHING;
@@ -37,6 +41,7 @@ export function writePlanned(tx: Transaction, runs: readonly BackupRun[], random
     for (const { id } of users ?? [])
       restartElsewhere(tx, id, `its volume ${run.volume} is being backed up`, random, nowMs);
     const serviceIds = [...new Set(users?.map(({ serviceId }) => serviceId))];
-    writeRun(tx, users ? { ...run, serviceIds, hasStoppedTasks: users.length > 0 } : run);
+    const stoppedTaskIds = users?.slice(0, MAX_STOPPED_IDS).map(({ id }) => id) ?? [];
+    writeRun(tx, users ? { ...run, serviceIds, stoppedTaskIds, hasStoppedTasks: users.length > 0 } : run);
   }
 }

@@ -53,7 +53,10 @@ export async function putTarget(
   const repository = store.view((read) => checkAgainstCluster(read, target, isUpdate, nodeId));
   const isNewPlace = !before || !isSamePlace(before, target);
   // A repository that has vanished is not created again: without it, nothing would notice another key.
-  const open = { $case: "open", value: { creates: isNewPlace && !target.isReadOnly } } as const;
+  const open = {
+    $case: "open",
+    value: { creates: isNewPlace && !target.isReadOnly, faultyIds: [] as string[] },
+  } as const;
   const steps = isNewPlace ? ([open, { $case: "list", value: {} }] as const) : [open];
   const { snapshots } = await runSteps(dependencies, { nodeId, volume: "", repository }, steps);
   return store.update((tx) => {

@@ -10,7 +10,7 @@ import { StatusError } from "../../rpc/status-error.js";
 import { ControlLoop, type Reconciler } from "../loop/control-loop.js";
 import { addExtension } from "../resource-records.js";
 import { runSteps, type Step, type StepDependencies } from "./node-steps.js";
-import { BACKUPS, TARGETS } from "./records.js";
+import { BACKUPS, newestRun, recordOf, TARGETS } from "./records.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { CATALOGS } from "./restore-records.js";
 
@@ -25,6 +25,8 @@ const QUIET_FAILURES = 4;
 interface Listing {
   /** Undefined until the target has been read. */
   noted?: ReadonlySet<string>;
+  /** The last run that may have created the repository again. */
+  readonly creatingRunId?: string;
   failures: number;
   retryAtMs: number;
   /** The update under way. It resolves with its problem, which is empty if it has succeeded. */
@@ -71,12 +73,21 @@ export class VolumeCatalog implements Reconciler {
   async reconcile(): Promise<number | undefined> {
     const { store } = this.#deps;
     const targets = store.view((read) => TARGETS.all(read));
+    for (const target of targets) this.#seeNewRepository(target);
     const retryAtMs = (target: BackupTarget) => this.#listingOf(target).retryAtMs;
     const isBehind = (target: BackupTarget) => !this.#listingOf(target).noted || this.#unnoted(target).length > 0;
     const due = targets.filter((target) => isBehind(target) && retryAtMs(target) <= store.clock.now());
     await Promise.all(due.map((target) => this.#update(target, false)));
     const times = targets.filter(isBehind).map(retryAtMs);
     return times.length === 0 ? undefined : Math.min(...times);
+  }
+
+  /** The notes are gone with the repository of the cluster's state, so the list is read and written again. */
+  #seeNewRepository(target: BackupTarget): void {
+    const listing = this.#listingOf(target);
+    const run = this.#deps.store.view((read) => newestRun(read, recordOf(read, { volume: "", target: target.name })));
+    if (!run?.createsRepository || !run.snapshot || listing.creatingRunId === run.id) return;
+    this.#listings.set(target, { failures: 0, retryAtMs: 0, creatingRunId: run.id });
   }
 
   /** Begins an update, or joins the one under way. @param rereads whether to read a list that is known already */

@@ -49,6 +49,8 @@ export class BackupWorld {
   /** What a check finds. It gets the id of the newest snapshot. */
   damage: (newestId: string) => Partial<Damage> | undefined = () => undefined;
   warnings: string[] = [];
+  /** What a repository lists. */
+  stored: () => Partial<Snapshot>[] = () => [];
   #newestId = "";
   /** What unfinished steps have read. */
   readBytes = 0;
@@ -191,6 +193,7 @@ export class BackupWorld {
       return ResticStepResponse.fromPartial({ progress: { bytes: this.readBytes } });
     }
     this.done.push(request);
+    if (stepName(request) === "list") return ResticStepResponse.fromPartial({ isDone: true, snapshots: this.stored() });
     const consistency = CONSISTENCIES[stepName(request)];
     const facts = { id: `s${this.done.length}`, time: timestampOf(clock.now()), bytes: this.bytes };
     const snapshots = consistency === undefined ? [] : [Snapshot.fromPartial({ ...facts, consistency })];

@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { BackupRun, BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { ResticService, ResticStepResponse } from "../../../src/api/generated/tswarm/v1/restic.js";
 import {
   VolumeRestore_Phase as Phase,
@@ -13,9 +13,13 @@ import {
 import type { TransferStepRequest } from "../../../src/api/generated/tswarm/v1/volume_transfer.js";
 import { NodeVolume, VolumeAccessService } from "../../../src/api/generated/tswarm/v1/volumes.js";
 import type { NodeCaller } from "../../../src/manager/access/own-call.js";
-import { TARGETS } from "../../../src/manager/backups/records.js";
+import { checkAfter } from "../../../src/manager/backups/checks.js";
+import { backupOverview } from "../../../src/manager/backups/overview.js";
+import { recordOf, TARGETS } from "../../../src/manager/backups/records.js";
 import { LeaderRestores } from "../../../src/manager/backups/restore-service.js";
 import { addExtension } from "../../../src/manager/resource-records.js";
+import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
+import { backupState } from "../../../src/model/backups/health.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { seededBytes } from "../manual-clock.js";
 import { on, VolumeWorld, type Wish } from "../volumes/volume-world.js";
@@ -29,6 +33,7 @@ class Restores {
   readonly steps: string[] = [];
   /** The steps that get an error. */
   readonly failing = new Map<string, status>();
+  failure = "no luck";
   leader!: LeaderRestores;
   #terms = 0;
 
@@ -99,7 +104,7 @@ class Restores {
       return ResticStepResponse.fromPartial({ isDone: true, snapshots: [{ id: "0a1b2c3d", time: { seconds: 1 } }] });
     }
     const code = this.failing.get(step.$case);
-    if (code !== undefined) throw new StatusError(code, "no luck");
+    if (code !== undefined) throw new StatusError(code, this.failure);
     this.steps.push(`${step.$case} on ${nodeId}, ${world.running("db").length}`);
     const hasOldCopy = disk.has(volume);
     const rename = (from: string, to: string) => disk.has(from) && disk.set(to, disk.get(from)!).delete(from);
@@ -334,4 +339,18 @@ test("a holder that fails during its switch is waited for, until the operator gi
   restores.failing.clear();
   await restores.start();
   t.deepEqual(restores.world.nodesOf("db"), ["b"]);
+});
+
+test("a backup whose restore has failed as damaged is shown so, is not taken again unasked, and has all data checked", async (t) => {
+  const restores = await Restores.of(t, {});
+  const { store } = restores.world;
+  restores.failing.set("fill", status.FAILED_PRECONDITION);
+  restores.failure = unreadableBackupText("0a1b2c3d", "repository nas is damaged: a pack is corrupt");
+  t.is((await restores.start())().phase, Phase.ABANDONED);
+  const [shown] = store.view((read) => backupOverview(read, { hostMs: 0, clusterMs: 0 })).statuses;
+  t.is(backupState(shown!), "damaged");
+  t.like(shown!.checks!.damage, { snapshotIds: ["0a1b2c3d"], cause: "repository nas is damaged: a pack is corrupt" });
+  t.regex((await restores.ask({ canChoose: true })).choice!.reason, /is damaged/);
+  const record = store.view((read) => recordOf(read, { volume: "data", target: "nas" }));
+  t.deepEqual(checkAfter(BackupRun.create(), record), { part: 1, parts: 1 });
 });

@@ -86,6 +86,7 @@ export interface ContainerDependencies {
 const FIRST_WITHOUT_HOSTNAME_FILE = 28;
 
 export class ContainerController implements TaskController {
+  wasKilled = false;
   readonly #task: ContainerTask;
   readonly #files: ContainerFiles;
   readonly #deps: ContainerDependencies;
@@ -203,6 +204,7 @@ export class ContainerController implements TaskController {
     const hasExited = await this.#ended(AbortSignal.any([grace.signal, this.#detached.signal]));
     grace.abort();
     this.#detached.signal.throwIfAborted();
+    this.wasKilled = !hasExited;
     if (!hasExited) await this.terminate();
   }
 

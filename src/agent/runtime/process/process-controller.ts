@@ -67,6 +67,7 @@ export interface TaskStarters {
 }
 
 export class ProcessController implements TaskController {
+  wasKilled = false;
   readonly #task: ProcessTask;
   readonly #supervision: Supervision;
   readonly #cgroups: CgroupPlan;
@@ -189,7 +190,10 @@ export class ProcessController implements TaskController {
     const lifeline = this.#supervision.lifeline();
     const command = this.#supervision.command();
     if (lifeline && command && signalProcess(command, this.#task.stopSignal)) {
-      await within(this.#task.stopGraceMs, lifeline.ended);
+      this.wasKilled = !(await within(
+        this.#task.stopGraceMs,
+        lifeline.ended.then(() => true),
+      ));
     }
     await this.terminate();
   }

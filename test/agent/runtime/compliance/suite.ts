@@ -140,6 +140,7 @@ export function testRealRuntime(title: string, makeBed: MakeBed<RealRuntimeBed>)
     await begin(bed, controller);
     await bed.untilStubborn(task.id);
     await controller.shutdown();
+    t.true(controller.wasKilled);
     t.is((await controller.wait()).code, 137);
     await controller.remove();
   });

@@ -1,0 +1,42 @@
+/** Remembers what failed runs and restores have shown of a repository, so that no list calls those backups good. Nodes say it in their errors. */
+import { BackupChecks, type BackupRun } from "../../api/generated/tswarm/v1/backups.js";
+import type { Damage } from "../../api/generated/tswarm/v1/restic.js";
+import { faultyBackupIn, unreadableBackupIn } from "../../model/backups/fault-texts.js";
+import type { RecordWriter } from "../resource-records.js";
+import { BACKUPS, recordOf, type Subject, TARGETS } from "./records.js";
+
+/** Each run notes them in the repository, so they pile up only while the store takes no write. */
+const MAX_FAULTY = 16;
+
+/** The error of a failed run may name a snapshot that is no backup, and that the node could not remove */
+export function noteFaulty(tx: RecordWriter, run: BackupRun): void {
+  const id = faultyBackupIn(run.error);
+  const record = recordOf(tx, run);
+  if (id === undefined || !TARGETS.get(tx, run.target) || record.faultyIds.includes(id)) return;
+  BACKUPS.put(tx, { ...record, faultyIds: [...record.faultyIds, id].slice(-MAX_FAULTY) });
+}
+
+/** Records a backup that has turned out to be damaged when it was read. Because of the remedy, the next check reads all data. */
+export function noteUnreadable(tx: RecordWriter, subject: Subject, error: string): void {
+  const found = unreadableBackupIn(error);
+  const remedy = `run "tsctl backup verify ${subject.volume}" to learn which backups are whole`;
+  if (found) addDamage(tx, subject, { snapshotIds: [found.id], cause: found.cause, remedy });
+}
+
+/** Records that the repository did not list a backup, if that is still the last one. */
+export function noteMissing(tx: RecordWriter, subject: Subject, id: string): void {
+  const cause = `target ${subject.target} has lost the last backup, or cannot read it`;
+  if (recordOf(tx, subject).last?.id === id) addDamage(tx, subject, { snapshotIds: [id], cause, remedy: "" });
+}
+
+function addDamage(tx: RecordWriter, subject: Subject, found: Damage): void {
+  if (!TARGETS.get(tx, subject.target)) return;
+  const record = recordOf(tx, subject);
+  const known = record.checks?.damage;
+  const damage = {
+    snapshotIds: [...new Set([...(known?.snapshotIds ?? []), ...found.snapshotIds])],
+    cause: known?.cause ?? found.cause,
+    remedy: known?.remedy || found.remedy,
+  };
+  BACKUPS.put(tx, { ...record, checks: BackupChecks.fromPartial({ ...record.checks, damage }) });
+}
