@@ -244,6 +244,7 @@ if [ "$mode" = soak ]; then
   # The server of backup targets.
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
   bash scripts/setup/fetch-debian-image.sh test/cluster/replication/redis 9>&-
+  bash scripts/setup/fetch-debian-image.sh examples/galera 9>&-
   bash scripts/setup/fetch-needrestart.sh 9>&-
   # It has the containerd image store.
   bash scripts/setup/fetch-engine.sh forky 9>&-

@@ -39,6 +39,8 @@ services:
       labels:
         tswarm.max-unavailable: "1"
         tswarm.backup.dump: PGPASSWORD=$$PATRONI_SUPERUSER_PASSWORD pg_dumpall --host db
+        # A member cannot start without etcd, so a dump is loaded by hand.
+        tswarm.backup.load: "off"
         tswarm.backup.schedule: ${BACKUP_SCHEDULE:-off}
 
   etcd:

@@ -1,6 +1,7 @@
 /** The one list of the manager's features. Only the code that assembles a manager imports it. */
 
 import { BACKUP_MAKERS, BACKUPS } from "./backups/feature.js";
+import { DUMP_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
@@ -46,6 +47,7 @@ export const FEATURES: Features = combineFeatures([
   VOLUMES,
   BACKUPS,
   BACKUP_MAKERS,
+  DUMP_LOADS,
   BUDGETS,
   DNS_CHALLENGES,
   PRE_START,

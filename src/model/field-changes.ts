@@ -40,7 +40,7 @@ export class Fields {
     for (const [key, value] of Object.entries(labels)) {
       // Pre-start steps and hooks have environment variables, and a dump command logs in to its database.
       if (key === PRE_START_LABEL) this.hide("pre-start", value);
-      else if (key === BACKUP_LABEL.dump || isHookLabel(key) || SECRET_LABEL.test(key))
+      else if (key === BACKUP_LABEL.dump || key === BACKUP_LABEL.load || isHookLabel(key) || SECRET_LABEL.test(key))
         this.hide(`${prefix} ${key}`, value);
       else this.set(`${prefix} ${key}`, value || '""');
     }

@@ -48,8 +48,7 @@ export async function writeDump(request: DumpRequest, signal: AbortSignal): Prom
       yield part;
     }
   }
-  const succeeds = async (probe: readonly string[]) =>
-    (await run(task, probe, (output) => finished(output.resume()), stopped)).status === 0;
+  const succeeds = (probe: readonly string[]) => succeedsIn(task, probe, stopped);
   const save = (output: Readable) => pipeline(output, counted, createWriteStream(path, { mode: 0o644 }));
   try {
     const { command, warning } = await planDump(request.command, succeeds);
@@ -62,6 +61,14 @@ export async function writeDump(request: DumpRequest, signal: AbortSignal): Prom
   } finally {
     clearTimeout(silence);
   }
+}
+
+export async function succeedsIn(
+  task: TaskController,
+  command: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (await run(task, command, (output) => finished(output.resume()), signal)).status === 0;
 }
 
 /** Runs a command in the task, and ends it if that fails. @returns its exit status, and the end of its error output in one line */

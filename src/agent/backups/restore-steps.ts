@@ -11,6 +11,7 @@ import { failedPrecondition, invalidArgument, StatusError, unavailable } from ".
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TransferId, transferKey } from "../volumes/transfer/move-marks.js";
 import { TransferContext, type TransferNode } from "../volumes/transfer/transfer-context.js";
+import type { RunIsolated } from "./dump-load.js";
 import { isEnding, NodeRestore } from "./restore-work.js";
 
 /** How long a call waits for its step. */
@@ -22,10 +23,13 @@ const UNDO_RETRY_MS = 2000;
 
 export class RestoreSteps {
   readonly #node: TransferNode;
+  readonly #runIsolated: RunIsolated | undefined;
   readonly #restores = new Map<string, NodeRestore>();
   readonly #stopping = new AbortController();
 
-  constructor(node: TransferNode) {
+  /** @param runIsolated without it, no dump can be loaded */
+  constructor(node: TransferNode, runIsolated?: RunIsolated) {
+    this.#runIsolated = runIsolated;
     this.#node = node;
   }
 
@@ -58,7 +62,12 @@ export class RestoreSteps {
       const result = await within(WAIT_MS, work);
       if (result && (isEnding(step) || step.$case === "claim")) forget();
       const progress = step.$case === "fill" ? await restore.progress() : undefined;
-      return RestoreStepResponse.fromPartial({ ...result, progress, isDone: result !== undefined });
+      return RestoreStepResponse.fromPartial({
+        ...result,
+        progress,
+        activity: restore.activity,
+        isDone: result !== undefined,
+      });
     } catch (error) {
       if (isEnding(step) || step.$case === "begin" || step.$case === "claim") forget();
       if (error instanceof StatusError) throw error;
@@ -92,7 +101,7 @@ export class RestoreSteps {
       this.#forget(oldest);
       void oldest.halt();
     }
-    const restore = new NodeRestore(new TransferContext(this.#node, id));
+    const restore = new NodeRestore(new TransferContext(this.#node, id), this.#runIsolated);
     this.#restores.set(restore.context.key, restore);
     return restore;
   }

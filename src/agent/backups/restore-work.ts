@@ -14,6 +14,7 @@ import { mountPoints, notPlainReason } from "../volumes/plain-volume.js";
 import { MOVED_IN_LABEL, ownLabels, stagingName } from "../volumes/transfer/move-marks.js";
 import type { TransferContext } from "../volumes/transfer/transfer-context.js";
 import { checkSpace } from "../volumes/transfer/transfer-target.js";
+import { DumpLoad, type RunIsolated } from "./dump-load.js";
 import { Restic } from "./restic.js";
 import { RestoreSwap } from "./restore-swap.js";
 
@@ -34,8 +35,14 @@ export class NodeRestore {
   #idle: Promise<unknown> = Promise.resolve();
   #state: "unknown" | "begun" | "filled" = "unknown";
   #filling: { readonly path: string; readonly freeBytes: number; readonly totalBytes: number } | undefined;
+  readonly #runIsolated: RunIsolated | undefined;
+  #load: DumpLoad | undefined;
 
-  constructor(readonly context: TransferContext) {
+  constructor(
+    readonly context: TransferContext,
+    runIsolated?: RunIsolated,
+  ) {
+    this.#runIsolated = runIsolated;
     this.#name = context.id.volume;
     this.#swap = new RestoreSwap(context);
   }
@@ -59,9 +66,14 @@ export class NodeRestore {
     await this.#idle;
   }
 
+  /** What the load of a dump is doing. */
+  get activity(): string | undefined {
+    return this.#load?.activity;
+  }
+
   /** restic reports nothing before 0.16, so this is what the disk has lost since the filling began. */
   async progress(): Promise<ResticProgress | undefined> {
-    if (!this.#filling) return undefined;
+    if (!this.#filling) return this.#load?.progress;
     const { path, freeBytes, totalBytes } = this.#filling;
     const bytes = Math.max(0, freeBytes - (await freeBytesAt(path).catch(() => freeBytes)));
     return { bytes: Math.min(bytes, totalBytes || bytes), totalBytes };
@@ -105,7 +117,7 @@ export class NodeRestore {
     this.#state = "begun";
   }
 
-  async #fill({ repository, snapshot, labels: given, takesLabels }: Fill): Promise<void> {
+  async #fill({ repository, snapshot, labels: given, takesLabels, load }: Fill): Promise<void> {
     this.#expect("begun");
     if (!repository || !snapshot) throw new VolumeError("the restore names no backup", "refused");
     const { context } = this;
@@ -120,8 +132,14 @@ export class NodeRestore {
     const staging = await context.create(stagingName(context.id), marked, signal);
     const { mountpoint: path } = staging;
     await checkSpace(this.#name, staging, snapshot.bytes);
-    this.#filling = { path, freeBytes: await freeBytesAt(path), totalBytes: snapshot.bytes };
-    await restic.restore(snapshot.id, path, signal);
+    if (load) {
+      if (!this.#runIsolated) throw new VolumeError("this node cannot load a dump", "refused");
+      this.#load = new DumpLoad({ context, load, staging, restic, snapshot, runIsolated: this.#runIsolated });
+      await this.#load.run(signal);
+    } else {
+      this.#filling = { path, freeBytes: await freeBytesAt(path), totalBytes: snapshot.bytes };
+      await restic.restore(snapshot.id, path, signal);
+    }
     // The data is on the disk before the name is, so that no power failure leaves a part of it under the real name.
     await context.sync(path, signal);
     this.#state = "filled";

@@ -443,11 +443,11 @@ export class AgentNetwork implements TaskNetwork {
   }
 
   /** Returns what the task's hostname stands for, as in Docker: its addresses on its last network, or else on the gateway bridge. One in the LAN is not known yet. */
-  #ownAddresses({ id, attachments, lan }: LocalTask): readonly string[] {
+  #ownAddresses({ id, attachments, lan, isIsolated }: LocalTask): readonly string[] {
     const last = attachments.at(-1);
     const addresses = last
       ? [last.addressPrefix, last.addressPrefix6]
-      : [lan ? OWN_LOOPBACK : savedGatewayAddress(this.#options.stateDir, id)];
+      : [lan || isIsolated ? OWN_LOOPBACK : savedGatewayAddress(this.#options.stateDir, id)];
     return addresses.flatMap((address) => (address === undefined ? [] : [bareAddress(address)]));
   }
 

@@ -11,7 +11,7 @@ import { mayAdministerNetwork, readHostPrivileges } from "../../model/host-privi
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { type Ipv6Egress, ipv6EgressOf } from "../../model/ipv6-egress.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
-import { taskName } from "../../model/labels/task-label.js";
+import { ISOLATED_LABEL, taskName } from "../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
 import { meshAddress6 } from "../../model/mesh-address.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
@@ -90,6 +90,8 @@ export interface LocalTask {
   readonly administersNetwork?: boolean;
   /** Whether such a task's sandbox is complete, so that the agent keeps only its own objects there from now on. */
   readonly isHandedOver?: boolean;
+  /** Whether it has no interface but the loopback. */
+  readonly isIsolated?: boolean;
   /** The attachments in the order of the task's interfaces: ingress first. */
   readonly attachments: readonly LocalAttachment[];
   readonly ingressPorts: readonly PublishedPort[];
@@ -178,6 +180,7 @@ export function readTask(
       ...(sysctls.includes(UNPRIVILEGED_PORT_START) && { setsPortStart: true }),
       ...(mayAdministerNetwork(privileged || privilegedHook, capabilityAdd) && { administersNetwork: true }),
       ...(lans.length > 0 && { lan: { hasGateway: lans.some(({ spec }) => !spec?.internal) } }),
+      ...(task.annotations?.labels[ISOLATED_LABEL] !== undefined && { isIsolated: true }),
       attachments,
       ingressPorts: ports(PortConfig_PublishMode.INGRESS),
       hostPorts: ports(PortConfig_PublishMode.HOST),

@@ -38,6 +38,8 @@ export interface StartedTask {
   readonly ports?: readonly PortConfig[];
   /** True when the task's image declares ports, and the task has no health check that says when it serves. */
   readonly exposesPorts?: boolean;
+  /** True when the image declares a TCP port, with or without a health check. */
+  readonly declaresTcpPort?: boolean;
   /** What the engine has said of the task's settings, such as that it has discarded a limit. */
   readonly warning?: string;
 }

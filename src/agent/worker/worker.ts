@@ -57,6 +57,8 @@ export class Worker {
   readonly #removing = new Map<string, { readonly manager: TaskManager; readonly gone: Promise<void> }>();
   /** Ids of orphaned tasks whose resources are being removed. */
   readonly #purging = new Set<string>();
+  /** Ids of the tasks that the node runs for itself. */
+  readonly #own = new Set<string>();
   #assigned = new AssignmentSet();
   readonly #payloadSpecs: PayloadSpecs = {
     secret: (id) => this.#assigned.current.secrets.get(id)?.spec,
@@ -116,7 +118,7 @@ export class Worker {
   #purgeUnknown(executor: Executor, ids: readonly string[]): void {
     for (const id of ids) {
       const isKnown = this.#managers.has(id) || this.#removing.has(id) || this.#purging.has(id);
-      if (!isKnown && !this.#stopped) void this.#purge(executor, id);
+      if (!isKnown && !this.#own.has(id) && !this.#stopped) void this.#purge(executor, id);
     }
   }
 
@@ -153,6 +155,23 @@ export class Worker {
   /** Returns the controller of a task; undefined when there is no such task, or nothing on this node can run it. */
   controller(taskId: string): TaskController | undefined {
     return this.#managers.get(taskId)?.controller;
+  }
+
+  /**
+   * Lends the controller of a task that no manager has assigned. The task is on no record, so whatever is left of it afterwards, or after a restart of the
+   * agent, is removed as an orphan.
+   * @throws TaskError when nothing on this node can or may run the task
+   */
+  async withOwnTask<T>(task: Task, specs: PayloadSpecs, use: (controller: TaskController) => Promise<T>): Promise<T> {
+    const refusal = await this.#deps.refusal?.(task);
+    if (refusal !== undefined) throw new TaskError(`${taskLabel(task)}: ${refusal}`, true);
+    const controller = this.#controllerFor(task, specs);
+    this.#own.add(task.id);
+    try {
+      return await use(controller);
+    } finally {
+      this.#own.delete(task.id);
+    }
   }
 
   /** Returns the last status of every task, for a manager that is new to this node. */
@@ -215,10 +234,10 @@ export class Worker {
     if (statusChanged && task.status && !this.#removing.has(task.id)) this.#options.report(task.id, task.status);
   }
 
-  #controllerFor(task: Task): TaskController {
+  #controllerFor(task: Task, specs = this.#payloadSpecs): TaskController {
     const executor = this.#executorOf(task);
     const expanded = withTemplates(task, () => expandTask(task, this.#node));
-    return executor.controller(expanded, this.#payloadsOf(expanded));
+    return executor.controller(expanded, this.#payloadsOf(expanded, specs));
   }
 
   #executorOf(task: Task): Executor {
@@ -232,10 +251,10 @@ export class Worker {
     );
   }
 
-  #payloadsOf(task: Task): Payloads {
+  #payloadsOf(task: Task, specs: PayloadSpecs): Payloads {
     const read = (kind: "secret" | "config") => (id: string) => {
-      const payload = this.#payloadSpecs[kind](id);
-      return payload && withTemplates(task, () => expandPayload(payload, task, this.#node, this.#payloadSpecs));
+      const payload = specs[kind](id);
+      return payload && withTemplates(task, () => expandPayload(payload, task, this.#node, specs));
     };
     return { secret: read("secret"), config: read("config"), isComplete: () => this.#assigned.isComplete };
   }

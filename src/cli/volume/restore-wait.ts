@@ -51,9 +51,10 @@ export async function waitForRestore(
   const lines = invocation.flags.quiet === true ? undefined : new StepLines(invocation.terminal);
   let outcome = `the restore of volume ${volume} continues; ${restoreCommands(started)}`;
   const wait = async (connection: Connection, options: PollOptions) => {
-    const decided = await untilRestoreDecided(connection, id, options, ({ phase }, progress) =>
-      lines?.show(phase, phaseText(phase, progress)),
-    );
+    const decided = await untilRestoreDecided(connection, id, options, ({ phase, loader }, progress, activity) => {
+      if (phase !== Phase.FILLING || !loader) lines?.show(phase, phaseText(phase, progress));
+      else if (activity) lines?.show(activity, loadText(activity, progress));
+    });
     outcome = hasRestoreFailed(decided)
       ? `volume ${volume} was not restored: ${decided.error}`
       : `volume ${volume} is restored on node ${nodeName}`;
@@ -63,6 +64,11 @@ export async function waitForRestore(
   if (hasRestoreFailed(ended)) throw new CommandError(outcome);
   tell(invocation, outcome);
   return ended;
+}
+
+function loadText(activity: string, progress: ResticProgress | undefined): string {
+  if (!progress?.bytes) return activity;
+  return `${activity}: ${formatRoughSize(progress.bytes)} of ${formatRoughSize(progress.totalBytes)}`;
 }
 
 function phaseText(phase: Phase, progress: ResticProgress | undefined): string {

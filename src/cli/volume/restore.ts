@@ -31,11 +31,17 @@ const restoreVolume: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const volume = volumeArgument(invocation);
   if (flags.isSet("--cancel")) {
-    flags.refuse(["--at", "--backup", "--target", "--to", "--as", "--force"], "cannot be combined with --cancel");
+    flags.refuse(
+      ["--at", "--backup", "--target", "--to", "--as", "--no-load", "--force"],
+      "cannot be combined with --cancel",
+    );
     return cancelRestore(invocation, volume);
   }
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
+  const loadsDump = !flags.has("--no-load");
+  if (!loadsDump && !flags.has("--as")) throw new UsageError("--no-load needs --as, for the volume that gets the file");
   const request = {
+    loadsDump,
     volume,
     target: flags.value("--target", nonEmpty) ?? "",
     at: flags.value("--at", (text, flag) => parseSince(text, flag, invocation.terminal.now())),
@@ -120,12 +126,10 @@ async function cancelRestore(invocation: Invocation, volume: string): Promise<un
   return undefined;
 }
 
-function dumpLines({ snapshot, volume }: VolumeRestore): readonly string[] {
+function dumpLines({ snapshot, loader }: VolumeRestore): readonly string[] {
   if (snapshot?.consistency !== Consistency.CONSISTENCY_DUMP) return [];
-  return [
-    `it holds the file "dump": load it in a job that runs the database's client, with`,
-    `  --mount source=${volume},target=/backup … -- psql -f /backup/dump`,
-  ];
+  if (loader) return [`it holds the files that service ${loader.serviceName} has made of the dump`];
+  return [`it holds the file "dump": load that only into an empty database`];
 }
 
 function printRestore(invocation: Invocation, restore: VolumeRestore): void {
@@ -149,13 +153,16 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("--target <backup-target>", "Backup target (default: the volume's, or the only one)")
       .option("--to <node>", "Destination node (default: the volume's node if it is up, or a suitable one)")
       .option("--as <name>", "Restore into a new volume, and leave the volume and its tasks as they are")
+      .option("--no-load", "With --as, put a dump into the new volume as a file")
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")
       .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `
-The newest backup is restored into a new volume while the services run. Then they stop, and start on the restored data. The previous data is kept under another name. The backup of a dump command can only be restored with --as.
+The newest backup is restored into a new volume while the services run. Then they stop, and start on the restored data. The previous data is kept under another name.
+
+A dump is loaded by the command in the label tswarm.backup.load, in a second instance of the service that has the new volume and no network. Without that label a dump needs --as, and becomes a file in the new volume.
 
 If the newest backup is damaged, or follows a loss of the data, the command lists the candidates and asks which one to use. Without a terminal, choose with --backup or --at; --force makes no choice.
 

@@ -36,13 +36,13 @@ export async function untilRestoreDecided(
   connection: Connection,
   id: string,
   options: PollOptions,
-  onProgress: (restore: VolumeRestore, progress: GetRestoreResponse["progress"]) => void,
+  onProgress: (restore: VolumeRestore, progress: GetRestoreResponse["progress"], activity?: string) => void,
 ): Promise<VolumeRestore> {
   const decided = await pollOperation(
     options,
     () => connection.call(RestoresService.getRestore, { id }),
     ({ restore }) => restore!.phase >= Phase.SWITCHED,
-    ({ restore, progress }) => onProgress(restore!, progress),
+    ({ restore, progress, activity }) => onProgress(restore!, progress, activity),
   );
   return decided.restore!;
 }

@@ -122,8 +122,9 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
 /** Writes the command that brings a lost volume back; undefined when no backup of it is known. */
 export function restoreCommand(status: BackupStatus | undefined): string | undefined {
   if (!status?.last) return undefined;
-  // A dump is a file for the program to load, so it cannot take the volume's place.
-  const as = status.last.consistency === Consistency.CONSISTENCY_DUMP ? ` --as ${status.volume}-dump` : "";
+  // A dump that nothing loads is a file, which cannot take the volume's place.
+  const as =
+    status.last.consistency === Consistency.CONSISTENCY_DUMP && !status.loadsDumps ? ` --as ${status.volume}-dump` : "";
   return `${tsctl("backup restore", status.volume)}${targetFlag(status)}${as} --to NODE`;
 }
 

@@ -68,6 +68,7 @@ import { AgentReports } from "./agent-reports.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
 import { checkHostAccess } from "./host-access-check.js";
+import { isolatedTasks } from "./isolated-tasks.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
 const RESYNC_INTERVAL_MS = 4000;
@@ -263,7 +264,7 @@ export class Agent {
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
     };
     this.#transfers = new VolumeTransfers(transferNode);
-    this.#restores = new RestoreSteps(transferNode);
+    this.#restores = new RestoreSteps(transferNode, isolatedTasks(this.#worker, this.#network, this.#executors, log));
     this.#backups = new ResticSteps({
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
       ...{ ...assigned, isUnit: isUnitProcess(), clusterId: options.clusterId, writeState: options.writeState },

@@ -200,11 +200,12 @@ function viewerAnnotations(annotations: Annotations | undefined): Annotations | 
   return annotations && { ...annotations, labels: viewerLabels(annotations.labels) };
 }
 
-/** The label with the pre-start steps holds their environment, and a dump command may hold a password. */
+/** The label with the pre-start steps holds their environment, and the commands of a dump may hold a password. */
 function viewerLabels(labels: Values): Values {
-  const { [PRE_START_LABEL]: steps, [BACKUP_LABEL.dump]: dump } = labels;
+  const steps = labels[PRE_START_LABEL];
   const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
-  return dump === undefined ? shown : { ...shown, [BACKUP_LABEL.dump]: HIDDEN };
+  const commands = [BACKUP_LABEL.dump, BACKUP_LABEL.load].filter((key) => key in labels);
+  return { ...shown, ...Object.fromEntries(commands.map((key) => [key, HIDDEN])) };
 }
 
 /** The labels with a container's hooks hold their environment. */

@@ -1,6 +1,6 @@
 /** Warns before a deployment that a volume starts empty although its name has backups. It reads the store and changes nothing. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { BACKUP_LABEL } from "../../model/backups/labels.js";
+import { BACKUP_LABEL, NO_LOAD } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { planPin } from "../volumes/pin-plan.js";
 import { PINS } from "../volumes/records.js";
@@ -20,7 +20,13 @@ export function emptyVolumeWarnings(
 ): readonly string[] {
   const uses = new Map(slotsOf(service, read).flatMap((slot) => slot.uses.map((use) => [use.name, use])));
   const warnings = [...uses].flatMap(([name, use]) => {
-    const backup = restorable(read, name, BACKUP_LABEL.dump in { ...service.spec?.annotations?.labels, ...use.labels });
+    const labels = { ...service.spec?.annotations?.labels, ...use.labels };
+    const backup = restorable(
+      read,
+      name,
+      BACKUP_LABEL.dump in labels,
+      (labels[BACKUP_LABEL.load] ?? NO_LOAD) !== NO_LOAD,
+    );
     const before = PINS.get(read, name);
     if (!backup || before?.operation === "restore" || whyNotCovered(use, service, read)) return [];
     const pin = planPin({ name, pin: before, askers: [], survey: survey(name), isPatient: false }, read);

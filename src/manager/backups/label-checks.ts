@@ -29,6 +29,7 @@ import { readConstraints } from "../scheduler/requirements.js";
 import { PINS } from "../volumes/records.js";
 import type { Survey } from "../volumes/survey.js";
 import { slotsOf } from "../volumes/users.js";
+import { loadWarnings } from "./dump-loader.js";
 import { backupAgentProblem } from "./node-steps.js";
 import { chosenTarget, type VolumePolicy, volumePolicies, whyNotCovered } from "./policies.js";
 import { wantedSubjects } from "./subjects.js";
@@ -133,7 +134,11 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
       `the label ${ignored[0]} of the existing volume ${name} has no effect: put it on the service, or on its mount`,
     ];
   });
-  return [...warnings.slice(0, MAX_WARNINGS), ...uncoveredMounts(read, service, policies)];
+  return [
+    ...warnings.slice(0, MAX_WARNINGS),
+    ...uncoveredMounts(read, service, policies),
+    ...loadWarnings(names, before, policies),
+  ];
 }
 
 /** Names the writable mounts that the backups of a service leave out. A schedule that is off, or the label of a cache, says that this is meant. */

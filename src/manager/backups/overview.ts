@@ -9,6 +9,7 @@ import { timestampMs, timestampOf } from "../../api/time.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "../volumes/records.js";
+import { withLoader } from "./dump-loader.js";
 import { volumePolicies } from "./policies.js";
 import { BACKUPS, newestRun, recordOf, subjectKey, TARGETS } from "./records.js";
 import { restorableVolumes } from "./restorable.js";
@@ -24,7 +25,7 @@ export function backupOverview(read: StoreReader, now: Now): BackupOverview {
   const statuses = [
     ...subjects.map((subject) => scheduledStatus(subject, read, now)),
     ...others.flatMap((record) => unscheduledStatus(record, read)),
-  ].map((status) => ({ ...status, run: status.run && byHostClock(status.run, now) }));
+  ].map((status) => ({ ...withLoader(status, read), run: status.run && byHostClock(status.run, now) }));
   return {
     targets: [...TARGETS.all(read)].sort((a, b) => a.name.localeCompare(b.name)),
     statuses: statuses.sort((a, b) => a.volume.localeCompare(b.volume) || a.target.localeCompare(b.target)),

@@ -7,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { PINS } from "../volumes/records.js";
+import { loadsDumps } from "./dump-loader.js";
 import { BACKUPS, subjectKey, TARGETS } from "./records.js";
 import { CATALOGS } from "./restore-records.js";
 
@@ -28,11 +29,13 @@ export function targetsWithBackups(read: StoreReader, volume: string): readonly 
 /**
  * Says how a volume is restored; undefined when it has no backups.
  * @param isDumped whether its backups are taken for dumps if the cluster has made none
+ * @param isLoaded whether a restore loads its dumps
  */
 export function restorable(
   read: StoreReader,
   volume: string,
   isDumped = hasDumpLabel(read, volume),
+  isLoaded = loadsDumps(read, volume),
 ): Omit<RestorableVolume, "hasStartedEmpty"> | undefined {
   const pin = PINS.get(read, volume);
   const lastMs = (target: string) => timestampMs(backupsOf(read, volume, target)?.last?.time);
@@ -43,7 +46,7 @@ export function restorable(
   const last = backupsOf(read, volume, target)?.last;
   const flags = [
     TARGETS.all(read).length > 1 ? ` --target ${target}` : "",
-    (last ? last.consistency === Consistency.CONSISTENCY_DUMP : isDumped) ? ` --as ${volume}-dump` : "",
+    !isLoaded && (last ? last.consistency === Consistency.CONSISTENCY_DUMP : isDumped) ? ` --as ${volume}-dump` : "",
   ];
   return { volume, target, command: `tsctl backup restore ${volume}${flags.join("")}` };
 }

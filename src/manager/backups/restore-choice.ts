@@ -7,7 +7,7 @@ import { formatBytes } from "../../model/text/format.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { hasShrunk } from "./lineage.js";
 
-export type BackupRequest = Pick<StartRestoreRequest, "volume" | "at" | "snapshotId" | "newName">;
+export type BackupRequest = Pick<StartRestoreRequest, "volume" | "at" | "snapshotId" | "newName" | "loadsDump">;
 
 /** Backups that have shrunk, and have this share of their former size again, are taken to have the data again. */
 const RECOVERED_SHARE = 0.5;
@@ -41,11 +41,11 @@ export function chooseBackup(
   }
   const doubts = at ? [] : [...misdated(snapshots, nowMs), ...lossesOf(snapshots, record)];
   const choice = snapshotId === "" ? choiceOf(request, chosen, doubts, snapshots, record) : undefined;
-  const isUsable = (snapshot: Snapshot) => newName !== "" || !isDump(snapshot);
+  const isUsable = (snapshot: Snapshot) => newName !== "" || request.loadsDump || !isDump(snapshot);
   if (choice?.candidates.some(({ snapshot }) => isUsable(snapshot!))) return choice;
   if (isUsable(chosen)) return chosen;
   throw failedPrecondition(
-    `backup ${chosen.id} is a dump, which cannot replace the files of volume ${volume}: add "--as ${volume}-dump", then load it into the database`,
+    `backup ${chosen.id} is a dump, which cannot replace the files of volume ${volume}: give its service the label tswarm.backup.load, or get the file with "--as ${volume}-dump"`,
   );
 }
 

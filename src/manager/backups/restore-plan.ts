@@ -4,7 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
-import { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
+import { type DumpLoader, VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../api/time.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
@@ -24,6 +24,7 @@ import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
 import { trialPlacement } from "../volumes/volume-placement.js";
+import { loaderSlot } from "./dump-loader.js";
 import { recordOf } from "./records.js";
 import { isDamaged } from "./restore-choice.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
@@ -38,6 +39,8 @@ export interface RestoreOrder {
   readonly volume: string;
   readonly target: string;
   readonly snapshot: Snapshot;
+  /** Absent unless the backup is a dump that is loaded. */
+  readonly loader?: DumpLoader | undefined;
   /** Empty to have one chosen. */
   readonly nodeId: string;
   /** What the nodes have said about the volume that gets the data. */
@@ -54,7 +57,7 @@ export interface RestorePlan {
 
 /** @throws StatusError */
 export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan {
-  const { source, volume, target, snapshot, survey, nowMs } = order;
+  const { source, volume, target, snapshot, loader, survey, nowMs } = order;
   checkUnlocked(read, volume);
   if (RESTORES.all(read).filter(isRestoring).length >= MAX_RESTORES) {
     throw resourceExhausted(`${MAX_RESTORES} restores are already in progress: try again when one has finished`);
@@ -77,6 +80,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const restore = VolumeRestore.fromPartial({
     ...{ volume, source, target, snapshot, fromNodeId, lostNodeIds, nodeId: node.id, nodeName: hostnameOf(node) },
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
+    loader,
     oldCopyName: oldCopyNameOf(volume, BEFORE_RESTORE, nowMs),
     since: timestampOf(nowMs),
     serviceIds: [...new Set(slots.map(({ service }) => service.id))],
@@ -151,21 +155,26 @@ interface Ties {
 }
 
 function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
-  const { source, volume, nodeId, survey, nowMs } = order;
+  const { source, volume, nodeId, loader, survey, nowMs } = order;
   const { state, placement } = trialPlacement(read, nowMs);
-  const tasks = plannedTasks(slots, read);
+  // A new volume has no users yet, but its node has to run the service that loads the dump.
+  const loading = source !== volume && loader ? [loaderSlot(read, loader)] : [];
+  const needed = [...slots, ...loading];
+  const tasks = plannedTasks(needed, read);
   const refusal = (entry: NodeEntry): string | undefined => {
     const node = entry.node!;
     if (!isReady(node)) return "is not ready";
     if (isDockerNode(node.description)) return "runs Docker";
     if (!hasFeature(node.description, directoryOf(volume) ? "pinned-directories" : "backups"))
       return "runs an older tswarm";
+    if (loader && !hasFeature(node.description, "dump-loads")) return "runs an older tswarm, which loads no dumps";
     // The tasks that run there would be in their own way.
     if (node.id === fromNodeId && survey.found.has(node.id)) return undefined;
     if (!acceptsTasks(node)) return "is drained or paused";
-    const refused = node.id === fromNodeId ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
+    const isHolder = node.id === (loading.length > 0 ? PINS.get(read, source)?.nodeId : fromNodeId);
+    const refused = isHolder ? -1 : tasks.findIndex((task) => !placement.on(task, entry));
     if (refused < 0) return undefined;
-    return `cannot run service ${serviceName(slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+    return `cannot run service ${serviceName(needed[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
   };
   const all = [...state.entries()].filter(({ id, node }) => node && (nodeId === "" || id === nodeId));
   if (all.length === 0) throw notFound(`node ${nodeId} not found`);

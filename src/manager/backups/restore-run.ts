@@ -11,6 +11,7 @@ import {
 } from "../../api/generated/tswarm/v1/restores.js";
 import { VolumeTransferService } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { timestampMs } from "../../api/time.js";
+import { withoutLoadOutput } from "../../model/backups/load-output.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -28,6 +29,7 @@ import {
 } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { lateUser, STOP_POLL_MS } from "../volumes/users.js";
+import { loadOf } from "./dump-loader.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 import { isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
@@ -48,6 +50,7 @@ export function askRestoreStep(
 
 export class RestoreRun {
   progress: ResticProgress | undefined;
+  activity: string | undefined;
   readonly #id: string;
   readonly #deps: MoveDependencies;
   /** The phase that the following field belongs to. */
@@ -92,8 +95,11 @@ export class RestoreRun {
   async #fill(restore: VolumeRestore): Promise<number> {
     const { volume, source, target, snapshot, labels } = restore;
     const repository = this.#deps.store.view((read) => repositoryOf(read, targetFor(read, source, target), source));
-    const value = { repository, snapshot, labels, takesLabels: source === volume && Object.keys(labels).length === 0 };
-    const { isDone, progress } = await this.#ask(restore, { $case: "fill", value });
+    const load = this.#deps.store.view((read) => loadOf(read, restore));
+    const takesLabels = source === volume && Object.keys(labels).length === 0;
+    const value = { repository, snapshot, labels, takesLabels, load };
+    const { isDone, progress, activity } = await this.#ask(restore, { $case: "fill", value });
+    this.activity = activity;
     this.progress = progress;
     return isDone ? this.#write(restore, { phase: Phase.STOPPING }) : 0;
   }
@@ -184,7 +190,8 @@ export class RestoreRun {
     await store.update((tx) => writeRestore(tx, restore, change, { random, nowMs: store.clock.now() }));
     const now = store.view((read) => RESTORES.get(read, id));
     if (now?.phase === Phase.SWITCHED) log(`volume ${volume} was restored on node ${nodeName} from ${snapshot?.id}`);
-    if (now?.phase === Phase.FAILED) log(`the restore of volume ${volume} has failed: ${now.error}`, "warning");
+    if (now?.phase === Phase.FAILED)
+      log(`the restore of volume ${volume} has failed: ${withoutLoadOutput(now.error)}`, "warning");
     return 0;
   }
 }

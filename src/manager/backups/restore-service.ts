@@ -1,5 +1,6 @@
 /** Serves tswarm.v1.Restores, and runs the recorded restores, while this manager leads. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import {
   type BackupChoice,
   type CancelRestoreRequest,
@@ -22,6 +23,7 @@ import { nodeError, OperationDriver } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
+import { loaderOf } from "./dump-loader.js";
 import type { LeaderBackupsOptions } from "./leader-backups.js";
 import { listSnapshots } from "./node-steps.js";
 import { recordOf } from "./records.js";
@@ -64,7 +66,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     }
     const running = store.view((read) => restoreOf(read, order.volume));
     const isSame = running?.snapshot?.id === order.snapshot.id && ["", running.nodeId].includes(order.nodeId);
-    if (isSame) return { restore: running, risks: [], warnings: [] };
+    if (isSame && !running.loader === !order.loader) return { restore: running, risks: [], warnings: [] };
     const plan = store.view((read) => planRestore(order, read));
     if (plan.risks.length > 0 && !request.isConfirmed) return plan;
     const restore = { ...plan.restore, id: newObjectId(random) };
@@ -82,7 +84,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   getRestore({ id }: GetRestoreRequest): GetRestoreResponse {
     const restore = this.#options.store.view((read) => RESTORES.get(read, id));
     if (!restore) throw notFound(`restore ${id} not found`);
-    return { restore, progress: this.get(id)?.progress };
+    return { restore, progress: this.get(id)?.progress, activity: this.get(id)?.activity };
   }
 
   cancelRestore({ volume }: CancelRestoreRequest, cause?: Cause): Promise<VolumeRestore> {
@@ -116,10 +118,19 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     const readerId = store.view((read) => (isReady(read.get("node", nodeId)) ? nodeId : undefined));
     const record = store.view((read) => recordOf(read, { volume: source, target: target.name }));
     const snapshots = await listSnapshots(this.#options, target, source, readerId);
-    const snapshot = chooseBackup(request, target.name, snapshots, record, this.#options.clock.now());
+    const found = request.loadsDump ? store.view((read) => loaderOf(read, source)) : undefined;
+    const snapshot = chooseBackup(
+      { ...request, loadsDump: found !== undefined },
+      target.name,
+      snapshots,
+      record,
+      this.#options.clock.now(),
+    );
     if ("candidates" in snapshot) return snapshot;
+    const loader = snapshot.consistency === Consistency.CONSISTENCY_DUMP ? found : undefined;
+    if (loader) store.view((read) => checkManagers(read, this.#options.nodeId, "dump-loads", "loading a dump"));
     const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
-    return { source, volume, target: target.name, snapshot, nodeId, survey, nowMs: store.clock.now() };
+    return { source, volume, target: target.name, snapshot, loader, nodeId, survey, nowMs: store.clock.now() };
   }
 
   async #beginOnNode(restore: VolumeRestore): Promise<void> {

@@ -85,8 +85,8 @@ function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, mome
   RESTORES.put(tx, { ...restore, oldCopies: [...oldCopies, ...left] });
   PINS.put(tx, { ...unlocked(pinnedTo(pin, tx, nodeId)), hasData: true, hasStartedEmpty: undefined });
   if (source === volume) noteRestored(tx, volume, target, snapshot!);
-  // A dump is loaded into the volume that has started empty, which is all that the cluster sees of that.
-  const dumped = snapshot!.consistency === Consistency.CONSISTENCY_DUMP && PINS.get(tx, source);
+  // The file of a dump is loaded by hand into the volume that has started empty, which is all that the cluster sees of that.
+  const dumped = snapshot!.consistency === Consistency.CONSISTENCY_DUMP && !restore.loader && PINS.get(tx, source);
   if (dumped) PINS.put(tx, { ...dumped, hasStartedEmpty: undefined });
 }
 

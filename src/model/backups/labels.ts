@@ -16,11 +16,14 @@ export const BACKUP_LABEL = {
   target: `${PREFIX}.target`,
   keep: `${PREFIX}.keep`,
   dump: `${PREFIX}.dump`,
+  load: `${PREFIX}.load`,
   live: `${PREFIX}.live`,
 } as const;
 
 /** Exempts a volume from the schedule of its service. */
 export const NO_SCHEDULE = "off";
+/** Says that the dumps of a volume are loaded by hand. */
+export const NO_LOAD = "off";
 export const DEFAULT_KEEP = "last=10,daily=7,weekly=4,monthly=12";
 export const TARGET_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/;
 /** Each run records its command. A longer one belongs in a script. */
@@ -32,6 +35,11 @@ export const BACKUP_LABELS: readonly Label[] = [
   serviceLabel(BACKUP_LABEL.target, "where backups go, if there are several targets", "the name of a target"),
   serviceLabel(BACKUP_LABEL.keep, `which backups stay; by default ${DEFAULT_KEEP}`, "such rules, or all"),
   serviceLabel(BACKUP_LABEL.dump, "its output is backed up instead of files", "a shell line, or a JSON list of words"),
+  serviceLabel(
+    BACKUP_LABEL.load,
+    "reads that output in a restore",
+    `a shell line, a JSON list of words, or ${NO_LOAD}`,
+  ),
   serviceLabel(BACKUP_LABEL.live, "reads the files while they are in use", "true or false"),
 ].map((label) => ({ ...label, places: ["service", "mount"], reserves: /^tswarm\.backup/ }));
 
@@ -46,6 +54,8 @@ export interface BackupPolicy {
   /** Undefined to keep all backups. */
   readonly retention: Retention | undefined;
   readonly dump: readonly string[] | undefined;
+  /** The command that reads a dump. */
+  readonly load?: readonly string[];
   readonly isLive: boolean;
 }
 
@@ -81,6 +91,12 @@ export function usesBackupLabels(spec: ServiceSpec | undefined): boolean {
   return hasBackupLabels(labels) || mounts.some(({ volumeOptions }) => hasBackupLabels(volumeOptions?.labels));
 }
 
+export function usesLoadLabel(spec: ServiceSpec | undefined): boolean {
+  if (!usesBackupLabels(spec)) return false;
+  const all = [spec?.annotations?.labels ?? {}, ...Object.values(mountBackupLabels(spec?.task))];
+  return all.some((labels) => BACKUP_LABEL.load in labels);
+}
+
 /** Returns the labels that hold for a volume. A dump and a live copy are two answers to one question, so either replaces both. */
 export function overridden(ofService: Labels, ofMount: Labels): Labels {
   const { [BACKUP_LABEL.dump]: _dump, [BACKUP_LABEL.live]: _live, ...others } = ofService;
@@ -101,12 +117,16 @@ export function parseBackupLabels(labels: Labels): BackupPolicy {
       throw error instanceof BackupSettingError ? new BackupSettingError(`label ${key}: ${error.message}`) : error;
     }
   };
+  const load = read(BACKUP_LABEL.load, (text) =>
+    text === NO_LOAD ? undefined : parseCommand(text, "reads a dump from its standard input"),
+  );
   const policy = {
     schedule: read(BACKUP_LABEL.schedule, (text) => (text === NO_SCHEDULE ? "" : text)) ?? "",
     timeZone: read(BACKUP_LABEL.timeZone, String) ?? "",
     target: read(BACKUP_LABEL.target, parseTarget) ?? "",
     retention: BACKUP_LABEL.keep in labels ? read(BACKUP_LABEL.keep, parseKeep) : parseKeep(DEFAULT_KEEP),
-    dump: read(BACKUP_LABEL.dump, parseDump),
+    dump: read(BACKUP_LABEL.dump, (text) => parseCommand(text, "writes a dump to its standard output")),
+    ...(load && { load }),
     isLive: read(BACKUP_LABEL.live, parseSwitch) ?? false,
   };
   if (policy.dump && policy.isLive) {
@@ -148,9 +168,9 @@ function parseSwitch(text: string): boolean {
   throw new BackupSettingError(`${JSON.stringify(text)} is not true or false`);
 }
 
-function parseDump(text: string): readonly string[] {
+function parseCommand(text: string, purpose: string): readonly string[] {
   if (text === "true" || text === "false") {
-    throw new BackupSettingError("the value must be a command that writes a dump to its standard output");
+    throw new BackupSettingError(`the value must be a command that ${purpose}`);
   }
   if (text.length > MAX_DUMP_LENGTH) {
     throw new BackupSettingError(`the command has more than ${MAX_DUMP_LENGTH} characters: put it in a script`);

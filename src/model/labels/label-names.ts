@@ -31,7 +31,8 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.http.forward-auth tswarm.http.policy tswarm.http.routes.`),
   ...named({ places: ["service", "mount", "volume"] }, `tswarm.volume.scope`),
   ...named({ places: ["service", "mount"], reserves: /^tswarm\.backup/ }, `tswarm.backup.schedule
-    tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.live`),
+    tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.load
+    tswarm.backup.live`),
   ...named({ places: ["service"], reserves: /^tswarm\.schedule(?:\.|$)/ }, `tswarm.schedule tswarm.schedule.time-zone
     tswarm.schedule.overlap tswarm.schedule.max-runs tswarm.schedule.deadline tswarm.schedule.paused
     tswarm.schedule.keep tswarm.schedule.timeout`),

@@ -67,6 +67,7 @@ export const FEATURES = [
   "backups",
   "backup-checks",
   "backup-makers",
+  "dump-loads",
   "pinned-directories",
   "anonymous-volumes",
   "route-rules",

@@ -15,6 +15,8 @@ export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 export const OVERRIDE_LABEL = "tswarm.ignores-budget";
 /** A sidecar's task gets this label with its node. Its value is the id of the task in whose sandbox it runs. */
 export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
+/** The label of a task that its node runs for itself, with no interface but the loopback. */
+export const ISOLATED_LABEL = "tswarm.isolated";
 /** The label of a task that may connect to IPv6 addresses outside of the cluster; its value says on which hosts. */
 export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
 

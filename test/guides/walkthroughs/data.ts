@@ -74,7 +74,10 @@ export const BACKUP: Walkthrough = {
       complete: below("services.db"),
       after: "tsctl stack deploy -c compose.yaml -c dump.yaml reader; tsctl backup create reader_db-data",
     },
-    { at: "--name load", check: "tsctl service logs load | grep 'CREATE TABLE'" },
+    {
+      at: "restore reader_db-data --force",
+      check: "tsctl exec reader_db.1 -- psql -U miniflux -c 'SELECT username FROM users' | grep admin",
+    },
     {
       at: "/srv/db",
       file: "bind.yaml",

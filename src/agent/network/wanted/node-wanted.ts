@@ -186,7 +186,7 @@ export function interfaceNamesOf({ attachments, shared, lan }: LocalTask, hasGat
 
 /** Returns whether a task reaches the outside through the gateway bridge. One whose networks are all internal does not. */
 export function hasExternalAccess(task: LocalTask, networks: ReadonlyMap<string, NetworkFacts>): boolean {
-  if (task.shared?.hasGateway || task.lan?.hasGateway) return false;
+  if (task.isIsolated || task.shared?.hasGateway || task.lan?.hasGateway) return false;
   // Routes bring a task to the ingress network, but give it no way out.
   const forRoutes = task.ingressPorts.length === 0 ? task.http?.networkId : undefined;
   const own = task.attachments.filter(({ networkId }) => networkId !== forRoutes);

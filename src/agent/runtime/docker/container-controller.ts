@@ -366,13 +366,15 @@ export class ContainerController implements TaskController {
       this.#anonymous ??= anonymousVolumes(found);
     }
     const ports = this.#task.network === "bridge" ? { ports: hostPorts(this.#task.task, found) } : {};
-    const exposesPorts = !state.Health && Object.keys(found.Config.ExposedPorts ?? {}).length > 0;
+    const declared = Object.keys(found.Config.ExposedPorts ?? {});
+    const exposesPorts = !state.Health && declared.length > 0;
     const warning = this.#files.warning();
     return {
       containerId,
       pid: state.Pid,
       ...ports,
       ...(exposesPorts && { exposesPorts }),
+      ...(declared.some((port) => port.endsWith("/tcp")) && { declaresTcpPort: true }),
       ...(warning && { warning }),
     };
   }

@@ -1,0 +1,69 @@
+/** Derives the task that loads a dump from one of its service. It runs beside that one, and must touch nothing of it. The module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Annotations, Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
+import { stopGraceMs } from "../../model/task-limits.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import { volumeUses } from "../../model/volume-use.js";
+import { processRuntime, readWorkload } from "../../model/workload.js";
+import { isVolume } from "../volumes/mounted-volume.js";
+
+/** After a load, a database has more to write than at any other stop. */
+const MIN_STOP_GRACE_MS = 120_000;
+
+export interface LoadPlace {
+  /** The volume whose dump it is. */
+  readonly volume: string;
+  /** The volume that takes its place. */
+  readonly staging: string;
+  /** Those of the task's volumes that the node has. */
+  readonly present: ReadonlySet<string>;
+}
+
+export interface LoadTask {
+  readonly task: Task;
+  /** The targets of the mounts that have an empty volume in place of their own. */
+  readonly standIns: readonly string[];
+}
+
+export function loadTask(original: Task, id: string, { volume, staging, present }: LoadPlace): LoadTask {
+  const workload = readWorkload(original.spec);
+  const uses = volumeUses(original);
+  const standIns: string[] = [];
+  const mounts = workload.settings.mounts.flatMap((mount): readonly Mount[] => {
+    const { type, source, target, readonly } = mount;
+    const name = uses.find((use) => use.target === target)?.name;
+    if (name === volume) return [stagingMount(mount, staging)];
+    if (name !== undefined || (isVolume(mount) && source !== "")) {
+      // Mounting a volume that the node lacks would create it there.
+      if (readonly && name !== undefined && present.has(name)) return [mount];
+      if (!readonly) standIns.push(target);
+      return [Mount.fromPartial({ type: MountType.VOLUME, target })];
+    }
+    if (type !== MountType.BIND) return [mount];
+    // A socket leads out of the sandbox, even through a read-only mount.
+    return source.endsWith(".sock") ? [] : [{ ...mount, readonly: true }];
+  });
+  const graceMs = Math.max(stopGraceMs(original.spec), MIN_STOP_GRACE_MS);
+  const settings = { mounts, stopGracePeriod: { seconds: Math.ceil(graceMs / 1000), nanos: 0 } };
+  let runtime = original.spec?.runtime;
+  if (workload.kind === "process") runtime = processRuntime({ ...workload.spec, ...settings });
+  if (workload.kind === "container") {
+    // Proxies find containers by their labels.
+    const labels = Object.entries(workload.spec.labels).filter(([key]) => key.startsWith("com.tswarm."));
+    runtime = { $case: "container", value: { ...workload.spec, ...settings, labels: Object.fromEntries(labels) } };
+  }
+  const annotations = Annotations.fromPartial({
+    name: `${taskLabel(original)}.load-${id}`,
+    labels: { [ISOLATED_LABEL]: "true" },
+  });
+  const spec = { ...original.spec!, runtime, networks: [] };
+  return { task: { ...original, id, annotations, spec, networks: [], endpoint: undefined }, standIns };
+}
+
+function stagingMount(mount: Mount, staging: string): Mount {
+  const path = directoryOf(staging);
+  if (path !== undefined) return { ...mount, type: MountType.BIND, source: path, volumeOptions: undefined };
+  const volumeOptions = mount.volumeOptions && { ...mount.volumeOptions, labels: {}, driverConfig: undefined };
+  return { ...mount, type: MountType.VOLUME, source: staging, volumeOptions, bindOptions: undefined };
+}

@@ -1,0 +1,85 @@
+/** Finds the service that loads the dumps of a volume, and what its node needs for that. The functions read the store and nothing else. */
+import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import type {
+  DumpLoader,
+  RestoreStepRequest_Load as Load,
+  VolumeRestore,
+} from "../../api/generated/tswarm/v1/restores.js";
+import { BACKUP_LABEL, NO_LOAD, usesLoadLabel } from "../../model/backups/labels.js";
+import { slotUser, volumeUses } from "../../model/volume-use.js";
+import { readWorkload } from "../../model/workload.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
+import type { StoreReader } from "../../store/tables.js";
+import { serviceName } from "../names.js";
+import { plannedTask } from "../scheduler/plan-placement.js";
+import { PINS } from "../volumes/records.js";
+import { type SlotUses, slotsOf } from "../volumes/users.js";
+import { type VolumePolicy, volumePolicies } from "./policies.js";
+
+type Policies = ReadonlyMap<string, VolumePolicy>;
+
+/** The service that makes the dumps comes first. @returns undefined when the volume has no command that loads them */
+export function loaderOf(read: StoreReader, volume: string): DumpLoader | undefined {
+  const { policy, dumpServiceId = "", serviceIds = [] } = volumePolicies(read).get(volume) ?? {};
+  if (!policy?.load) return undefined;
+  const writer = [dumpServiceId, ...serviceIds]
+    .flatMap((id) => read.get("service", id) ?? [])
+    .flatMap((service) => slotsOf(service, read))
+    .find(({ uses }) => uses.some(({ name, isWritable }) => name === volume && isWritable));
+  return writer && { serviceId: writer.service.id, serviceName: serviceName(writer.service), slot: writer.slot };
+}
+
+/** Whether a restore can load the dumps of a volume. It looks only at the services that the volume's pin names, so it can be asked for every volume. */
+export function loadsDumps(read: StoreReader, volume: string): boolean {
+  const services = (PINS.get(read, volume)?.serviceIds ?? []).flatMap((id) => read.get("service", id) ?? []);
+  const labelled = services.filter(({ spec }) => usesLoadLabel(spec));
+  return volumePolicies(read, labelled).get(volume)?.policy?.load !== undefined;
+}
+
+export function withLoader(status: BackupStatus, read: StoreReader): BackupStatus {
+  return loadsDumps(read, status.volume) ? { ...status, loadsDumps: true } : status;
+}
+
+/** @throws StatusError when the service is gone */
+export function loaderSlot(read: StoreReader, { serviceId, serviceName: name, slot }: DumpLoader): SlotUses {
+  const service = read.get("service", serviceId);
+  if (!service) throw failedPrecondition(`service ${name}, which loads the dump, was removed`);
+  return { service, slot, uses: volumeUses(slotUser(serviceId, service.spec, slot)) };
+}
+
+/**
+ * The command may hold a password, so it is not in the record of the restore.
+ * @returns undefined for a restore that loads nothing
+ * @throws StatusError
+ */
+export function loadOf(read: StoreReader, { loader, source: volume, nodeId }: VolumeRestore): Load | undefined {
+  if (!loader) return undefined;
+  const { service, slot } = loaderSlot(read, loader);
+  const command = volumePolicies(read).get(volume)?.policy?.load;
+  if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
+  const task = { ...plannedTask(service), slot, nodeId };
+  const { secrets, configs } = readWorkload(task.spec).settings;
+  return {
+    ...{ task, volume, command: [...command] },
+    secrets: secrets.flatMap(({ secretId }) => read.get("secret", secretId) ?? []).filter(({ spec }) => !spec?.driver),
+    configs: configs.flatMap(({ configId }) => read.get("config", configId) ?? []),
+  };
+}
+
+/** Warns of dumps that a restore could not load, or not safely. Labels that stay as they are get no warning. */
+export function loadWarnings(volumes: ReadonlySet<string>, before: Policies, after: Policies): readonly string[] {
+  const { dump, load } = BACKUP_LABEL;
+  const labelsOf = (policies: Policies, volume: string) => policies.get(volume)?.labels ?? {};
+  const changed = [...volumes].filter((volume) =>
+    [dump, load].some((key) => labelsOf(before, volume)[key] !== labelsOf(after, volume)[key]),
+  );
+  const unloaded = changed.find((volume) => dump in labelsOf(after, volume) && !(load in labelsOf(after, volume)));
+  if (unloaded !== undefined) {
+    return [
+      `a restore cannot load the dumps of volume ${unloaded}: set ${load} to the command that reads them, or to ${NO_LOAD} if you load them by hand`,
+    ];
+  }
+  const commands = changed.map((volume) => labelsOf(after, volume)[load] ?? "");
+  if (!commands.some((text) => /\bpsql\b/.test(text) && !text.includes("ON_ERROR_STOP"))) return [];
+  return [`label ${load}: psql succeeds even if a part of the dump fails: add "-v ON_ERROR_STOP=1"`];
+}
