@@ -15,12 +15,14 @@ import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { formatSize } from "../values/amount.js";
+import { bareWordWarnings, refuseVolume } from "./bare-word.js";
 import { keyFromFile } from "./key.js";
 
 const writeBackup: Action = async (invocation) => {
   const { terminal, settings, args } = invocation;
   const target = resolve(args[0] ?? "");
   const keyFile = new FlagReader(invocation.flags).value("--key-file", nonEmpty);
+  printWarnings(terminal, bareWordWarnings(args[0] ?? ""));
   const { stateDir, controlAvailable, hostname } = await invocation.nodeInfo();
   if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
@@ -58,6 +60,7 @@ const writeBackup: Action = async (invocation) => {
 const backUp: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const target = flags.value("--target", nonEmpty);
+  await refuseVolume(invocation, invocation.args[0] ?? "");
   if ((target === undefined) === (invocation.args.length === 0))
     throw new UsageError("specify either FILE or --target");
   if (target === undefined) {
@@ -80,7 +83,7 @@ export const BACKUP_COMMAND: CommandDefinition = {
     });
   },
   helpText: `
-The manager keeps running during a backup of the cluster's state. To restore that, run "tswarmd restore" on a host that is not part of a swarm: see docs/backup.md. For a file with the name of a subcommand, write ./ls.
+The manager keeps running during a backup of the cluster's state. To restore that, run "tswarmd restore" on a host that is not part of a swarm: see docs/backup.md. Write FILE with a slash, as in ./state: a bare word gets a warning, and is refused if it names a volume.
 
 Examples:
   tsctl backup ls

@@ -17,6 +17,7 @@ import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
+import { LIST_WORDS } from "../list-words.js";
 import { addListFlags, printJson, printList } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { parseDuration } from "../values/duration.js";
@@ -37,7 +38,10 @@ const clientCertificate: Action = async (invocation) => {
     reader.refuse(["--read-only", "--service", "--stack", "--expiry", "--output"], "cannot be combined with --revoke");
     return revoke(invocation, name);
   }
-  return issue(invocation, name, reader);
+  await issue(invocation, name, reader);
+  if (!LIST_WORDS.includes(name)) return;
+  const advice = `to list them, give no name; to take it back, run "tsctl cluster client-certificate --revoke ${name}"`;
+  printWarnings(invocation.terminal, [`a certificate named "${name}" was issued: ${advice}`]);
 };
 
 /** Defines `tsctl cluster client-certificate` and its flags. */

@@ -11,6 +11,8 @@ import { DEFAULT_CONTROL_SOCKET, localSockets } from "../../model/local-sockets.
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
+import { LIST_WORDS } from "../list-words.js";
+import { printWarnings } from "../render/warnings.js";
 import { dockerSocket } from "../settings.js";
 
 /** What docker prints when it cannot use a socket over SSH, and what helps. */
@@ -49,6 +51,8 @@ const dockerContext: Action = async (invocation) => {
   if (failure !== "") throw new CommandError(failure);
   terminal.write(`${name}\n`);
   terminal.writeError(`Run "docker context use ${name}" to make it the current context.\n`);
+  if (!LIST_WORDS.includes(name)) return;
+  printWarnings(terminal, [`a context named "${name}" was created: "docker context ls" lists the contexts`]);
 };
 
 function localHost({ settings }: Invocation): string {
