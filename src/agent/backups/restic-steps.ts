@@ -7,6 +7,7 @@ import { volumeNameProblem } from "../../model/volume-name.js";
 import { failedPrecondition, invalidArgument, unavailable } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { Semaphore } from "../concurrency.js";
+import { backupFilesHandler } from "./backup-files.js";
 import { type BackupNode, BackupRun, backupsFolder, type StepResult, type WorkStep } from "./backup-run.js";
 
 type Result = Promise<StepResult>;
@@ -45,7 +46,7 @@ export class ResticSteps {
   }
 
   get handlers(): readonly CallHandler[] {
-    return [unaryHandler(ResticService.step, (request) => this.step(request))];
+    return [unaryHandler(ResticService.step, (request) => this.step(request)), backupFilesHandler(this.#node)];
   }
 
   /** Removes the dumps and caches that an earlier agent process has left. */

@@ -19,6 +19,16 @@ export const BACKUP_ENTRY: LeafEntry = {
       load: async () => (await import("./list.js")).BACKUP_LS_COMMAND,
     },
     {
+      usage: "files <volume> [path]",
+      summary: "List the files in a backup",
+      load: async () => (await import("./files.js")).BACKUP_FILES_COMMAND,
+    },
+    {
+      usage: "fetch <volume> <path> [destination]",
+      summary: "Copy a file or a folder from a backup to this machine",
+      load: async () => (await import("./fetch.js")).BACKUP_FETCH_COMMAND,
+    },
+    {
       usage: "verify [volume]",
       summary: "Check that all backups of a volume can be restored",
       load: async () => (await import("./verify.js")).BACKUP_VERIFY_COMMAND,

@@ -1,6 +1,8 @@
 /** Backups of volumes and of the cluster's state, and restores of volumes. */
 
 import { isDeepStrictEqual } from "node:util";
+import type { UntypedServiceImplementation } from "@grpc/grpc-js";
+import { BackupFilesService } from "../../api/generated/tswarm/v1/backup_files.js";
 import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import { BackupsService } from "../../api/generated/tswarm/v1/backups.js";
 import { RestoresService } from "../../api/generated/tswarm/v1/restores.js";
@@ -13,6 +15,7 @@ import type { Feature, LeaderPart } from "../feature.js";
 import { PINS } from "../volumes/records.js";
 import { damageEvent, runEvent, targetEvent } from "./backup-events.js";
 import { addBackups } from "./backup-series.js";
+import { backupFilesService } from "./files-service.js";
 import { checkBackupLabels, labelsOf } from "./label-checks.js";
 import { LeaderBackups } from "./leader-backups.js";
 import { backupOverview } from "./overview.js";
@@ -33,6 +36,7 @@ interface Leader extends LeaderPart {
   readonly backups: LeaderBackups;
   readonly restores: LeaderRestores;
   readonly catalog: VolumeCatalog;
+  readonly files: UntypedServiceImplementation;
 }
 
 export const BACKUPS: Feature<Leader> = {
@@ -74,7 +78,7 @@ export const BACKUPS: Feature<Leader> = {
       for (const part of parts) part.start();
     };
     const stop = async () => void (await Promise.all(parts.map((part) => part.stop())));
-    return { backups, restores, catalog, start, stop };
+    return { backups, restores, catalog, files: backupFilesService(context), start, stop };
   },
   rpcs: [
     {
@@ -91,6 +95,12 @@ export const BACKUPS: Feature<Leader> = {
       reads: ["listVolumes"],
       purpose: "restoring a volume",
       onLeader: ({ restores, catalog }) => restores.service(catalog),
+    },
+    {
+      definition: BackupFilesService,
+      callers: "users",
+      purpose: "reading files from a backup",
+      onLeader: ({ files }) => files,
     },
   ],
   events({ action, object, previous }, tx) {

@@ -11,8 +11,8 @@ import type {
 import { timestampMs, timestampOf } from "../../api/time.js";
 import { type CallContext, ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError, unavailable } from "../../rpc/status-error.js";
-import type { Clock } from "../../store/clock.js";
 import type { StoreReader } from "../../store/tables.js";
+import { sendAll } from "../access/send-all.js";
 import type { FeatureContext } from "../feature.js";
 import { writing } from "../write-error.js";
 import { describeCopies, sourcesOf } from "./copy-plan.js";
@@ -131,29 +131,14 @@ export function contentService(
       const where = store.view((one) => keeper.where(one));
       throw unavailable(describeCopies({ ...where, blobs: [blob] }, () => undefined).problem);
     }
-    if (stream.open) await sendAll(keeper.nodes.read(sources(), blob), stream, store.clock);
+    const stall = { clock: store.clock, stallMs: STALL_MS, stalled: "the node has stopped reading the layer" };
+    if (stream.open) await sendAll(partsOf(keeper.nodes.read(sources(), blob)), stream, stall);
   };
   return { describe: unary(describe, log), read: serverStream(read, log) };
 }
 
-async function sendAll(content: AsyncIterable<Buffer>, stream: ResponseStream<BlobPart>, clock: Clock): Promise<void> {
-  let resume = () => {};
-  stream.onDrain(() => resume());
-  stream.onClose(() => resume());
-  for await (const data of content) {
-    stream.send({ nodeId: "", blob: undefined, data, isLast: false });
-    if (stream.blocked && stream.open) {
-      const cancelTimeout = clock.after(STALL_MS, () =>
-        stream.end(unavailable("the node has stopped reading the layer")),
-      );
-      await new Promise<void>((resolve) => {
-        resume = resolve;
-      });
-      cancelTimeout();
-    }
-    if (!stream.open) return;
-  }
-  stream.end();
+async function* partsOf(content: AsyncIterable<Buffer>): AsyncGenerator<BlobPart> {
+  for await (const data of content) yield { nodeId: "", blob: undefined, data, isLast: false };
 }
 
 function hasBlob(image: StoredImage, { digest, sizeBytes }: Blob): boolean {

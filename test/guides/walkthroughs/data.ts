@@ -68,6 +68,7 @@ export const BACKUP: Walkthrough = {
       before: [EMPTY_SHARE, `cp ${PROJECT}/examples/reader/compose.yaml .`, ...FIRST_APPLICATION].join("\n"),
     },
     { at: "restore --force", check: "tsctl service ls | grep 'reader_db.*1/1'" },
+    { at: "backup fetch", check: "grep -q '^host' pg_hba.conf" },
     {
       at: "backup.dump",
       file: "dump.yaml",
