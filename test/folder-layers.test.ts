@@ -173,6 +173,7 @@ const MANAGER: readonly Folder[] = [
     imports: CORE,
     reason: "this feature needs no other",
   })),
+  { folder: "rehearsal", imports: `${CORE} ca`, reason: "a rehearsal gets a root of its own" },
   { folder: "tmpfs-owners", imports: CORE, reason: "this feature needs no other" },
   { folder: "cluster-images", imports: `${CORE} history`, reason: "an image is kept while a revision names it" },
   { folder: "images", imports: `${CORE} cluster-images`, reason: "a tag may name an image that the cluster keeps" },
@@ -188,7 +189,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars",
+      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars",
     reason: "one list names the features",
   },
   {

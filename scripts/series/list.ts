@@ -54,6 +54,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/primaries",
     "cluster/primaries-old-node",
     "cluster/redis-hand-over",
+    "cluster/rehearsal",
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/task-churn",

@@ -22,6 +22,7 @@ import { NOTIFICATIONS } from "./notifications/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
+import { REHEARSAL } from "./rehearsal/feature.js";
 import { RESTARTS } from "./restarts/feature.js";
 import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
 import { SECRET_VARIABLES } from "./secret-variables/feature.js";
@@ -63,5 +64,6 @@ export const FEATURES: Features = combineFeatures([
   TMPFS_OWNERS,
   SECRET_VARIABLES,
   NOTIFICATIONS,
+  REHEARSAL,
   HISTORY,
 ]);

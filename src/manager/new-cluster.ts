@@ -84,6 +84,11 @@ export function newCluster({ request = {}, defaults, random, nowMs, features }: 
 
 /** Issues the certificate of the first manager, because there is no other manager to issue it. */
 export function firstManagerCertificate({ cluster }: NewCluster, nodeId: string, nowMs: number): NodeCertificate {
+  return firstCertificate(cluster, nodeId, NodeRole.MANAGER, nowMs);
+}
+
+/** Issues a certificate with the key of a cluster's root, while no manager runs. */
+export function firstCertificate(cluster: Cluster, nodeId: string, role: NodeRole, nowMs: number): NodeCertificate {
   const { caCert, caKey } = cluster.rootCa!;
   const rootPem = caCert.toString();
   const { csrPem, keyPem } = makeCsr();
@@ -91,7 +96,7 @@ export function firstManagerCertificate({ cluster }: NewCluster, nodeId: string,
     ca: { certificatePem: rootPem, keyPem: caKey.toString() },
     csr: csrPem,
     nodeId,
-    role: NodeRole.MANAGER,
+    role,
     clusterId: cluster.id,
     notBeforeMs: nowMs - BACKDATE_MS,
     notAfterMs: nowMs + nodeCertificateExpiryMs(cluster.spec?.caConfig),

@@ -45,9 +45,11 @@ export async function recordRestore(
   if (!restore) return;
   await store.update((tx) => {
     if (lastRestore(tx)?.id === restore.id) return;
-    for (const hook of hooks) hook.afterRestore?.(tx, restore);
+    // A rehearsal has production's secrets, so its own backup is restored as a rehearsal too.
+    const recorded = { ...restore, isRehearsal: restore.isRehearsal || isRehearsal(tx) };
+    for (const hook of hooks) hook.afterRestore?.(tx, recorded);
     addExtension(tx, RESTORES.kind);
-    RESTORES.put(tx, restore);
+    RESTORES.put(tx, recorded);
   });
   await pending.forget();
 }

@@ -90,6 +90,9 @@ test("restore takes a file or a target, and refuses flags that would have no eff
     "/backup --repository /share": /not both/,
     "/backup --at 2026-01-01T00:00Z": /--at requires --repository/,
     "--repository /share --at 2026-02-30T00:00Z": /Must be a time/,
+    "/backup --rehearsal": /--rehearsal requires --repository/,
+    "--repository /share --unlock-key-file key": /requires --rehearsal/,
+    "--repository /share --rehearsal --unlock-key-file -": /only one of .* can be standard input/,
     "--repository /share --at 1": /Must be a time/,
     "--repository /share --file key": /KEY=VALUE/,
   };

@@ -39,6 +39,8 @@ export interface SandboxTask {
   readonly nameServers?: readonly string[];
   /** Whether the task can send its traffic through a tunnel of its own. Its queries then leave from its sandbox. */
   readonly administersNetwork?: boolean;
+  /** Whether no query of the task may leave the node. */
+  readonly isConfined?: boolean;
   /** The ports of the engine's resolver in the sandbox, which is asked first for names that the cluster does not know. */
   readonly shared?: { readonly resolver?: { readonly udp: number; readonly tcp: number } };
   readonly attachments: readonly {
@@ -123,7 +125,7 @@ export class SandboxNames {
     }
     const range = readReverseName(key);
     if (range) return this.#reverse(range, type);
-    return this.#isTaskSetName(key) ? NO_SUCH_NAME : FOREIGN;
+    return this.#task.isConfined || this.#isTaskSetName(key) ? NO_SUCH_NAME : FOREIGN;
   }
 
   #lookup(key: string, networks: readonly NamedNetwork[]): NameRecords | undefined {
@@ -181,7 +183,7 @@ export class SandboxNames {
       return { kind: "pointer", name: `${owner}.${network.name}`, ttlSeconds: TASK_TTL_SECONDS };
     }
     const isOurs = this.#networks.some(({ subnets }) => subnets.some((subnet) => includes(subnet, range)));
-    return isOurs ? NO_SUCH_NAME : FOREIGN;
+    return isOurs || this.#task.isConfined ? NO_SUCH_NAME : FOREIGN;
   }
 
   /** Matches `tasks.x` and `tasks.x.network`; `tasks.example.com` does not belong to the cluster. */

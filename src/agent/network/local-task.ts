@@ -18,6 +18,7 @@ import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
 import { assignedPorts } from "../../model/publish-rows.js";
+import { isConfined } from "../../model/rehearsal.js";
 import { sysctlPath, UNPRIVILEGED_PORT_START } from "../../model/sandbox-sysctls.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { TaskError } from "../runtime/contract.js";
@@ -86,6 +87,8 @@ export interface LocalTask {
   readonly setsPortStart?: boolean;
   /** On which hosts it may connect to IPv6 addresses outside of the cluster; on none when absent. */
   readonly ipv6Egress?: Ipv6Egress;
+  /** Whether it is a task of a rehearsal that only answers the outside. */
+  readonly isConfined?: boolean;
   /** Whether the task has the right to change the links, routes and firewall of its sandbox. */
   readonly administersNetwork?: boolean;
   /** Whether such a task's sandbox is complete, so that the agent keeps only its own objects there from now on. */
@@ -174,6 +177,7 @@ export function readTask(
       serviceName: task.serviceAnnotations?.name ?? "",
       ...(stack && { stack }),
       ...(ipv6Egress && { ipv6Egress }),
+      ...(isConfined(task) && { isConfined: true }),
       hostname: hostname || defaultHostname,
       ...(dns.nameservers.length > 0 && { nameServers: dns.nameservers }),
       ...(dns.search.length > 0 && { searchDomains: dns.search }),

@@ -29,6 +29,8 @@ export interface WorkerOptions {
   readonly executors: readonly Executor[];
   /** The node's policy, which gets tasks with their templates expanded. See {@link TaskDependencies.refusal}. */
   readonly refusal?: TaskDependencies["refusal"];
+  /** Chooses the tasks to which that policy applies; by default all. */
+  readonly isChecked?: (task: Task) => boolean;
   readonly network: TaskNetwork;
   /** Called when a task's status changed, so that managers hear of it. */
   readonly report: (taskId: string, status: TaskStatus) => void;
@@ -64,6 +66,7 @@ export class Worker {
     secret: (id) => this.#assigned.current.secrets.get(id)?.spec,
     config: (id) => this.#assigned.current.configs.get(id)?.spec,
   };
+  readonly #uncheckedDeps: TaskDependencies;
   readonly #node: TemplateNode;
   #stopped = false;
 
@@ -85,6 +88,7 @@ export class Worker {
       changed: (task, statusChanged) => this.#changed(task, statusChanged),
       log: options.log,
     };
+    this.#uncheckedDeps = { ...this.#deps, refusal: undefined };
   }
 
   /** Continues with the tasks of the last run. Resources of orphaned tasks are removed in the background. */
@@ -212,7 +216,8 @@ export class Worker {
   }
 
   #manage(task: Task, recorded?: Promise<void>): void {
-    const manager = new TaskManager(task, this.#deps);
+    const isChecked = this.#options.isChecked?.(task) ?? true;
+    const manager = new TaskManager(task, isChecked ? this.#deps : this.#uncheckedDeps);
     this.#managers.set(task.id, manager);
     manager.start(recorded);
   }

@@ -7,6 +7,7 @@ import { ClientError } from "../../client/failure.js";
 import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
 import { addressPoolsOf } from "../../model/address.js";
 import { driverChoiceOf } from "../../model/load-balancing.js";
+import { rehearsedClusterId } from "../../model/rehearsal.js";
 import type { Struct } from "../../model/template/values.js";
 import { hasAutolock } from "../cluster/list.js";
 import { loadBalancerText } from "../cluster/load-balancer.js";
@@ -127,6 +128,7 @@ function clusterSections({ cluster, nodes }: ClusterFacts): Section[] {
   const externalCas = (caConfig?.externalCas ?? []).map(({ protocol, url }) => `${protocolName(protocol)}: ${url}`);
   return [
     ["ClusterID", cluster.id],
+    ["Rehearsal Of", rehearsedClusterId(cluster.spec) ?? ""],
     ["Managers", String(countOfManagers(nodes))],
     ["Nodes", String(nodes.length)],
     ["Default Address Pool", addressPoolsOf(cluster).join(" ")],
@@ -167,6 +169,7 @@ function toJson({ cluster: facts, ...known }: Info): Record<string, unknown> {
     managersTotal: countOfManagers(nodes),
     cluster: {
       id: cluster.id,
+      rehearsalOf: rehearsedClusterId(cluster.spec),
       defaultAddressPool: cluster.defaultAddressPool,
       subnetSize: cluster.subnetSize,
       dataPathPort: cluster.VXLANUDPPort,

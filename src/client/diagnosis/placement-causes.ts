@@ -15,6 +15,7 @@ import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { type Cause, engineProblem, isDown, isOpen, nodeLabel, type ServiceCase } from "./facts.js";
 import { agentCommand } from "./node-problems.js";
+import { rehearsalCause } from "./rehearsal-problems.js";
 import { hostOf, LIST_INGRESS, nodeArgument, onHost, readable, tsctl } from "./wording.js";
 
 const NO_OTHER_NODE = "has no other node to run on";
@@ -35,6 +36,8 @@ export function matchingNodes(nodes: Iterable<Node>, expressions: readonly strin
 
 /** Explains a pending task. @param before the slot's previous task */
 export function placementCause(the: ServiceCase, task: Task, before: Task | undefined): Cause {
+  const confined = rehearsalCause(the, task);
+  if (confined) return confined;
   const { snapshot } = the;
   const expressions = task.spec?.placement?.constraints ?? [];
   const bound = snapshot.nodes.get(task.nodeId);

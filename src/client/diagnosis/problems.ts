@@ -18,6 +18,7 @@ import { notificationProblems } from "./notification-problems.js";
 import { foldIntoOutages } from "./outage-effects.js";
 import type { Problem, Subject } from "./problem.js";
 import { quorumProblems } from "./quorum-problems.js";
+import { rehearsalProblems } from "./rehearsal-problems.js";
 import { reportedProblems } from "./reports/checks.js";
 import { foldEffects } from "./reports/fold.js";
 import { routeProblems } from "./route-problems.js";
@@ -93,6 +94,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
     ...restoredScheduleProblems(snapshot),
     ...imageProblems(snapshot),
     ...notificationProblems(snapshot),
+    ...rehearsalProblems(snapshot),
     ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),
     ...foldEffects(reportedProblems(snapshot, nowMs), own),
   ];

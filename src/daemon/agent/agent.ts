@@ -67,7 +67,7 @@ import { type AgentProxy, agentProxy } from "./agent-proxy.js";
 import { AgentReports } from "./agent-reports.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
-import { checkHostAccess } from "./host-access-check.js";
+import { taskPolicy } from "./host-access-check.js";
 import { isolatedTasks } from "./isolated-tasks.js";
 
 /** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
@@ -236,7 +236,7 @@ export class Agent {
     this.#worker = new Worker({
       stateDir: settings.stateDir,
       executors: [...this.#executors, ...(this.attachments ? [this.attachments.executor] : [])],
-      refusal: noHostAccess ? (task) => checkHostAccess(task, volumes) : undefined,
+      ...taskPolicy(noHostAccess, volumes),
       node: templateNode,
       network: withoutAttachments(this.#network),
       report: (taskId, status) => {

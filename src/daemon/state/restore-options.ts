@@ -23,6 +23,8 @@ export interface TargetRestoreFlags {
   /** The newest backup up to this time is restored; undefined for the newest of all. */
   readonly atMs: number | undefined;
   readonly addresses: RequestedAddresses;
+  /** Present for a copy that runs beside production. */
+  readonly rehearsal?: { readonly unlockKeyFile: string | undefined };
 }
 
 type Pairs = Readonly<Record<string, string>>;
@@ -35,6 +37,11 @@ export function addRestoreFlags(command: Command): void {
     .option("--key-file <file>", "File with the backup key or the recovery key, or '-' for standard input", "-")
     .option("--repository <location>", "Restore from this backup target, as the only manager of the cluster")
     .option("--at <time>", "Use the newest backup up to this time, e.g. 2026-12-20T03:00:00Z", timeMs)
+    .option("--rehearsal", "Make a confined copy that can run beside production")
+    .option(
+      "--unlock-key-file <file>",
+      "File with the unlock key, for a rehearsal with autolock, or '-' for standard input",
+    )
     .option("--env-file <file>", "File with the target's NAME=value lines (default: the environment)")
     .option("--file <purpose=path>", "File that the target needs, e.g. ssh-key=PATH (repeatable)", withPair)
     .option("-o, --option <key=value>", "Extended option of restic (repeatable)", withPair)
@@ -64,6 +71,11 @@ export function readRestoreFlags(
     return { backup: resolve(backup), keyFile };
   }
   if (flags.repository === undefined) command.error("error: missing required argument 'backup', or --repository");
+  const unlockKeyFile = flags.unlockKeyFile as string | undefined;
+  if (unlockKeyFile !== undefined && !flags.rehearsal)
+    command.error('error: --unlock-key-file requires --rehearsal; otherwise run "tsctl unlock" after the start');
+  if (unlockKeyFile === "-" && keyFile === "-")
+    command.error("error: only one of --key-file and --unlock-key-file can be standard input");
   return {
     repository: String(flags.repository),
     keyFile,
@@ -72,6 +84,7 @@ export function readRestoreFlags(
     options: (flags.option ?? {}) as Pairs,
     atMs: flags.at as number | undefined,
     addresses,
+    ...(flags.rehearsal === true && { rehearsal: { unlockKeyFile } }),
   };
 }
 

@@ -1,21 +1,18 @@
 /** `tswarmd restore FILE` restores a manager's folder from a backup, into a state folder that holds no node. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { attempt } from "../../async/attempt.js";
 import { wrapText } from "../../host/wrapping-command.js";
 import { isLogLocked } from "../../manager/member/log-keys.js";
 import { writeRestoreNote } from "../../manager/member/restore-note.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
-import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import { unpackArchive } from "../../security/at-rest/unpack-archive.js";
 import { newObjectId, systemRandom } from "../../store/object-id.js";
 import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
 import { type Membership, readMembership } from "./membership.js";
 import type { RestoreFlags } from "./restore-options.js";
-import { checkUnused, readFlagFile, stageNode } from "./staging.js";
+import { checkUnused, readKey, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
-const STANDARD_INPUT = 0;
 export const WITHOUT_IMAGES =
   'A backup does not include the images that were pushed to the cluster. If their nodes are lost, "tsctl why" says so: push them again.';
 
@@ -26,7 +23,7 @@ export const WITHOUT_IMAGES =
  */
 export async function restore(stateDir: string, { backup, keyFile }: RestoreFlags): Promise<string> {
   checkUnused(stateDir);
-  const key = readKey(keyFile);
+  const key = readKey("--key-file", "backup key", keyFile);
   try {
     const { settings, nodeId } = await stageNode(stateDir, (folder) => unpackState(backup, key, folder));
     const commands = [...(await startCommands(stateDir)), "tsctl init --force-new-cluster"];
@@ -67,13 +64,4 @@ export async function unpackState(
 export async function startCommands(stateDir: string): Promise<readonly string[]> {
   const isLocked = await isLogLocked(join(stateDir, MANAGER_FOLDER));
   return ["systemctl start tswarmd", ...(isLocked ? ["tsctl unlock"] : [])];
-}
-
-/** Reads the key of a backup from a file or from standard input. @throws Error whose message quotes nothing of what was read */
-function readKey(path: string): Buffer {
-  if (path === "-" && process.stdin.isTTY) process.stderr.write("Enter the backup key, then press Ctrl-D:\n");
-  const text = readFlagFile("--key-file", path === "-" ? STANDARD_INPUT : path).toString();
-  const key = attempt(() => parseUnlockKey(text.trim()), UnlockKeyError);
-  if (key?.length === KEK_BYTES) return key;
-  throw new Error("--key-file: not a valid backup key, which is SWMKEY-1- followed by 43 characters");
 }

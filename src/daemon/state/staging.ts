@@ -1,12 +1,15 @@
 /** Fills a state folder that holds no node with the files of one, so that it gets all of them or none. */
 import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
+import { KEK_BYTES, parseUnlockKey, UnlockKeyError } from "../../security/at-rest/unlock-key.js";
 import { markJoining, readMembership, unmarkJoining } from "./membership.js";
 import { StateDirectory, StateDirectoryBusyError } from "./state-directory.js";
 
 /** The folder in the state folder that holds the new files until all of them are there. */
 export const STAGING_FOLDER = "restore";
+const STANDARD_INPUT = 0;
 
 /** Opens the state folder of a daemon that has to be stopped. @throws Error with a message of one line */
 export function openStopped(stateDir: string): StateDirectory {
@@ -63,4 +66,13 @@ export function readFlagFile(flag: string, path: string | number): Buffer {
     // The name is left out, since it may be the key itself.
     throw new Error(`${flag}: cannot read the file (${(error as NodeJS.ErrnoException).code})`);
   }
+}
+
+/** Reads a key of the form SWMKEY-1-… from a file, or from standard input for "-". @throws Error whose message quotes nothing of what was read */
+export function readKey(flag: string, name: string, path: string): Buffer {
+  if (path === "-" && process.stdin.isTTY) process.stderr.write(`Enter the ${name}, then press Ctrl-D:\n`);
+  const text = readFlagFile(flag, path === "-" ? STANDARD_INPUT : path).toString();
+  const key = attempt(() => parseUnlockKey(text.trim()), UnlockKeyError);
+  if (key?.length === KEK_BYTES) return key;
+  throw new Error(`${flag}: not a valid ${name}, which is SWMKEY-1- followed by 43 characters`);
 }

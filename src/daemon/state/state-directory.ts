@@ -28,7 +28,7 @@ export class StateDirectoryBusyError extends StateDirectoryError {}
 export const MANAGER_FOLDER = "manager";
 export const CERTIFICATES_FOLDER = "certificates";
 /** The folder in the manager's folder for its log and the keys of that log. */
-const LOG_FOLDER = "raft";
+export const LOG_FOLDER = "raft";
 
 export class StateDirectory {
   readonly path: string;

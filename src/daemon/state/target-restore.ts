@@ -14,6 +14,7 @@ import { repositoryAt } from "../../model/backups/repository.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { writeMembership } from "./membership.js";
+import { makeRehearsal } from "./rehearsal.js";
 import { startCommands, unpackState, WITHOUT_IMAGES } from "./restore.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, checkOneCluster, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
@@ -95,20 +96,27 @@ function explain(error: unknown): never {
 
 async function unpack(archive: string, folder: string, backup: Snapshot, flags: TargetRestoreFlags): Promise<string> {
   const which = `${backup.id} of ${utcText(timestampMs(backup.time))}`;
-  const saved = await unpackState(archive, TARGET_ARCHIVE_KEY, folder).catch((error: unknown) => {
-    if (!(error instanceof ArchiveError)) throw error;
-    throw new Error(`the backup ${which} cannot be restored: ${error.message}; choose an earlier one with --at`);
-  });
+  const saved = await unpackState(archive, TARGET_ARCHIVE_KEY, folder, flags.rehearsal !== undefined).catch(
+    (error: unknown) => {
+      if (!(error instanceof ArchiveError)) throw error;
+      throw new Error(`the backup ${which} cannot be restored: ${error.message}; choose an earlier one with --at`);
+    },
+  );
   const membership = restoredMembership(saved, flags.addresses, hostInterfaces());
   writeMembership(folder, membership);
   await markRestored(join(folder, MANAGER_FOLDER));
   const address = membership.settings.advertiseAddress;
   const former = formerAddress(saved);
-  const commands = await startCommands(folder);
+  const commands = (await startCommands(folder)).map((command) => `    ${command}`).join("\n");
+  if (flags.rehearsal) {
+    const told = await makeRehearsal(folder, membership, flags.rehearsal.unlockKeyFile);
+    const next = 'Then restore the volumes that "tsctl backup ls" lists, with "tsctl backup restore".';
+    return wrapText([`Restored the backup ${which}.`, ...told, "Next, run:", commands, next].join("\n\n"));
+  }
   const paragraphs = [
     `Restored the backup ${which}. This host, ${hostname()}, takes the place of ${backup.nodeName || saved.nodeId} as the only manager, at ${address}.${address === former ? "" : ` Other nodes knew it at ${former}, so those that are left must leave and join again.`}`,
     "Never start one of the former managers with its old state directory. Next, run:",
-    commands.map((command) => `    ${command}`).join("\n"),
+    commands,
     'Then remove the lost nodes, join new ones, and restore each volume with "tsctl backup restore". Services wait for their volumes until then. "tsctl backup ls" also lists the volumes that are newer than this backup.',
     WITHOUT_IMAGES,
   ];

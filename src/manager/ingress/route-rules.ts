@@ -14,7 +14,9 @@ import {
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { algorithmOf } from "../../model/load-balancing.js";
 import { passwordFileProblem } from "../../model/password-file.js";
+import { allowedIn, rehearsalRefusal } from "../../model/rehearsal.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
+import { isRehearsal } from "../state-restore.js";
 import { POLICIES } from "./policy-records.js";
 import { secretNamed } from "./route-secrets.js";
 
@@ -60,6 +62,7 @@ export function resolveRoutes(
     try {
       const { rules, passwordFile } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
       const { redirect, upstream, stripsPrefix = false } = route;
+      if (upstream || rules.forwardAuth?.serviceId === "") checkWayOut(read, spec);
       const isBalanced = algorithm !== "round-robin" && !redirect && !upstream;
       return {
         route,
@@ -79,6 +82,13 @@ export function resolveRoutes(
     const rules = { ...one.rules, identityHeaders: [...new Set([...one.rules.identityHeaders, ...everywhere])].sort() };
     return { ...one, rules: JSON.stringify(rules) === NO_RULES ? undefined : rules };
   });
+}
+
+/** @throws Closed in a rehearsal, where a machine outside of the cluster is one of production */
+function checkWayOut(read: StoreReader, spec: Service["spec"]): void {
+  if (!isRehearsal(read)) return;
+  const { id } = read.all("cluster")[0]!;
+  if (allowedIn(spec?.annotations) !== id) throw new Closed(rehearsalRefusal("requests to a machine outside", id));
 }
 
 export function closedRules(closedBecause: string): RouteRules {

@@ -17,6 +17,7 @@ import {
 } from "../../model/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
+import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { isProtected } from "../../model/released-proxy.js";
 import type { StoreReader } from "../../store/tables.js";
 import { namesOf, type RoutedService, routedServices, routeNames } from "./route-claims.js";
@@ -92,7 +93,7 @@ export function changesRoutes(service: Service | undefined, previous: Service | 
   const [labels, before] = [service, previous].map((one) => one?.spec?.annotations?.labels);
   return (
     !hasSameHttpLabels(labels, before) ||
-    [STACK_LABEL, ALGORITHM_LABEL].some((name) => labels?.[name] !== before?.[name])
+    [STACK_LABEL, ALGORITHM_LABEL, ALLOW_LABEL].some((name) => labels?.[name] !== before?.[name])
   );
 }
 

@@ -8,6 +8,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import type { RecordWriter } from "../resource-records.js";
+import { isRehearsal } from "../state-restore.js";
 import { observe } from "./conditions.js";
 import { messageOf } from "./message.js";
 import { ownConnection } from "./own-connection.js";
@@ -60,6 +61,7 @@ export class Checker implements Reconciler {
 
   /** Says why heartbeats are not sent: something is wrong of which no message can tell. It is empty while they are. */
   whyUnwell(read: StoreReader): string {
+    if (isRehearsal(read)) return "the cluster is a rehearsal";
     const nowMs = this.#context.store.clock.now();
     if (nowMs - (this.#checkedMs ?? nowMs) > STALLED_MS) return "the leader's checks fail: see its log";
     const alerts = storedAlerts(read);

@@ -5,6 +5,7 @@ import { invalidArgument } from "../../rpc/status-error.js";
 import { nameKey } from "../../store/tables.js";
 import type { Feature, LeaderPart } from "../feature.js";
 import { ControlLoop } from "../loop/control-loop.js";
+import { isRehearsal } from "../state-restore.js";
 import { Checker } from "./checker.js";
 import { Delivery } from "./delivery.js";
 import { STATE_KINDS, TARGETS } from "./records.js";
@@ -47,6 +48,7 @@ export const NOTIFICATIONS: Feature<Leader> = {
     return {
       service: targetsService(context, sender, delivery),
       start() {
+        if (store.view(isRehearsal)) return;
         for (const loop of loops) loop.start();
       },
       async idle() {

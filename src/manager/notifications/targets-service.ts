@@ -21,6 +21,7 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import type { FeatureContext } from "../feature.js";
 import { checkManagers } from "../manager-support.js";
 import { addExtension } from "../resource-records.js";
+import { isRehearsal } from "../state-restore.js";
 import { unaryService } from "../unary-service.js";
 import { type Delivery, urlIn } from "./delivery.js";
 import { kindOf } from "./formats.js";
@@ -36,6 +37,7 @@ export function targetsService(
 ): UntypedServiceImplementation {
   const { store, random, nodeId } = context;
   const test = async (target: NotificationTarget, advice: string): Promise<void> => {
+    store.view(checkNoRehearsal);
     const message = { id: newObjectId(random), timeMs: store.clock.now(), entries: [], omitted: 0 };
     const failure = await delivery.send(target, message);
     if (failure) throw failedPrecondition(`the test of ${target.name} failed: ${failure.error}; ${advice}`);
@@ -74,6 +76,7 @@ export function targetsService(
 function newTarget(read: StoreReader, request: AddNotificationTargetRequest, selfId: string): NotificationTarget {
   const { name, urlSecret, clusterName } = request;
   checkName(name);
+  checkNoRehearsal(read);
   if (request.kind !== "" && !NOTIFICATION_KINDS.includes(request.kind)) {
     throw invalidArgument(`the kind of a notification target is one of ${NOTIFICATION_KINDS.join(", ")}`);
   }
@@ -95,6 +98,10 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   const kind = request.kind || kindOf(url);
   const isNew = !isHeartbeat({ kind }) && storedAlerts(read).length > 0;
   return NotificationTarget.fromPartial({ name, kind, urlSecret, clusterName, isNew });
+}
+
+function checkNoRehearsal(read: StoreReader): void {
+  if (isRehearsal(read)) throw failedPrecondition("this cluster is a rehearsal, which sends no notifications");
 }
 
 function targetNamed(read: StoreReader, name: string): NotificationTarget {

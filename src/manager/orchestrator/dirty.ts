@@ -11,6 +11,7 @@ import { needsRouteRules, serviceRouting } from "../../model/http-routes.js";
 import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { publishesAlike, publishingOf } from "../../model/publish-label.js";
+import { allowedIn } from "../../model/rehearsal.js";
 import { isSameEndpoint, isSameTask, meaningOf } from "../../model/task-meaning.js";
 import { stateOf } from "../task-life.js";
 import { specOf } from "./new-task.js";
@@ -42,6 +43,7 @@ export class DirtyCheck {
   isDirty(task: Task, node: Node | undefined): boolean {
     // A task gets its ports and their addresses when it is allocated, so they may be those of a later version than its own.
     if (!publishesAlike(publishingOf(task), this.#service.spec)) return true;
+    if (allowedIn(task.serviceAnnotations) !== allowedIn(this.#service.spec?.annotations)) return true;
     if (task.specVersion !== undefined && task.specVersion.index === this.#service.specVersion?.index) return false;
     const difference = this.#compare(task.spec);
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
@@ -94,6 +96,7 @@ export function haveSameSpec(a: Task, b: Task): boolean {
     isSameTask(a.spec, b.spec) &&
     isSameEndpoint(a.endpoint?.spec, b.endpoint?.spec) &&
     publishesAlike(publishingOf(a), publishingOf(b)) &&
+    allowedIn(a.serviceAnnotations) === allowedIn(b.serviceAnnotations) &&
     isSameTarget(askedTarget(a), askedTarget(b))
   );
 }
@@ -107,6 +110,7 @@ export function sameTasks(a: Service, b: Service): boolean {
     publishesAlike(a.spec, b.spec) &&
     isSameTarget(serviceRouting(a.spec)?.target, serviceRouting(b.spec)?.target) &&
     needsRouteRules(a.spec?.annotations?.labels) === needsRouteRules(b.spec?.annotations?.labels) &&
+    allowedIn(a.spec?.annotations) === allowedIn(b.spec?.annotations) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );
 }

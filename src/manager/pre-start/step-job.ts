@@ -22,6 +22,7 @@ import { PRIVILEGED_LABEL, PULL_LABEL } from "../../model/labels/spec-labels.js"
 import { MAX_NAME_LENGTH } from "../../model/object-name.js";
 import { PRE_START_OF_LABEL, type PreStartStep } from "../../model/pre-start.js";
 import { isProcessLabel, withoutLabelEntries } from "../../model/process-labels.js";
+import { ALLOW_LABEL, allowedIn } from "../../model/rehearsal.js";
 import { secretVariablesOf, variableEntries, variableLabels } from "../../model/secret-variables.js";
 import { IMAGE_IDS_LABEL } from "../../model/service-images.js";
 import { directoryOf, isPinnedDirectory, PIN_LABEL } from "../../model/volume-directories.js";
@@ -79,6 +80,8 @@ export function stepJobSpec(read: StoreReader, service: Service, step: PreStartS
   const directories = service.spec?.annotations?.labels[PIN_LABEL];
   if (!followsVolumes(read, service)) labels[VOLUME_SCOPE_LABEL] = PER_NODE;
   else if (directories !== undefined) labels[PIN_LABEL] = directories;
+  const allowance = allowedIn(service.spec?.annotations);
+  if (allowance !== undefined) labels[ALLOW_LABEL] = allowance;
   if (hasSocketMark(service.spec?.annotations?.labels)) labels[SOCKET_MARK_LABEL] = "tswarm";
   return {
     ...ServiceSpec.fromPartial({

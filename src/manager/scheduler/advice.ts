@@ -8,7 +8,7 @@ import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js
 import { CONFIG_PLUGIN, LAN_DRIVERS } from "../../model/lan-networks.js";
 import { encryptionAdvice } from "../../model/node-encryption.js";
 import type { ClusterState } from "./cluster-state.js";
-import { DOCKER, ENCRYPTION, HOST_ACCESS, PLUGINS } from "./filters.js";
+import { DOCKER, ENCRYPTION, HOST_ACCESS, PLUGINS, REHEARSAL } from "./filters.js";
 import { hasPlugin, type NeededPlugin } from "./plugins.js";
 import type { Requirements } from "./requirements.js";
 
@@ -34,9 +34,12 @@ export function adviceFor(
     plugins,
     encryptions,
     notOnDocker,
-  }: Pick<Requirements, "hostAccess" | "plugins" | "encryptions" | "notOnDocker">,
+    rehearsal,
+  }: Pick<Requirements, "hostAccess" | "plugins" | "encryptions" | "notOnDocker" | "rehearsal">,
   state: ClusterState,
 ): string | undefined {
+  if (refusals[REHEARSAL])
+    return rehearsal?.refusal ?? "some nodes have no tswarm version that supports rehearsals: upgrade them";
   const lookups: (readonly [key: string, ask: (nodes: readonly Node[]) => string | undefined])[] = [
     ...(refusals[HOST_ACCESS] && hostAccess ? [hostAccess] : []).map(
       (what) => [what, (nodes: readonly Node[]) => hostAccessAdvice(what, nodes)] as const,

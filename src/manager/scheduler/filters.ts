@@ -6,7 +6,7 @@
 import { PortConfig_Protocol as Protocol } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { deniesHostAccess } from "../../model/host-access.js";
-import { isDockerNode } from "../../model/labels/node-labels.js";
+import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { portKey } from "../../store/tables.js";
 import type { NodeEntry } from "./node-entry.js";
@@ -42,6 +42,13 @@ export const FILTERS: readonly Filter[] = [
     concerns: () => true,
     accepts: (entry) => entry.isOpen,
     explain: (count) => `${nodes(count)} not available for new tasks`,
+  },
+  {
+    name: "rehearsal",
+    looksAt: "facts",
+    concerns: ({ rehearsal }) => rehearsal !== undefined,
+    accepts: ({ node }, { rehearsal }) => !rehearsal?.refusal && hasFeature(node!.description, "rehearsal"),
+    explain: (count) => `cannot be confined on ${nodes(count)}`,
   },
   {
     name: "resources",
@@ -126,6 +133,9 @@ export const FILTERS: readonly Filter[] = [
 
 /** The number of the filter that checks for `--no-host-access`. */
 export const HOST_ACCESS = FILTERS.findIndex(({ name }) => name === "host access");
+
+/** The number of the filter that keeps the tasks of a rehearsal confined. */
+export const REHEARSAL = FILTERS.findIndex(({ name }) => name === "rehearsal");
 
 /** The number of the filter that keeps tasks off Docker's nodes. */
 export const DOCKER = FILTERS.findIndex(({ name }) => name === "Docker");

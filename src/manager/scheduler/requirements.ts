@@ -9,6 +9,7 @@ import { taskTarget } from "../../model/http-targets.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { ENCRYPTIONS, type Encryption, encryptionOf } from "../../model/network-encryption.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
+import { confinementObstacle, rehearsalOf, rehearsalRefusal } from "../../model/rehearsal.js";
 import { type Demand, demandOf } from "./demand.js";
 import { type GenericAmounts, genericAmounts } from "./generic-resources.js";
 import { type SpreadLabel, spreadLabels } from "./label-tree.js";
@@ -28,6 +29,8 @@ export interface Requirements {
   readonly hostAccess?: string | undefined;
   /** The feature for which Docker's nodes must not run the task; undefined when they may. */
   readonly notOnDocker?: string | undefined;
+  /** Present for a task of a rehearsal, with the reason why no node may run it, if there is one. */
+  readonly rehearsal?: { readonly refusal: string | undefined } | undefined;
   /** Whether the task has IPv6 addresses. */
   readonly needsIpv6: boolean;
   /** What the task's networks are encrypted with; empty when none is encrypted. */
@@ -60,6 +63,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     restrictsPorts(publishingOf(task)),
     hasNativeIpv6(publishingOf(task)),
   )?.what;
+  const rehearsal = rehearsalNeeds(task);
   const isIpv6 = needsIpv6(task);
   const encryptions = neededEncryptions(task);
   const spread = spreadLabels(placement?.preferences ?? []);
@@ -69,6 +73,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     demand.memoryBytes !== 0 ||
     demand.hostPorts.length + generic.size + encryptions.length > 0 ||
     !constraints ||
+    rehearsal !== undefined ||
     isIpv6;
   if (!asksForMore && constraints.length + platforms.length + spread.length === 0) {
     const key = JSON.stringify([strategy, plugins, hostAccess, notOnDocker]);
@@ -99,6 +104,7 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     plugins,
     hostAccess,
     notOnDocker,
+    rehearsal,
     isIpv6,
     encryptions,
     spread,
@@ -113,11 +119,19 @@ export function requirementsOf(task: Task, clusterDefault: Strategy): Requiremen
     plugins,
     hostAccess,
     notOnDocker,
+    ...(rehearsal && { rehearsal }),
     needsIpv6: isIpv6,
     encryptions,
     spread,
     strategy,
   };
+}
+
+function rehearsalNeeds(task: Task): Requirements["rehearsal"] {
+  const id = rehearsalOf(task);
+  if (id === undefined) return undefined;
+  const obstacle = confinementObstacle(task);
+  return { refusal: obstacle && rehearsalRefusal(obstacle, id) };
 }
 
 function remember(requirements: Requirements): Requirements {

@@ -16,7 +16,11 @@ import type { DockerStore } from "./store.js";
  * @param managerDir the manager's state folder
  * @param address the "HOST:PORT" that the manager advertises
  */
-export async function writeManagerLog(managerDir: string, store: DockerStore, address: string): Promise<void> {
+export async function writeManagerLog(
+  managerDir: string,
+  store: Omit<DockerStore, "members" | "isTorn">,
+  address: string,
+): Promise<void> {
   const { nodeId, raftId, removed, objects, index, term, kek } = store;
   const members = [{ raftId, nodeId, addr: address, status: undefined }];
   const keyRing = await openLogKeys(managerDir, undefined);

@@ -8,14 +8,14 @@ const named = (rest: Omit<Label, "name">, names: string): Label[] =>
 export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service"] }, `tswarm.update.progress-deadline tswarm.rebalance tswarm.drain-timeout
     tswarm.dns.starting-tasks tswarm.takes-ssh-port tswarm.load-balancer.algorithm tswarm.ports.ipv6 tswarm.volume.pin
-    tswarm.at-most-one tswarm.max-unavailable tswarm.group tswarm.pre-start`),
+    tswarm.at-most-one tswarm.max-unavailable tswarm.group tswarm.pre-start tswarm.rehearsal.allow`),
   ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
   ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.post-start
     com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval
     com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.pull`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
     com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.docker-socket-default`),
-  ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token.`),
+  ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.default-ipv6-egress tswarm.network-encryption`),
   ...named({ places: ["container"], restrictsAccess: true }, `com.tswarm.ipv6-egress tswarm.network-of`),

@@ -86,6 +86,7 @@ export const FEATURES = [
   "lifecycle-hooks",
   "native-ipv6",
   "readiness",
+  "rehearsal",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -19,6 +19,8 @@ export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
 export const ISOLATED_LABEL = "tswarm.isolated";
 /** The label of a task that may connect to IPv6 addresses outside of the cluster; its value says on which hosts. */
 export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
+/** The label of each task of a rehearsal; its value is the id of that cluster. */
+export const TASK_REHEARSAL_LABEL = "tswarm.rehearsal";
 
 /**
  * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its

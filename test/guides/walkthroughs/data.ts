@@ -57,6 +57,11 @@ const FIRST_APPLICATION = examplesOf("first-application")
   .filter(({ chapter, kind }) => chapter === "Deploy" && kind === "command")
   .map(({ text }) => text);
 
+const AS_ADMIN = '-u "admin:$(cat admin-password.txt)"';
+const CATEGORIES = "https://reader.example.com/v1/categories";
+/** What a rehearsal must leave as it is. */
+const PRODUCTION_STATE = "{ tsctl node ls -q; tsctl service ps -q reader_db; find /mnt/backup -type f | sort; }";
+
 export const BACKUP: Walkthrough = {
   managers: 1,
   skippedChapters: {
@@ -69,6 +74,31 @@ export const BACKUP: Walkthrough = {
     },
     { at: "restore --force", check: "tsctl service ls | grep 'reader_db.*1/1'" },
     { at: "backup fetch", check: "grep -q '^host' pg_hba.conf" },
+    {
+      at: "systemctl stop",
+      before: `tsctl ingress enable --email admin@example.com
+        until curl -fsS ${AS_ADMIN} -d '{"title":"Backed up"}' ${CATEGORIES}; do sleep 1; done
+        tsctl backup create reader_db-data; tsctl backup create --cluster
+        until curl -fsS ${AS_ADMIN} -d '{"title":"Later"}' ${CATEGORIES}; do sleep 1; done
+        ${PRODUCTION_STATE} >production.txt`,
+    },
+    { at: "backup ls", repeat: true },
+    {
+      at: "--connect-to",
+      repeat: true,
+      shown: "Backed up",
+      check: {
+        host4: `curl -fsS ${AS_ADMIN} --connect-to ::127.0.0.1: ${CATEGORIES} | grep -v Later
+          tsctl exec reader_db.1 psql --host 192.168.99.11 --port 2377 2>&1 | grep 'Connection refused'`,
+      },
+    },
+    {
+      at: "docker volume rm",
+      check: {
+        host4: '[ -z "$(docker ps -aq; docker volume ls -q | grep reader)" ]',
+        host1: `${PRODUCTION_STATE} | diff production.txt -; curl -fsS ${AS_ADMIN} ${CATEGORIES} | grep Later`,
+      },
+    },
     {
       at: "backup.dump",
       file: "dump.yaml",

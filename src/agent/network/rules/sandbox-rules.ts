@@ -1,6 +1,6 @@
 /** Computes the packet-filter rules of a task's sandbox, as a pure function. */
 
-import type { PacketMatch, PacketRule, PacketRules } from "../../../../netns/packet-filter/rules.js";
+import type { PacketMatch, PacketRule, PacketRules, RuleFamily } from "../../../../netns/packet-filter/rules.js";
 import type { Endpoint } from "../../cluster-view.js";
 import { DNS_PORT } from "../../dns/constants.js";
 import type { PublishedPort } from "../local-task.js";
@@ -20,6 +20,8 @@ export interface SandboxRulesInput {
     readonly subnet?: string;
     /** What the task can connect to through it; absent unless the interface has IPv6. */
     readonly reach?: HostReach;
+    /** The families in which the task may open no connection through it. */
+    readonly closedFamilies?: readonly RuleFamily[];
   };
   readonly ingressPorts: readonly PublishedPort[];
   readonly hostPorts: readonly PublishedPort[];
@@ -36,7 +38,18 @@ type TargetPort = Pick<PublishedPort, "protocol" | "targetPort">;
 
 export function sandboxRules(input: SandboxRulesInput): PacketRules {
   const native = input.hasNativePorts ? nativePortRules(input) : [];
-  return [...resolverRules(), ...portRules(input), ...native, ...unreachableRules(input)];
+  return [...resolverRules(), ...portRules(input), ...native, ...confinementRules(input), ...unreachableRules(input)];
+}
+
+/** The host's own programs are closed too, since a mail relay or a name server there would be a way out. */
+function confinementRules({ gateway }: SandboxRulesInput): PacketRule[] {
+  return (gateway?.closedFamilies ?? []).map((family) => ({
+    key: `confined/${family}`,
+    family,
+    hook: "output",
+    match: { outInterface: gateway!.interfaceName, connectionState: ["new"] },
+    action: { kind: "reject" },
+  }));
 }
 
 /**

@@ -257,6 +257,7 @@ export class WantedState {
     const gatewayPrefix = hasExternalAccess(task, this.networks) ? this.#addresses.bySandbox.get(task.id) : undefined;
     const names = interfaceNamesOf(task, gatewayPrefix !== undefined);
     const ingress = ingressAttachment(task, this.networks);
+    const hasIpv6 = hasGatewayIpv6(task, this.#nodeState);
     return sandboxRules({
       ...(ingress && {
         ingress: {
@@ -272,7 +273,8 @@ export class WantedState {
               interfaceName: names.gateway!,
               address: bareAddress(gatewayPrefix),
               subnet: this.#addresses.subnet,
-              ...(this.#hostReach && hasGatewayIpv6(task, this.#nodeState) && { reach: this.#hostReach }),
+              ...(this.#hostReach && hasIpv6 && { reach: this.#hostReach }),
+              ...(task.isConfined && { closedFamilies: hasIpv6 ? ["ip", "ip6"] : ["ip"] }),
             },
           }),
       ingressPorts: task.ingressPorts,

@@ -17,6 +17,7 @@ import type { Clock } from "../../../store/clock.js";
 import type { StoreReader } from "../../../store/tables.js";
 import type { Dependencies } from "../../dependencies.js";
 import { recordEvent } from "../../events/record-event.js";
+import { isRehearsal } from "../../state-restore.js";
 import { isTermOver } from "../../write-error.js";
 import { directoryOf } from "../acme/directory-url.js";
 import { type LookUp, lookUpIn } from "../acme/look-up.js";
@@ -211,7 +212,10 @@ export class LeaderCertificates implements Certificates {
     const needed = new Set(
       cluster.settings.isEnabled ? [...hosts.values()].map(({ record }) => record?.order?.txtId) : [],
     );
-    const stale = store.view((read) => TXT_RECORDS.all(read)).filter(({ id }) => !needed.has(id));
+    // The records that a rehearsal knows are production's.
+    const stale = store
+      .view((read) => (cluster.isRehearsal ? [] : TXT_RECORDS.all(read)))
+      .filter(({ id }) => !needed.has(id));
     const others = new Set([CONTACT, REMOVAL, ...stale.map(({ id }) => id)]);
     const isUnwanted = (key: string) => !hosts.has(key) && !others.has(key);
     this.#running.abort(isUnwanted);
@@ -331,7 +335,7 @@ export class LeaderCertificates implements Certificates {
   #cluster(read: StoreReader): ClusterFacts {
     const settings = ingressSettings(read);
     const account = ACCOUNTS.get(read, authorityKey(directoryOf(settings)));
-    return { settings, account, nowMs: this.#options.clock.now() };
+    return { settings, account, isRehearsal: isRehearsal(read), nowMs: this.#options.clock.now() };
   }
 
   /** Returns the names for which the cluster obtains certificates, by the keys of their records. */

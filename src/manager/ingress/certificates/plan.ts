@@ -46,6 +46,8 @@ export interface ClusterFacts {
   readonly settings: IngressSettings;
   /** The account at the directory of the settings. */
   readonly account: AcmeAccount | undefined;
+  /** Whether no CA and no DNS provider may be called. */
+  readonly isRehearsal?: boolean;
   readonly nowMs: number;
 }
 
@@ -71,6 +73,11 @@ const TEST_CAUSES: readonly (Cause | undefined)[] = [
 const TEST_VALID_MS = 5 * MINUTE_MS;
 const MAX_UNUSED_RECORDS = 2000;
 const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the ingress is off", "run 'tsctl ingress enable'");
+const REHEARSED = problemOf(
+  Cause.CERTIFICATE_OTHER,
+  "a rehearsal orders no certificates",
+  `set the label ${HTTP_CERTIFICATE_LABEL} to private`,
+);
 
 export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
   const { host, authority, record, memory } = facts;
@@ -79,6 +86,8 @@ export function planHost(facts: HostFacts, cluster: ClusterFacts): HostPlan {
   const advice = memory.advice?.obtainedMs === obtained?.obtainedMs ? memory.advice : undefined;
   const renewMs = obtained && !record.order ? renewalMs(obtained, advice?.suggestedMs) : 0;
   if (!settings.isEnabled) return renewMs > nowMs ? {} : { problem: OFF };
+  if (cluster.isRehearsal && authority !== PRIVATE)
+    return (obtained?.notAfterMs ?? 0) > nowMs ? {} : { problem: REHEARSED };
   if (isLetsEncrypt(authority) && !isPublicName(host)) return { problem: notPublic(host) };
   const needsDns = authority !== PRIVATE && wildcardProblem(host, settings);
   if (needsDns) return { problem: needsDns };
@@ -121,8 +130,8 @@ export function renewalMs({ notBeforeMs, notAfterMs, obtainedMs }: ObtainedCerti
 }
 
 /** Returns when to tell the CA of another email address; undefined when it has the present one. */
-export function contactDueMs({ settings, account }: ClusterFacts): number | undefined {
-  if (!settings.isEnabled || !account?.url || account.email === settings.email) return undefined;
+export function contactDueMs({ settings, account, isRehearsal }: ClusterFacts): number | undefined {
+  if (!settings.isEnabled || isRehearsal || !account?.url || account.email === settings.email) return undefined;
   return accountFailure(account, settings)?.retryMs ?? 0;
 }
 

@@ -1,0 +1,240 @@
+/** Runs a rehearsal on the network of its production cluster, and counts the packets that arrive from it at production's nodes and at a server outside. */
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { ExecutionContext } from "ava";
+import { taskProcess } from "../../scripts/demo/task-process.js";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
+import { formatUnlockKey, makeKek } from "../../src/security/at-rest/unlock-key.js";
+import { kernelTest } from "../kernel/kernel-test.js";
+import { STEADY_LEADER, type TaskRow, withCluster } from "./with-cluster.js";
+
+const SOURCE = resolve(import.meta.dirname, "../../../test/cluster");
+const SERVER = [process.execPath, `${SOURCE}/six-server.mjs`];
+const PROBE = [process.execPath, `${SOURCE}/six-probe.mjs`];
+const CONTROL = join(BUILD, "src/cli/main.js");
+const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
+const PRODUCTION = ["host1", "host2"];
+const COPIES = ["copy1", "copy2"];
+const WATCHERS = [...PRODUCTION, "outside"];
+const SIX: Readonly<Record<string, string>> = { copy1: "2001:db8::1", copy2: "2001:db8::2", outside: "2001:db8::ff" };
+const REFUSED = "error ECONNREFUSED";
+
+class Rehearsal {
+  constructor(readonly cluster: Cluster) {}
+
+  file(name: string): string {
+    return join(this.cluster.directory, name);
+  }
+
+  tsctl(...args: readonly string[]): string {
+    return this.cluster.control(args, "copy1");
+  }
+
+  tasks(service: string): readonly TaskRow[] {
+    return JSON.parse(this.tsctl("service", "ps", service, "--format", "json")) as TaskRow[];
+  }
+
+  running(service: string): readonly TaskRow[] {
+    return this.tasks(service).filter((task) => task.currentState === "running" && task.desiredState === "running");
+  }
+
+  /** Asks as a program of the task does. */
+  ask({ id }: TaskRow, ...questions: readonly (readonly (string | number)[])[]): readonly unknown[] {
+    const inside = ["-t", String(taskProcess(id)), "-n", "-m", "--", ...PROBE, JSON.stringify(questions)];
+    return JSON.parse(execFileSync("nsenter", inside, { encoding: "utf8" })) as unknown[];
+  }
+
+  /** Returns how many packets of the rehearsal's hosts have arrived at each of the others. */
+  packets(): readonly number[] {
+    return WATCHERS.map((host) => {
+      const counter = this.cluster.run(host, ["nft", "list", "counter", "inet", "watch", "copies"]);
+      return Number(/packets (\d+)/.exec(counter)![1]);
+    });
+  }
+}
+
+/** The server outside is also the router and the name server of all hosts. */
+function setUpHosts({ cluster }: Rehearsal): void {
+  const outside = cluster.host("outside").address;
+  for (const [host, address] of Object.entries(SIX)) {
+    cluster.run(host, ["ip", "address", "add", `${address}/64`, "dev", "eth0", "nodad"]);
+  }
+  for (const host of COPIES) {
+    cluster.run(host, [
+      "sh",
+      "-c",
+      `ip route add default via ${outside}; echo nameserver ${outside} >/etc/resolv.conf`,
+    ]);
+  }
+  const rules = `table inet watch {
+    counter copies {}
+    chain arrive {
+      type filter hook prerouting priority -400
+      icmpv6 type nd-neighbor-solicit accept comment "the switch floods those for the server"
+      ip saddr { ${COPIES.map((host) => cluster.host(host).address).join()} } counter name copies
+      ip6 saddr { ${COPIES.map((host) => SIX[host]).join()} } counter name copies
+    }
+  }`;
+  writeFileSync(join(cluster.directory, "watch.nft"), `${rules}\n`);
+  for (const host of WATCHERS) cluster.run(host, ["nft", "-f", join(cluster.directory, "watch.nft")]);
+  cluster.spawn("outside", ["env", "TASK_NAME=outside", ...SERVER]);
+}
+
+/** Gives production all that reaches outside, and backs it up. */
+function setUpProduction(the: Rehearsal): void {
+  const { cluster } = the;
+  const tsctl = (...args: readonly string[]) => cluster.control(args);
+  const outside = cluster.host("outside").address;
+  const create = (name: string, ...more: readonly string[]) =>
+    tsctl("service", "create", "--detach", "--name", name, ...more);
+  mkdirSync(the.file("share"));
+  writeFileSync(the.file("recovery.key"), "0123456789abcdef".repeat(4));
+  writeFileSync(the.file("url"), `http://${outside}/beat`);
+  for (const name of ["recovery.key", "url"]) tsctl("secret", "create", name, the.file(name));
+  tsctl("backup-target", "create", "main", "--repository", the.file("share"), "--password-secret", "recovery.key");
+  tsctl("notify", "add", "beat", "--kind", "heartbeat", "--url-secret", "url", "--no-test");
+  tsctl("network", "create", "--ipv6", "both");
+  const call = `curl -s -m 2 http://${outside}/; true`;
+  create(
+    ...["web", "--mode", "global", "--network", "both", "--publish", "8080:80", "--env", "TASK_NAME=web"],
+    ...["--update-monitor", "100ms", "--pre-start", `sh -c '${call}'`, "--", ...SERVER],
+  );
+  create("beacon", "--cap-add", "NET_ADMIN", "--", "sh", "-c", `while :; do ${call}; sleep 1; done`);
+  create("once", "--mode", "replicated-job", "--", "sh", "-c", call);
+  const acme = ["--email", "admin@example.net", "--acme-directory", `https://${outside}/acme`, "--skip-url-test"];
+  tsctl("ingress", "enable", "--detach", ...acme);
+  const route = ["tswarm.http.host=nas.example.net", `tswarm.http.upstream=http://${outside}`];
+  create("nas", "--replicas", "0", ...route.flatMap((label) => ["--label", label]), "--", "true");
+  tsctl("cluster", "client-certificate", "laptop", "--output", the.file("laptop"));
+  tsctl("cluster", "update", "--autolock");
+  writeFileSync(the.file("unlock.key"), tsctl("unlock-key", "--quiet"));
+}
+
+async function restore(t: ExecutionContext, the: Rehearsal): Promise<void> {
+  const { cluster } = the;
+  const from = ["--repository", the.file("share"), "--key-file", the.file("recovery.key")];
+  const command = [DAEMON, "restore", "-d", the.file("copy1"), ...from, "--rehearsal"];
+  const run = (...more: readonly string[]) => cluster.run("copy1", [...command, ...more]);
+  writeFileSync(the.file("wrong.key"), formatUnlockKey(makeKek()));
+  t.throws(() => run(), { message: /the backup is locked.*add --unlock-key-file/ });
+  t.throws(() => run("--unlock-key-file", the.file("wrong.key")), { message: /not the unlock key that was valid/ });
+  t.false(existsSync(the.file("copy1/manager")));
+  t.regex(run("--unlock-key-file", the.file("unlock.key")), /This is a rehearsal.*tsctl unlock/s);
+
+  await cluster.startWaiting("copy1");
+  await cluster.until("it is locked", () => /Swarm: +locked/.test(cluster.outcome(["info"], "copy1").stdout));
+  const input = readFileSync(the.file("unlock.key"));
+  execFileSync(process.execPath, [CONTROL, "-s", cluster.socketOf("copy1"), "unlock"], { input });
+  await cluster.until("it has a leader", () => cluster.outcome(["node", "ls"], "copy1").stdout.includes("Leader"));
+  await cluster.startWaiting("copy2");
+}
+
+function checkIdentity(t: ExecutionContext, the: Rehearsal): void {
+  const { cluster } = the;
+  const both = (...args: readonly string[]) => [cluster.control(args).trim(), the.tsctl(...args).trim()] as const;
+  const ids = both("info", "--format", "{{.Swarm.Cluster.ID}}");
+  t.not(...ids);
+  t.not(...both("ca"));
+  t.regex(the.tsctl("info"), new RegExp(`Rehearsal Of: +${ids[0]}`));
+  t.notRegex(cluster.control(["info"]), /Rehearsal/);
+  t.deepEqual(
+    both("cluster", "client-certificate").map((list) => list.includes("laptop")),
+    [true, false],
+  );
+  t.deepEqual(the.tsctl("node", "ls", "--format", "{{.Hostname}}"), "copy1\n");
+  t.false(cluster.control(["node", "ls", "--quiet"]).includes(the.tsctl("node", "ls", "--quiet").trim()));
+
+  const [theirs, own] = both("join-token", "--quiet", "worker");
+  const join = (token: string) => cluster.outcome(["join", "--token", token, cluster.remoteAddress("copy1")], "copy2");
+  t.not(join(theirs).status, 0);
+  t.is(join(own).status, 0);
+
+  const refusal = (host: string, ...args: readonly string[]) => cluster.outcome(args, host).stderr;
+  const allow = (id: string) => ["service", "update", "--label-add", `tswarm.rehearsal.allow=${id}`, "web"];
+  t.regex(refusal("host1", ...allow(ids[1])), /this cluster is not a rehearsal/);
+  t.regex(refusal("copy1", ...allow("true")), new RegExp(`must be the ID of this rehearsal, ${ids[1]}`));
+  t.regex(refusal("copy1", "notify", "test", "beat"), /is a rehearsal, which sends no notifications/);
+}
+
+async function checkConfinement(t: ExecutionContext, the: Rehearsal): Promise<void> {
+  const { cluster } = the;
+  const address = (host: string) => cluster.host(host).address;
+  await cluster.until("web runs on both nodes", () => the.running("web").length === 2);
+  // This runs the pre-start step and a job, which call the outside.
+  the.tsctl("service", "update", "--force", "--env-add", "VERSION=2", "web");
+  t.is(the.tasks("once").length, 1, "a job that had completed does not run again");
+  the.tsctl("service", "update", "--force", "once");
+  for (const task of the.running("web")) {
+    const answers = the.ask(
+      task,
+      ...["outside", "host1"].map((host) => ["get", address(host), 4]),
+      ["get", address("copy1"), 4, 2377],
+      ["get", SIX.outside!, 6],
+      ["get", SIX.copy1!, 6, 8080],
+      ["A", "example.net"],
+      ["PTR", "192.0.2.1"],
+    );
+    t.deepEqual(answers, [...Array(5).fill(REFUSED), "error ENOTFOUND", "error ENOTFOUND"], task.node);
+    t.regex(String(the.ask(task, ["udp", SIX.outside!])), /^error/);
+    t.regex(String(the.ask(task, ["get", "web", 4])), /^web /, "tasks reach each other");
+    t.regex(cluster.run("operator", ["curl", "-sS", `http://${address(task.node)}:8080/`]), /^web /);
+  }
+  const waits = the.tasks("beacon").find(({ desiredState }) => desiredState === "running")!;
+  t.regex(waits.error, /a rehearsal does not allow the capability NET_ADMIN, unless the service has the label/);
+  const why = cluster.outcome(["why"], "copy1").stdout.replace(/[\s\\]+/g, " ");
+  t.regex(why, /this cluster is a rehearsal/);
+  t.regex(why, /a rehearsal does not allow requests to a machine outside/);
+  t.regex(why, /a rehearsal orders no certificates/);
+  t.regex(why, /does not allow the capability NET_ADMIN.*--label-add tswarm.rehearsal.allow=\w+ beacon/);
+}
+
+async function checkAllowance(t: ExecutionContext, the: Rehearsal): Promise<void> {
+  const { cluster } = the;
+  const label = `tswarm.rehearsal.allow=${the.tsctl("info", "--format", "{{.Swarm.Cluster.ID}}").trim()}`;
+  const questions = [
+    ["get", cluster.host("outside").address, 4],
+    ["get", SIX.outside!, 6],
+  ];
+  the.tsctl("service", "update", "--label-add", label, "web");
+  for (const answer of the.ask(the.running("web")[0]!, ...questions)) t.regex(String(answer), /^outside /);
+  the.tsctl("service", "update", "--label-rm", "tswarm.rehearsal.allow", "web");
+  t.deepEqual(the.ask(the.running("web")[0]!, ...questions), [REFUSED, REFUSED]);
+  const before = the.packets().at(-1)!;
+  the.tsctl("service", "update", "--detach", "--label-add", label, "beacon");
+  await cluster.until("the beacon runs", () => the.running("beacon").length === 1 && the.packets().at(-1)! > before);
+}
+
+kernelTest(
+  "a rehearsal reaches neither production nor the outside, until a service is allowed to",
+  { needs: NEEDS },
+  async (t) => {
+    const daemonArguments = ["--engine-socket", "off", ...STEADY_LEADER];
+    const clients = [...COPIES, "outside", "operator"];
+    const setting = { hosts: PRODUCTION, managers: PRODUCTION, clients, ownMounts: true, daemonArguments };
+    await withCluster(t, "rh", setting, async (cluster) => {
+      const the = new Rehearsal(cluster);
+      setUpHosts(the);
+      setUpProduction(the);
+      const listed = () => cluster.control(["service", "ls"]);
+      await cluster.until(
+        "production runs",
+        () => /web .*2\/2/.test(listed()) && /once .*1\/1 completed/.test(listed()),
+      );
+      cluster.control(["backup", "create", "--cluster"]);
+      const before = cluster.control(["service", "ps", "--quiet", "web"]);
+
+      await restore(t, the);
+      checkIdentity(t, the);
+      await checkConfinement(t, the);
+      await cluster.stopDaemon("copy2");
+      await cluster.startWaiting("copy2");
+      for (const task of the.running("web")) t.deepEqual(the.ask(task, ["A", "example.net"]), ["error ENOTFOUND"]);
+      t.deepEqual(the.packets(), [0, 0, 0], WATCHERS.join());
+      await checkAllowance(t, the);
+      t.deepEqual(the.packets().slice(0, 2), [0, 0]);
+      t.is(cluster.control(["service", "ps", "--quiet", "web"]), before);
+    });
+  },
+);
