@@ -5,6 +5,7 @@ import type { CallHandler } from "../calls/call-handler.js";
 import type { CallConnection } from "../calls/call-server.js";
 import type { BlobStore } from "./cluster/blob-store.js";
 import type { LoopbackRegistry } from "./cluster/loopback-registry.js";
+import { LayerTurns } from "./layer-turns.js";
 
 /** The name of the blobs' folder in the state folder. */
 export const IMAGE_BLOBS = "image-blobs";
@@ -16,6 +17,7 @@ export class ClusterImages {
   readonly #folder: string;
   readonly #connect: () => CallConnection;
   readonly #log: Log;
+  readonly #turns = new LayerTurns();
   #store: Promise<BlobStore> | undefined;
 
   /** @param connect returns a connection to a manager for bulk data, or throws */
@@ -37,12 +39,28 @@ export class ClusterImages {
     });
   }
 
-  /** Opens a registry that serves one image. @throws Error that says why the cluster does not give the image */
+  /**
+   * Opens a registry that serves one image, once those that serve one of its layers are closed.
+   * @throws Error that says why the cluster does not give the image
+   */
   async openRegistry(digest: string, signal: AbortSignal): Promise<LoopbackRegistry> {
     const { ImageContent } = await import("./cluster/image-content.js");
     const { openRegistry } = await import("./cluster/loopback-registry.js");
     const content = new ImageContent(await this.#blobs(), this.#connect);
-    return openRegistry(await content.describe(digest, signal), (blob, closed) => content.read(blob, closed));
+    const parts = await content.describe(digest, signal);
+    const layers = parts.layers.map((layer) => layer.digest);
+    const endTurn = await this.#turns.take(layers, signal);
+    try {
+      const registry = await openRegistry(parts, (blob, closed) => content.read(blob, closed));
+      const close = () => {
+        registry.close();
+        endTurn();
+      };
+      return { ...registry, close };
+    } catch (error) {
+      endTurn();
+      throw error;
+    }
   }
 
   #blobs(): Promise<BlobStore> {

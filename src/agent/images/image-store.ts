@@ -185,13 +185,10 @@ export class ImageStore {
     const reportProgress = (text: string) => {
       for (const listener of listeners) listener(text);
     };
-    const run = async () => {
-      over.signal.throwIfAborted();
-      const [repository, version] = splitReference(request.image);
-      if (isClusterImage(request.image)) await this.#pullFromCluster(request, over, reportProgress);
-      else await this.#pull(request, { repository, version, auth: request.auth }, over, reportProgress);
-    };
-    const done = request.isOptional ? run() : this.#slots.run(run);
+    const [repository, version] = splitReference(request.image);
+    const done = isClusterImage(request.image)
+      ? this.#pullFromCluster(request, over, reportProgress)
+      : this.#pullInSlot(request, { repository, version, auth: request.auth }, over, reportProgress);
     const pull = { done, over, listeners };
     this.#pulls.set(key, pull);
     const forget = () => {
@@ -219,7 +216,7 @@ export class ImageStore {
     const engine = new EngineImages(this.#client);
     const pulled = `${registry.repository}@${digest}`;
     try {
-      await this.#pull(request, { ...registry, version: digest }, over, report);
+      await this.#pullInSlot(request, { ...registry, version: digest }, over, report);
     } catch (error) {
       const problem = over.signal.aborted ? undefined : registry.problem();
       throw problem === undefined ? error : failure(problem);
@@ -228,6 +225,19 @@ export class ImageStore {
       // A pull may complete at the moment when its task gives it up.
       if (await engine.tag(pulled, image)) await engine.removeName(pulled);
     }
+  }
+
+  #pullInSlot(
+    request: PullRequest,
+    source: PullSource,
+    over: AbortController,
+    reportProgress: (text: string) => void,
+  ): Promise<void> {
+    const run = async () => {
+      over.signal.throwIfAborted();
+      await this.#pull(request, source, over, reportProgress);
+    };
+    return request.isOptional ? run() : this.#slots.run(run);
   }
 
   async #pull(

@@ -86,6 +86,20 @@ function deliver(call: ReadCall, content = blobs.get(call.request.blob!.digest)!
 function pushed(name: string) {
   const options = { files: { "/data": Buffer.concat([Buffer.from(`${name}\n`), nextContent(2 << 20)]) } };
   const { layers, description } = imageParts(options);
+  const { digest, parts } = stored(description, layers);
+  asked = [];
+  return { image: `tswarm.internal/${name}:1@${digest}`, digest, top: parts.layers[1]!, options };
+}
+
+/** Gives the leader an image that shares no layer with another. It has no programs. */
+function unrelatedImage(): string {
+  const { layers, description } = imageParts({ files: { "/data": nextContent(100) } });
+  const config = JSON.parse(description);
+  config.rootfs.diff_ids.shift();
+  return `tswarm.internal/unrelated:1@${stored(JSON.stringify(config), layers.slice(1)).digest}`;
+}
+
+function stored(description: string, layers: readonly Buffer[]) {
   const [config, ...others] = [Buffer.from(description), ...layers].map((content) => {
     const digest = `sha256:${createHash("sha256").update(content).digest("hex")}`;
     blobs.set(digest, content);
@@ -94,8 +108,7 @@ function pushed(name: string) {
   const parts = { config, layers: others };
   const digest = manifestDigest(parts);
   images.set(digest, parts);
-  asked = [];
-  return { image: `tswarm.internal/${name}:1@${digest}`, digest, top: others[1]!, options };
+  return { digest, parts };
 }
 
 /** Starts an agent. It is not on the engine's host, so the port of each of its registries is forwarded from there. */
@@ -250,6 +263,26 @@ slowTest("a pull that fails says why in one line, and a later one works", async 
   t.like(await run(executor, image), { output: "failing" });
   t.notRegex(engineNames(), /127\.0\.0\.1/);
 });
+
+for (const [how, end] of Object.entries<(call: ReadCall, cancel: AbortController) => void>({
+  fails: (call) => call.emit("error", { code: status.FAILED_PRECONDITION, details: "no holder is up" }),
+  "is canceled": (_call, cancel) => cancel.abort(new Error("canceled")),
+})) {
+  slowTest(`a pull that ${how} does not break another that needs the same layer`, async (t) => {
+    const executor = agent(t);
+    const { image, digest, top } = pushed("shared");
+    const held = new Promise<ReadCall>((resolve) => faults.set(top.digest, [resolve]));
+    const cancel = new AbortController();
+    const first = t.throwsAsync(executor.fetchImages(bed.task({ image }), cancel.signal));
+    const call = await held;
+    const second = run(executor, `tswarm.internal/again:1@${digest}`);
+    // A pull that shares nothing is not held up. It also gives the second one the time to reach the engine.
+    await pull(executor, unrelatedImage());
+    end(call, cancel);
+    await first;
+    t.like(await second, { output: "shared" });
+  });
+}
 
 const withImageMounts = chosenEngine().release === "forky" ? slowTest : skipWithout("Docker 28: see npm run engines");
 
