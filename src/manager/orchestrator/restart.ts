@@ -13,6 +13,7 @@ import {
 import { durationMs, timestampMs } from "../../api/time.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
+import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { ownerTaskId } from "../../model/sidecars.js";
 import { stopGraceMs } from "../../model/task-limits.js";
@@ -61,8 +62,9 @@ export function whyNoRestart(slot: Slot, task: Task): string | undefined {
   // A sidecar that was stopped with its owner has not ended by itself.
   if (stateOf(task) === TaskState.SHUTDOWN && ownerTaskId(task) !== undefined) return undefined;
   const { condition } = restartRules(task.spec);
-  // Replacing a task that never started is not a restart.
-  const hasBegun = stateOf(task) >= TaskState.STARTING;
+  // Replacing a task that never started is not a restart. As in Docker, a rejected one counts as started, unless it is a pre-start step.
+  const isRejectedStep = stateOf(task) === TaskState.REJECTED && task.serviceAnnotations?.labels[PRE_START_OF_LABEL];
+  const hasBegun = stateOf(task) >= TaskState.STARTING && !isRejectedStep;
   if (condition === RestartCondition.NONE && hasBegun) return "its restart condition is none";
   const isDone = stateOf(task) === TaskState.COMPLETE;
   // A task of a job that has completed is never restarted.

@@ -40,7 +40,7 @@ const SUFFIX = "-pre-start";
 /** A step that has begun is never restarted. One that its node rejects, as when a pull fails, is tried three times. */
 const RESTART = {
   condition: RestartCondition.NONE,
-  delay: { seconds: 1, nanos: 0 },
+  delay: { seconds: 5, nanos: 0 },
   maxAttempts: 2,
   window: undefined,
 };

@@ -184,6 +184,29 @@ test("a failed step pauses the update; restarts and new replicas have the old ve
   await one.untilAllRun("v2", 3);
 });
 
+test("a step whose pull fails is tried three times", async (t) => {
+  const one = await App.create(t, app("v1", []));
+  await one.untilAllRun("v1");
+  const agent = one.cluster.agents[0]!;
+  const rejected = () =>
+    one.cluster.tasks(one.job?.id ?? "").filter(({ status }) => status?.state === TaskState.REJECTED);
+  const untilRejected = async (count: number) => {
+    await one.cluster.until(`${count} steps are rejected`, () => rejected().length === count);
+    await one.cluster.manager.idle();
+  };
+  agent.outcome = (task) => (versionOf(task) === "v1" ? TaskState.RUNNING : TaskState.REJECTED);
+  await one.update(app("v2", ["migrate"]));
+  for (const count of [1, 2]) {
+    await untilRejected(count);
+    t.regex(one.status, /^UPDATING/);
+    await one.cluster.pass(5000);
+  }
+  await untilRejected(3);
+  await one.cluster.pass(60_000);
+  t.regex(one.status, /^PAUSED: update paused because pre-start step 1 of 1 failed/);
+  t.is(one.steps.length, 3);
+});
+
 test("a retry begins with the step that failed", async (t) => {
   const one = await App.create(t, app("v1", ["first", "second"]));
   await one.end("v1 first", TaskState.COMPLETE);
