@@ -36,7 +36,7 @@ export interface ClusterSnapshot {
   readonly backups: BackupOverview | undefined;
   /** By the ids of their services; none where the leader has not answered. */
   readonly schedules: ReadonlyMap<string, ScheduleStatus>;
-  /** Those of the cluster's own images that services name; undefined where the leader has not answered. */
+  /** Those of the cluster's own images that services or their previous specifications name; undefined where the leader has not answered. */
   readonly images?: readonly ClusterImage[] | undefined;
   /** Undefined where the leader has not answered, or does not know notifications. */
   readonly notifications?: readonly NotificationTarget[] | undefined;

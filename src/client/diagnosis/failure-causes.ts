@@ -8,6 +8,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs, humanDuration, timestampMs } from "../../api/time.js";
+import { clusterDigest, clusterImagesOfTask, isClusterImage } from "../../model/cluster-images.js";
 import { httpRoutingOf, routeLabel } from "../../model/http-routes.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
@@ -139,19 +140,22 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
   }
   if (rollBack) return { text, command: rollBack };
   if (err.includes("the pull policy is never")) return { text, command: tsctl("service update --pull missing", name) };
-  if (node && /cannot be pulled|No such image/.test(err) && parseImage(image)) {
+  if (err.includes("push the image again")) return { text, command: "tsctl image push IMAGE" };
+  if (node && !isClusterImage(image) && /cannot be pulled|No such image/.test(err) && parseImage(image)) {
     return { text, command: onHost(node, `docker pull ${quote(image)}`) };
   }
   return { text, command: tsctl("service inspect", name) };
 }
 
-/** Returns the command that undoes a recent update of the tasks; undefined when there was none. */
-export function rollBackCommand({ service, nowMs }: ServiceCase): string | undefined {
+/** Returns the command that undoes a recent update of the tasks; undefined when there was none, or its image is lost. */
+export function rollBackCommand({ snapshot, service, nowMs }: ServiceCase): string | undefined {
   const { previousSpec, spec, updateStatus } = service;
   if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
   const isRecent =
     updateStatus.state === UpdateState.PAUSED || nowMs - timestampMs(updateStatus.startedAt) < RECENT_UPDATE_MS;
   if (!isRecent) return undefined;
+  const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
+  if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
   // A forced restart has changed nothing that could be undone.
   const before = previousSpec.task && { ...previousSpec.task, forceUpdate: spec?.task?.forceUpdate ?? 0 };
   return isSameTask(before, spec?.task) ? undefined : tsctl("service rollback", serviceName(service));

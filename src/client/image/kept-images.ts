@@ -1,20 +1,24 @@
 /** Asks the leader about the images that the cluster keeps, for commands that also work without an answer. */
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
-import { clusterImagesOf } from "../../model/cluster-images.js";
+import { clusterImagesOf, clusterImagesOfTask } from "../../model/cluster-images.js";
 import { counted } from "../../model/text/format.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 
 const LEADER_TIMEOUT_MS = 3000;
 
-/** Lists the images that services name; undefined when no leader that knows them answers. */
+/** Lists the images that services name, or would after a rollback; undefined when no leader that knows them answers. */
 export async function findUsedImages(
   connection: Connection,
   services: Iterable<Service>,
   timeoutMs = LEADER_TIMEOUT_MS,
 ): Promise<readonly ClusterImage[] | undefined> {
-  const names = [...new Set([...services].flatMap(({ spec }) => clusterImagesOf(spec)))];
+  const namesOf = ({ spec, previousSpec }: Service) => [
+    ...clusterImagesOf(spec),
+    ...clusterImagesOfTask(previousSpec?.task),
+  ];
+  const names = [...new Set([...services].flatMap(namesOf))];
   if (names.length === 0) return [];
   return (await unlessFailed(connection.call(ClusterImagesService.list, { names }, timeoutMs)))?.images;
 }

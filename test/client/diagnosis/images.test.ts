@@ -1,11 +1,15 @@
 /** Tests what `why` says about the images that the cluster keeps. */
 import test from "ava";
+import {
+  TaskState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { leaderGaps } from "../../../src/client/diagnosis/leader-gaps.js";
 import { findProblems, problemsOf } from "../../../src/client/diagnosis/problems.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
-import { NOW_MS, node, service, task } from "./sample-cluster.js";
+import { ago, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 
 const services = ["api", "web"].map((name) =>
   service(name, { runtime: { $case: "container", value: { image: `tswarm.internal/${name}:1` } } }),
@@ -34,6 +38,26 @@ for (const [title, [images, ...summaries]] of Object.entries(CASES)) {
     );
   });
 }
+
+test("no rollback is advised to an image without copies, and no docker pull of one of the cluster", (t) => {
+  const [before, now] = [`sha256:${"1".repeat(64)}`, `sha256:${"2".repeat(64)}`];
+  const running = (digest: string) =>
+    ({ runtime: { $case: "container", value: { image: `tswarm.internal/web:1@${digest}` } } }) as const;
+  const web = service("web", running(now), {
+    previousSpec: { task: running(before) },
+    updateStatus: { state: UpdateState.PAUSED, startedAt: ago(30) },
+  });
+  const advice = (isLost: boolean, reason: string) => {
+    const tasks = restarting(web, `image tswarm.internal/web:1 cannot be pulled: ${reason}`, TaskState.REJECTED);
+    const images = [ClusterImage.fromPartial({ digest: before, isLost })];
+    const snapshot = viewerSnapshot(snapshotOf({ ...CLUSTER, services: [web], tasks, images }));
+    return problemsOf(findProblems(snapshot, NOW_MS), web.id).map(({ command }) => command);
+  };
+  const lost = "a layer is on no node: push the image again";
+  t.deepEqual(advice(false, lost), ["tsctl service rollback web"]);
+  t.deepEqual(advice(true, lost), ["tsctl image push IMAGE"]);
+  t.deepEqual(advice(true, "the cluster's leader does not answer"), ["tsctl service inspect web"]);
+});
 
 test("without the leader's answer, the images count as not checked", (t) => {
   t.true(leaderGaps(snapshotOf(CLUSTER)).some(({ source }) => source === "images"));
