@@ -135,7 +135,10 @@ test.serial("a lost holder is replaced, and a rollback finds its image", async (
 
 test.serial("a backup says that it lacks the images, and pushing again repairs their loss", async (t) => {
   const backup = tsctl(`backup ${join(cluster.directory, "state.backup")}`);
-  t.regex(backup, /The backup does not include the 3 pushed images: push again after a restore\./);
+  t.regex(
+    backup,
+    /The backup does not include the 3 pushed images: push again after a restore, or back up with --target\./,
+  );
   await cluster.until("all copies are gone", async () => {
     for (const host of HOSTS) rmSync(join(cluster.stateDir(host), IMAGE_BLOBS), { recursive: true, force: true });
     return (await user.find(v1))?.isLost === true;

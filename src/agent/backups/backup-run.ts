@@ -42,6 +42,7 @@ import {
   STATE_FILE,
   type StoredSnapshot,
 } from "./snapshots.js";
+import { type CollectImages, saveWithImages } from "./state-images.js";
 import { uncoveredData } from "./uncovered-data.js";
 
 export interface BackupNode {
@@ -60,6 +61,7 @@ export interface BackupNode {
   readonly clusterId?: string | undefined;
   /** Writes the state of this node's manager to a file. @throws Error with one line */
   readonly writeState?: ((path: string, signal: AbortSignal) => Promise<void>) | undefined;
+  readonly collectImages?: CollectImages;
   readonly log: Log;
 }
 
@@ -311,7 +313,13 @@ export class BackupRun {
     try {
       await write(join(data, file));
       const bytes = statSync(join(data, file)).size;
-      return await this.#save(restic, "dump", { data, bytes, labels, parent: undefined }, signal, timeMs);
+      // The size is that of the file alone, because sizes are compared to find lost data.
+      const save = (more = {}) =>
+        this.#save(restic, "dump", { data, bytes, labels: { ...labels, ...more }, parent: undefined }, signal, timeMs);
+      const collect = file === STATE_FILE && this.#node.collectImages;
+      return await (collect
+        ? saveWithImages({ data, collect, save, warn: (line) => this.#warn(line) }, signal)
+        : save());
     } finally {
       await rm(data, { recursive: true, force: true });
     }

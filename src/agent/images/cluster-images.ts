@@ -4,6 +4,7 @@ import type { Log } from "../../log/log.js";
 import type { CallHandler } from "../calls/call-handler.js";
 import type { CallConnection } from "../calls/call-server.js";
 import type { BlobStore } from "./cluster/blob-store.js";
+import type { ImageContent } from "./cluster/image-content.js";
 import type { LoopbackRegistry } from "./cluster/loopback-registry.js";
 import { LayerTurns } from "./layer-turns.js";
 
@@ -44,9 +45,8 @@ export class ClusterImages {
    * @throws Error that says why the cluster does not give the image
    */
   async openRegistry(digest: string, signal: AbortSignal): Promise<LoopbackRegistry> {
-    const { ImageContent } = await import("./cluster/image-content.js");
     const { openRegistry } = await import("./cluster/loopback-registry.js");
-    const content = new ImageContent(await this.#blobs(), this.#connect);
+    const content = await this.#content();
     const parts = await content.describe(digest, signal);
     const layers = parts.layers.map((layer) => layer.digest);
     const endTurn = await this.#turns.take(layers, signal);
@@ -61,6 +61,17 @@ export class ClusterImages {
       endTurn();
       throw error;
     }
+  }
+
+  /** On the leader's node: puts the images that services and their rollbacks need into a new folder. @returns their number @throws Error */
+  async collect(folder: string, warn: (line: string) => void, signal: AbortSignal): Promise<number> {
+    const { collectImages } = await import("./cluster/backup-images.js");
+    return collectImages(await this.#content(), folder, warn, signal);
+  }
+
+  async #content(): Promise<ImageContent> {
+    const { ImageContent } = await import("./cluster/image-content.js");
+    return new ImageContent(await this.#blobs(), this.#connect);
   }
 
   #blobs(): Promise<BlobStore> {

@@ -7,7 +7,6 @@ import { followRun, untilRunning } from "../../client/backups/follow-run.js";
 import { type BackupSubject, backupCommand, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { imagesNotBackedUp } from "../../client/image/kept-images.js";
 import { nameList } from "../../client/name-list.js";
 import { listServices, serviceName } from "../../client/objects.js";
 import type { PollOptions } from "../../client/poll.js";
@@ -67,8 +66,6 @@ export async function runBackup(invocation: Invocation, subject: BackupSubject):
   const snapshot = await waitForBackup(invocation, connection, started);
   const size = snapshot.bytes > 0 ? ` (${formatRoughSize(snapshot.bytes)})` : "";
   tell(invocation, `${subjectText(started)} is backed up to ${started.target}${size}`);
-  const lacking = subject.volume === "" && (await imagesNotBackedUp(connection));
-  if (lacking) tell(invocation, lacking);
   if (settings.format === "json") printJson(invocation, [snapshotJson(started, snapshot)]);
   else terminal.write(`${visible(shortSnapshotId(snapshot))}\n`);
   return undefined;

@@ -23,9 +23,9 @@ export async function findUsedImages(
   return (await unlessFailed(connection.call(ClusterImagesService.list, { names }, timeoutMs)))?.images;
 }
 
-/** Says what a backup of the cluster's state lacks; undefined when the cluster is not known to keep images. */
+/** Says what a backup file lacks; undefined when the cluster is not known to keep images. */
 export async function imagesNotBackedUp(connection: Connection): Promise<string | undefined> {
   const answer = await unlessFailed(connection.call(ClusterImagesService.list, { names: [] }, LEADER_TIMEOUT_MS));
   if (!answer?.images.length) return undefined;
-  return `the backup does not include the ${counted(answer.images.length, "pushed image")}: push again after a restore`;
+  return `the backup does not include the ${counted(answer.images.length, "pushed image")}: push again after a restore, or back up with --target`;
 }

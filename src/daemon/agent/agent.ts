@@ -268,6 +268,7 @@ export class Agent {
     this.#backups = new ResticSteps({
       ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
       ...{ ...assigned, isUnit: isUnitProcess(), clusterId: options.clusterId, writeState: options.writeState },
+      collectImages: (folder, warn, signal) => clusterImages.collect(folder, warn, signal),
     });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),

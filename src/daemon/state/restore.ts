@@ -14,7 +14,7 @@ import { checkUnused, readKey, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
 export const WITHOUT_IMAGES =
-  'A backup does not include the images that were pushed to the cluster. If their nodes are lost, "tsctl why" says so: push them again.';
+  'A backup file does not include the images that were pushed to the cluster. If their nodes are lost, "tsctl why" says so: push them again.';
 
 /**
  * Restores the backup into the state folder.

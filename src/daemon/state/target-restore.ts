@@ -15,7 +15,8 @@ import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
 import { writeMembership } from "./membership.js";
 import { makeRehearsal } from "./rehearsal.js";
-import { startCommands, unpackState, WITHOUT_IMAGES } from "./restore.js";
+import { startCommands, unpackState } from "./restore.js";
+import { restoreImages } from "./restore-images.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, checkOneCluster, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
 import { checkUnused, openStopped, readFlagFile, stageNode } from "./staging.js";
@@ -63,7 +64,16 @@ async function restore(stateDir: string, flags: TargetRestoreFlags): Promise<str
     await restic
       .read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal)
       .catch(explain);
-    return await stageNode(stateDir, (folder) => unpack(archive, folder, backup, flags));
+    return await stageNode(stateDir, async (folder) => {
+      const text = await unpack(archive, folder, backup, flags);
+      const images = await restoreImages(
+        restic,
+        backups.find(({ id }) => id === backup.id)!,
+        stateDir,
+        interrupted.signal,
+      );
+      return [text, ...images.map((one) => wrapText(one))].join("\n\n");
+    });
   } finally {
     process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
     await rm(work, { recursive: true, force: true });
@@ -118,7 +128,6 @@ async function unpack(archive: string, folder: string, backup: Snapshot, flags: 
     "Never start one of the former managers with its old state directory. Next, run:",
     commands,
     'Then remove the lost nodes, join new ones, and restore each volume with "tsctl backup restore". Services wait for their volumes until then. "tsctl backup ls" also lists the volumes that are newer than this backup.',
-    WITHOUT_IMAGES,
   ];
   return wrapText(paragraphs.join("\n\n"));
 }

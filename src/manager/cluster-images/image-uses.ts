@@ -30,8 +30,22 @@ export function unusedImages(read: StoreReader, nowMs: number): readonly StoredI
   return [...unused.values()];
 }
 
+/** Returns the images that services, their rollbacks and tasks need, each with a reference to it. Those of current specifications come first. */
+export function neededImages(read: StoreReader): ReadonlyMap<string, StoredImage> {
+  const images = new Map<string, StoredImage>();
+  const digests = new Set<string>();
+  for (const reference of new Set(neededReferences(read))) {
+    const image = findImage(read, reference);
+    if (!image || digests.has(image.digest)) continue;
+    digests.add(image.digest);
+    images.set(reference, image);
+  }
+  return images;
+}
+
 function* neededReferences(read: StoreReader): Iterable<string> {
-  for (const { spec, previousSpec } of read.all("service")) yield* [spec, previousSpec].flatMap(referencesOf);
+  for (const { spec } of read.all("service")) yield* referencesOf(spec);
+  for (const { previousSpec } of read.all("service")) yield* referencesOf(previousSpec);
   for (const { revision } of REVISIONS.all(read)) yield* referencesOf(revision?.spec);
   for (const task of read.all("task")) if (!isOver(task)) yield* clusterImagesOfTask(task.spec);
 }

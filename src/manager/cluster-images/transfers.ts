@@ -5,10 +5,12 @@ import type {
   BlobPart,
   BlobStored,
   DescribeImageRequest,
+  NeededImage,
   ReadBlobRequest,
   StoredImage,
 } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { timestampMs, timestampOf } from "../../api/time.js";
+import { shortReference } from "../../model/image-reference.js";
 import { type CallContext, ResponseStream, serverStream, unary } from "../../rpc/server-call.js";
 import { failedPrecondition, invalidArgument, notFound, StatusError, unavailable } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -16,7 +18,7 @@ import { sendAll } from "../access/send-all.js";
 import type { FeatureContext } from "../feature.js";
 import { writing } from "../write-error.js";
 import { describeCopies, sourcesOf } from "./copy-plan.js";
-import { digestsOfNode } from "./image-uses.js";
+import { digestsOfNode, neededImages } from "./image-uses.js";
 import { answeringHolders, KEEP_MS } from "./images-service.js";
 import type { Keeper } from "./keeper.js";
 import { STALL_MS } from "./node-blobs.js";
@@ -105,12 +107,14 @@ async function nextPart(parts: AsyncIterator<BlobPart>): Promise<BlobPart> {
 
 export function contentService(
   keeper: Keeper,
-  { store, identity, features, log }: FeatureContext,
+  { store, identity, features, log, nodeId: ownId }: FeatureContext,
 ): UntypedServiceImplementation {
   const limit = new TransferLimit(READS_AT_ONCE, PER_CALLER);
   /** Returns the images that a node may get. The answer is the same for another service's image and for none at all. */
   const imagesOf = (call: CallContext): readonly StoredImage[] => {
     const { nodeId } = identity.identify(call);
+    // That node makes the backups of the state, and can read this manager's folder anyway.
+    if (nodeId === ownId) return store.view((read) => IMAGES.all(read));
     return store.view((read) =>
       [...digestsOfNode(read, nodeId, features)].flatMap((digest) => IMAGES.get(read, digest) ?? []),
     );
@@ -134,7 +138,24 @@ export function contentService(
     const stall = { clock: store.clock, stallMs: STALL_MS, stalled: "the node has stopped reading the layer" };
     if (stream.open) await sendAll(partsOf(keeper.nodes.read(sources(), blob)), stream, stall);
   };
-  return { describe: unary(describe, log), read: serverStream(read, log) };
+  const listNeeded = async (_request: unknown, stream: ResponseStream<NeededImage>) => {
+    if (identity.identify(stream.context).nodeId !== ownId) {
+      throw failedPrecondition("only the leader's node backs up images, and this node does not lead");
+    }
+    await keeper.listHolders(true);
+    for (const image of store.view((one) => describeNeeded(keeper, one))) stream.send(image);
+    stream.end();
+  };
+  return { describe: unary(describe, log), read: serverStream(read, log), listNeeded: serverStream(listNeeded, log) };
+}
+
+function describeNeeded(keeper: Keeper, read: StoreReader): readonly NeededImage[] {
+  const where = keeper.where(read);
+  return [...neededImages(read)].map(([reference, image]) => ({
+    name: shortReference(reference),
+    parts: image.parts,
+    lostDigests: blobsOf(image).flatMap(({ digest }) => (sourcesOf(where, digest).length === 0 ? digest : [])),
+  }));
 }
 
 async function* partsOf(content: AsyncIterable<Buffer>): AsyncGenerator<BlobPart> {

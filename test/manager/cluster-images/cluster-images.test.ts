@@ -289,6 +289,12 @@ test("a node gets only the images of its tasks, also when a copy is damaged", as
   for (const read of await Promise.all(Array.from({ length: 10 }, () => worker.read(base)))) t.true(read.equals(BASE));
   await bed.refused(worker.read(other.top), status.NOT_FOUND, /no such layer/);
   await bed.refused(worker.call(ImageContentService.describe, other), status.NOT_FOUND, /no such image/);
+  await bed.refused(worker.listNeeded(), status.FAILED_PRECONDITION, /only the leader's node/);
+  const needed = await bed.user.listNeeded();
+  t.deepEqual(
+    needed.map(({ parts, lostDigests }) => [parts, lostDigests]),
+    [[mine.parts, []]],
+  );
 
   writeFileSync(join(bed.nodes.get(1)!.folder, `${mine.top.digest.slice(7)}.gz`), "damaged");
   t.is(String(await worker.read(mine.top)), "layer v1");

@@ -11,6 +11,7 @@ import {
   ClusterImagesService,
   ImageContentService,
   type ImagePush,
+  type NeededImage,
 } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { manifestDigest } from "../../../src/model/cluster-images.js";
 import { callUnary, type UnaryMethod } from "../../../src/rpc/client-call.js";
@@ -84,6 +85,12 @@ export class Pusher {
     const { path, requestSerialize, responseDeserialize } = ImageContentService.read;
     const call = this.client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, { nodeId: "", blob });
     return gunzipSync(await buffer(call.map(({ data }: BlobPart) => data)));
+  }
+
+  /** Asks for the images of a backup as the leader's node does. */
+  listNeeded(): Promise<readonly NeededImage[]> {
+    const { path, requestSerialize, responseDeserialize } = ImageContentService.listNeeded;
+    return this.client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, {}).toArray();
   }
 
   async list(): Promise<readonly ClusterImage[]> {

@@ -1,7 +1,7 @@
 /** The blobs that this node holds for the cluster: one gzip file for each digest, which gets its name when it is verified and on the disk. */
 import { randomUUID } from "node:crypto";
 import { createReadStream, rmSync } from "node:fs";
-import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import type { Blob } from "../../../api/generated/tswarm/v1/cluster_images.js";
@@ -80,21 +80,32 @@ export class BlobStore {
    * @throws StatusError with NOT_FOUND, or with DATA_LOSS for a blob that is damaged and now removed
    */
   async *read(blob: Blob): AsyncGenerator<Buffer> {
-    const path = this.#path(blob.digest);
     try {
-      const { ctimeMs } = await stat(path);
-      const known = this.#verified.get(blob.digest);
-      const isKnown = known?.ctimeMs === ctimeMs && known.sizeBytes === blob.sizeBytes;
-      await (isKnown ? known.done : this.#remember(blob, ctimeMs, this.#verify(blob)));
-      yield* readFile(path);
+      yield* readFile(await this.#verifiedPath(blob));
     } catch (error) {
       ignoreMissing(error);
       throw notFound(`the node does not have ${blobName(blob)}`);
     }
   }
 
+  /** Gives another store a verified blob without taking space. @throws Error when the blob is missing or damaged, or the store on another mount */
+  async link(blob: Blob, to: BlobStore): Promise<void> {
+    const path = await this.#verifiedPath(blob);
+    await mkdir(to.#folder, { recursive: true, mode: 0o700 });
+    await link(path, to.#path(blob.digest));
+  }
+
   async remove(digests: readonly string[]): Promise<void> {
     for (const path of digests.map((digest) => this.#path(digest))) await rm(path, { force: true });
+  }
+
+  async #verifiedPath(blob: Blob): Promise<string> {
+    const path = this.#path(blob.digest);
+    const { ctimeMs } = await stat(path);
+    const known = this.#verified.get(blob.digest);
+    const isKnown = known?.ctimeMs === ctimeMs && known.sizeBytes === blob.sizeBytes;
+    await (isKnown ? known.done : this.#remember(blob, ctimeMs, this.#verify(blob)));
+    return path;
   }
 
   async #verify(blob: Blob): Promise<void> {
@@ -154,8 +165,13 @@ export class BlobStore {
 
   #path(digest: string): string {
     if (!/^sha256:[a-f0-9]{64}$/.test(digest)) throw invalidArgument(`${JSON.stringify(digest)} is not a valid digest`);
-    return join(this.#folder, `${digest.slice("sha256:".length)}.gz`);
+    return join(this.#folder, blobFile(digest));
   }
+}
+
+/** Returns the name of a blob's file. */
+export function blobFile(digest: string): string {
+  return `${digest.slice("sha256:".length)}.gz`;
 }
 
 async function* readFile(path: string): AsyncGenerator<Buffer> {

@@ -1,4 +1,4 @@
-/** Gets the content of the cluster's images for a pull: from this node's own blobs, or else through tswarm.v1.ImageContent. */
+/** Gets the content of the cluster's images for a pull or a backup: from this node's own blobs, or else through tswarm.v1.ImageContent. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type ServiceError, status } from "@grpc/grpc-js";
 import {
@@ -6,6 +6,7 @@ import {
   type BlobPart,
   ImageContentService,
   type ImageParts,
+  type NeededImage,
 } from "../../../api/generated/tswarm/v1/cluster_images.js";
 import { manifestDigest } from "../../../model/cluster-images.js";
 import { callUnary } from "../../../rpc/client-call.js";
@@ -38,13 +39,30 @@ export class ImageContent {
 
   /** Returns the parts of an image. @throws Error with a message for users */
   async describe(digest: string, signal: AbortSignal): Promise<ImageParts> {
-    for (let failures = 0; ; failures++) {
-      try {
-        return await this.#describe(digest);
-      } catch (error) {
-        await pauseOrGiveUp(error, failures, signal);
-      }
+    return withRetries(() => this.#describe(digest), signal);
+  }
+
+  /** Lists the images that a backup of the state must have. @throws Error with a message for users */
+  async listNeeded(signal: AbortSignal): Promise<readonly NeededImage[]> {
+    return withRetries(async () => {
+      const { client, release } = this.#connect();
+      const { path, requestSerialize, responseDeserialize } = ImageContentService.listNeeded;
+      // The leader asks the holders first.
+      const deadline = Date.now() + 2 * TIMEOUT_MS;
+      const call = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, {}, { deadline });
+      return call.toArray().finally(release);
+    }, signal);
+  }
+
+  /** Puts a blob into another store. @param isLost true to ask no other node @throws Error with a message for users */
+  async copy(blob: Blob, to: BlobStore, isLost: boolean, signal: AbortSignal): Promise<void> {
+    try {
+      return await this.#own.link(blob, to).catch(() => to.write(blob, this.#own.read(blob)));
+    } catch (error) {
+      if ((error as ServiceError).code === status.RESOURCE_EXHAUSTED) throw error;
     }
+    if (isLost) throw new Error("a layer is on no node that is up");
+    await withRetries(() => to.write(blob, this.#fetch(blob, signal)), signal);
   }
 
   /** Yields the uncompressed content of a blob. After an interruption it continues with another copy. @throws Error with a message for users */
@@ -97,6 +115,16 @@ export class ImageContent {
       signal.removeEventListener("abort", cancel);
       cancel();
       release();
+    }
+  }
+}
+
+async function withRetries<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+  for (let failures = 0; ; failures++) {
+    try {
+      return await work();
+    } catch (error) {
+      await pauseOrGiveUp(error, failures, signal);
     }
   }
 }

@@ -66,7 +66,7 @@ test.before(async (t) => {
       asked.push(digest);
       (faults.get(digest)?.shift() ?? deliver)(call);
     },
-  } satisfies ImageContentServer);
+  } satisfies Partial<ImageContentServer>);
   const address = `unix:${join(bed.folder, "leader.sock")}`;
   await new Promise((resolve) => leader.bindAsync(address, ServerCredentials.createInsecure(), resolve));
   client = new Client(address, credentials.createInsecure());
