@@ -1,10 +1,11 @@
 /** Tests how `tsctl backup restore` loads a dump, on real nodes and with a process as the database. */
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
 import { procText } from "../../scripts/fabric/host-processes.js";
+import { directoryVolumeName } from "../../src/model/volume-directories.js";
 import { heartbeatSeconds, running } from "../cluster/with-cluster.js";
 import { PROJECT } from "../sources.js";
 
@@ -17,6 +18,8 @@ let cluster: Cluster;
 let data: string;
 let journal: string;
 let gate: string;
+/** The server replaces this unix socket when it starts, as databases do. */
+let socket: string;
 
 const tsctl = (line: string, ...more: string[]) => cluster.controlMeanwhile([...line.split(" "), ...more]);
 const outcome = (line: string, ...more: string[]) => cluster.outcomeMeanwhile([...line.split(" "), ...more]);
@@ -54,8 +57,8 @@ test.before(async (t) => {
   t.timeout(600_000);
   cluster = await Cluster.start({ hosts: HOSTS, managers: HOSTS, tag: `dr${process.pid % 10000}` });
   const inFolder = (name: string) => join(cluster.directory, name);
-  [data, journal, gate] = [inFolder("data"), inFolder("journal"), inFolder("gate")];
-  for (const folder of [data, journal, inFolder("nas")]) mkdirSync(folder);
+  [data, journal, gate, socket] = [inFolder("data"), inFolder("journal"), inFolder("gate"), inFolder("sockets/db")];
+  for (const folder of [data, journal, inFolder("sockets"), inFolder("nas")]) mkdirSync(folder);
   writeFileSync(inFolder("key"), randomBytes(32).toString("hex"));
   writeFileSync(inFolder("token"), TOKEN);
   await tsctl(`update --dispatcher-heartbeat ${heartbeatSeconds() + 3}s`);
@@ -69,7 +72,7 @@ test.before(async (t) => {
     "service create --name db --user root --network back --publish 7000:7000 --secret token --secret-env TOKEN=token",
     ...["--mount", `source=data,target=${data}`],
     ...["--mount", `source=journal,target=${journal},volume-label=tswarm.backup.schedule=off`],
-    ...["--", process.execPath, STORE, data, journal],
+    ...["--", process.execPath, STORE, data, journal, socket],
   );
 });
 
@@ -96,11 +99,12 @@ test.serial("--as loads the dump in a task that has secrets, no network and none
     ["dumped\n", "lo", ""],
   );
   t.false(existsSync(pathOf("host2", "journal", "")));
+  // The hosts of a test share their files, so the socket of the last load is still there.
+  await tsctl("service update db --force");
+  const live = [statSync(socket).ctimeMs, read("host3", "journal", "entries")];
   await tsctl("backup restore data --as beside");
-  t.deepEqual(
-    [read("host3", "beside"), read("host3", "data"), read("host3", "journal", "entries")],
-    ["dumped\n", "live\n", "started\n"],
-  );
+  t.deepEqual([statSync(socket).ctimeMs, read("host3", "journal", "entries")], live);
+  t.deepEqual([read("host3", "beside"), read("host3", "data")], ["dumped\n", "live\n"]);
   await tsctl("backup restore data --as unloaded --no-load");
   t.is(read("host3", "unloaded", "dump"), "dumped\n");
   t.like(await outcome("backup restore data --no-load"), { status: 2 });
@@ -176,11 +180,28 @@ test.serial("a load continues under a new leader, and the previous data is kept"
   await runsOn("host3");
 });
 
+test.serial("a dump is loaded into a pinned directory, which keeps its owner", async (t) => {
+  const directory = join(cluster.directory, "directory");
+  mkdirSync(directory);
+  chownSync(directory, 70, 70);
+  const server = `require("net").createServer().listen(7000)`;
+  await tsctl(
+    `service create --name files --user root --constraint node.hostname==host1 --label tswarm.volume.pin=${data}`,
+    ...["--label", "tswarm.backup.dump=echo dumped", "--label", `tswarm.backup.load=cat >${data}/rows`],
+    ...["--mount", `type=bind,source=${directory},target=${data}`, "--", process.execPath, "-e", server],
+  );
+  const volume = directoryVolumeName(directory);
+  await tsctl("backup create", volume);
+  await tsctl("backup restore --force", volume);
+  t.deepEqual([readFileSync(join(directory, "rows"), "utf8"), statSync(directory).uid], ["dumped\n", 70]);
+  await tsctl("service rm files");
+});
+
 test.serial("a dump is loaded for a service that waits for the volume of a lost node", async (t) => {
   await tsctl("service update db --mount-rm", journal);
   await setLoad(plainLoad());
   await cluster.powerOff("host3");
-  await cluster.until("host3 is down", async () => /host3 +Down/i.test((await outcome("node ls")).stdout));
+  await cluster.until("host3 is down", async () => /host3 +Down/i.test((await outcome("node ls")).stdout), 300_000);
   await tsctl("node demote host3");
   await tsctl("node rm --force host3");
   await cluster.until("the remedy is a restore in place", async () =>

@@ -23,6 +23,7 @@ import { type IsolatedTask, whileServing } from "./dump-server.js";
 import { type LoadPlace, loadTask } from "./dump-task.js";
 import type { Restic } from "./restic.js";
 import { DUMP_FILE } from "./snapshots.js";
+import { socketFoldersOf } from "./socket-folders.js";
 
 /** Lends a task that has not been prepared yet. Afterwards it is killed if it runs, and removed. */
 export type RunIsolated = (
@@ -135,7 +136,8 @@ export class DumpLoad {
     for (const { name, isWritable } of volumeUses(this.#task)) {
       if (!isWritable && (await context.find(name))) present.add(name);
     }
-    return { volume: load.volume, staging: staging.name, present };
+    const siblings = context.node.tasks().filter(({ serviceId }) => serviceId === this.#task.serviceId);
+    return { volume: load.volume, staging: staging.name, present, socketFolders: socketFoldersOf(siblings) };
   }
 
   #serve(

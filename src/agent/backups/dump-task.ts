@@ -3,7 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Annotations, Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { stopGraceMs } from "../../model/task-limits.js";
-import { directoryOf } from "../../model/volume-directories.js";
+import { directoryOf, isWithin } from "../../model/volume-directories.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 import { isVolume } from "../volumes/mounted-volume.js";
@@ -18,6 +18,8 @@ export interface LoadPlace {
   readonly staging: string;
   /** Those of the task's volumes that the node has. */
   readonly present: ReadonlySet<string>;
+  /** The folders in which the service's processes on the node have unix sockets. */
+  readonly socketFolders: readonly string[];
 }
 
 export interface LoadTask {
@@ -26,7 +28,8 @@ export interface LoadTask {
   readonly standIns: readonly string[];
 }
 
-export function loadTask(original: Task, id: string, { volume, staging, present }: LoadPlace): LoadTask {
+export function loadTask(original: Task, id: string, place: LoadPlace): LoadTask {
+  const { volume, staging, present, socketFolders } = place;
   const workload = readWorkload(original.spec);
   const uses = volumeUses(original);
   const standIns: string[] = [];
@@ -44,6 +47,11 @@ export function loadTask(original: Task, id: string, { volume, staging, present 
     // A socket leads out of the sandbox, even through a read-only mount.
     return source.endsWith(".sock") ? [] : [{ ...mount, readonly: true }];
   });
+  // A process sees the host's files, so it would take the place of the live sockets, or its client would find them.
+  const shared = socketFolders.filter(
+    (folder) => !mounts.some(({ type, target }) => type !== MountType.BIND && isWithin(folder, target)),
+  );
+  mounts.push(...shared.map((target) => Mount.fromPartial({ type: MountType.TMPFS, target })));
   const graceMs = Math.max(stopGraceMs(original.spec), MIN_STOP_GRACE_MS);
   const settings = { mounts, stopGracePeriod: { seconds: Math.ceil(graceMs / 1000), nanos: 0 } };
   let runtime = original.spec?.runtime;

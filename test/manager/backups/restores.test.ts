@@ -3,10 +3,11 @@ import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { BackupRun, BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
-import { ResticService, ResticStepResponse } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { Consistency, ResticService, ResticStepResponse } from "../../../src/api/generated/tswarm/v1/restic.js";
 import {
   VolumeRestore_Phase as Phase,
   type RestoreStepRequest,
+  type RestoreStepRequest_Load,
   RestoreStepResponse,
   StartRestoreRequest,
 } from "../../../src/api/generated/tswarm/v1/restores.js";
@@ -20,9 +21,10 @@ import { LeaderRestores } from "../../../src/manager/backups/restore-service.js"
 import { addExtension } from "../../../src/manager/resource-records.js";
 import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
 import { backupState } from "../../../src/model/backups/health.js";
+import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import { seededBytes } from "../manual-clock.js";
-import { on, VolumeWorld, type Wish } from "../volumes/volume-world.js";
+import { on, specOf, VolumeWorld, type Wish } from "../volumes/volume-world.js";
 
 type Step = NonNullable<(RestoreStepRequest | TransferStepRequest)["step"]>;
 type Request = Partial<StartRestoreRequest>;
@@ -34,6 +36,9 @@ class Restores {
   /** The steps that get an error. */
   readonly failing = new Map<string, status>();
   failure = "no luck";
+  consistency = Consistency.CONSISTENCY_STOPPED;
+  /** What the last fill was to load. */
+  load: RestoreStepRequest_Load | undefined;
   leader!: LeaderRestores;
   #terms = 0;
 
@@ -101,13 +106,15 @@ class Restores {
       return { volumes: disk.has(name) ? [NodeVolume.fromPartial({ ...disk.get(name), name })] : [], problem: "" };
     }
     if (path === ResticService.step.path) {
-      return ResticStepResponse.fromPartial({ isDone: true, snapshots: [{ id: "0a1b2c3d", time: { seconds: 1 } }] });
+      const snapshots = [{ id: "0a1b2c3d", time: { seconds: 1 }, consistency: this.consistency }];
+      return ResticStepResponse.fromPartial({ isDone: true, snapshots });
     }
     const code = this.failing.get(step.$case);
     if (code !== undefined) throw new StatusError(code, this.failure);
     this.steps.push(`${step.$case} on ${nodeId}, ${world.running("db").length}`);
     const hasOldCopy = disk.has(volume);
     const rename = (from: string, to: string) => disk.has(from) && disk.set(to, disk.get(from)!).delete(from);
+    if (step.$case === "fill") this.load = step.value.load;
     if (step.$case === "fill") world.put(nodeId, "staged", { rows: ["saved"] });
     if (step.$case === "switch" || step.$case === "retire") rename(volume, step.value.oldCopyName);
     if (step.$case === "switch") rename("staged", volume);
@@ -354,3 +361,67 @@ test("a backup whose restore has failed as damaged is shown so, is not taken aga
   const record = store.view((read) => recordOf(read, { volume: "data", target: "nas" }));
   t.deepEqual(checkAfter(BackupRun.create(), record), { part: 1, parts: 1 });
 });
+
+const DUMP = { "tswarm.backup.dump": "pg_dump" };
+const LOADED = { ...DUMP, "tswarm.backup.load": '["pg_restore"]' };
+
+async function withDump(t: ExecutionContext, wish: Wish): Promise<Restores> {
+  const restores = await Restores.of(t, wish);
+  restores.consistency = Consistency.CONSISTENCY_DUMP;
+  return restores;
+}
+
+test("a dump is loaded by the replica that has the volume, while that still runs", async (t) => {
+  const restores = await withDump(t, { labels: LOADED, replicas: 2, volumes: ["data{{.Task.Slot}}"] });
+  const restore = await restores.start({ volume: "data2", loadsDump: true });
+  t.is(restore().phase, Phase.DONE);
+  t.like(restores.load, { volume: "data2", command: ["pg_restore"], task: { slot: 2, nodeId: restore().nodeId } });
+  t.regex(restores.steps[1]!, /^fill on ., 2$/);
+});
+
+for (const [title, labels, loadsDump] of [
+  ["without a load command", DUMP, true],
+  ["whose load is off", { ...DUMP, "tswarm.backup.load": "off" }, true],
+  ["for a client that asks for no load", LOADED, undefined],
+] as const) {
+  test(`a dump ${title} only becomes a file in a new volume`, async (t) => {
+    const restores = await withDump(t, { labels });
+    await t.throwsAsync(restores.ask({ loadsDump }), { message: /is a dump, which cannot replace the files/ });
+    const restore = await restores.start({ loadsDump, newName: "copy" });
+    t.deepEqual([restore().phase, restores.load], [Phase.DONE, undefined]);
+  });
+}
+
+test("a copy of files is not given to the load command", async (t) => {
+  const restores = await Restores.of(t, { labels: LOADED });
+  const restore = await restores.start({ loadsDump: true });
+  t.deepEqual([restore().phase, restores.load], [Phase.DONE, undefined]);
+});
+
+test("a dump is loaded only on a node that knows how, and can run the service", async (t) => {
+  const restores = await withDump(t, { labels: LOADED, task: { placement: { constraints: ["node.hostname!=b"] } } });
+  const request = { loadsDump: true, newName: "copy" };
+  await t.throwsAsync(restores.ask({ ...request, nodeId: "b" }), { message: /node b cannot run service db/ });
+  await restores.world.changeNode("a", (node) => {
+    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups" } };
+    return { ...node, description: { ...node.description!, engine } };
+  });
+  await t.throwsAsync(restores.ask({ ...request, nodeId: "a" }), {
+    message: /node a runs an older tswarm, which loads no/,
+  });
+  t.is((await restores.start(request))().nodeId, "c");
+});
+
+for (const [title, before, labels, warning] of [
+  ["a new dump without a load command", {}, DUMP, /cannot load the dumps of volume data: set tswarm.backup.load/],
+  ["the removal of the load command", LOADED, DUMP, /cannot load the dumps/],
+  ["a psql that ignores errors", DUMP, { ...DUMP, "tswarm.backup.load": "psql shop" }, /add "-v ON_ERROR_STOP=1"/],
+  ["a dump that had no load command before", DUMP, { ...DUMP, other: "1" }, undefined],
+  ["a dump that is loaded by hand", {}, { ...DUMP, "tswarm.backup.load": "off" }, undefined],
+  ["a dump with its load command", {}, LOADED, undefined],
+] as const) {
+  test(`${title} gets ${warning ? "a" : "no"} warning`, async (t) => {
+    const { world } = await Restores.of(t, { labels: before });
+    t.regex((await world.check(world.idOf("db"), specOf("db", { labels }))).join(), warning ?? /^$/);
+  });
+}
