@@ -22,7 +22,7 @@ test("after a loss, the backups of the data are found and offered, and those of 
     mkdirSync(share);
     const createTarget = () => {
       tsctl("secret create key", key);
-      tsctl("backup-target create main --password-secret key --repository", share);
+      return outcome("backup-target create main --password-secret key --repository", share);
     };
     const database = new Postgres(directory, { name: "db", runtime: "process", port: 5432 });
     const dump = "tswarm.backup.dump=pg_dump --host 127.0.0.1 --username postgres";
@@ -108,7 +108,16 @@ test("after a loss, the backups of the data are found and offered, and those of 
     await loseHost();
     await cluster.startDaemon("host1");
     await untilReady();
-    createTarget();
+    t.regex(createTarget().stderr, /^tsctl: warning: the location has backups of cluster .* the target is read-only/);
+    t.regex(tsctl("backup-target ls"), /main .*\(read-only\)/);
+    t.regex(tsctl("backup ls uploads"), /NODE +MAKER\n.* host1 +\w{12}\n/);
+    t.regex(outcome("backup create --cluster").stderr, /backup target main is read-only/);
+    const scheduled =
+      "service create --name s --mount source=s,target=/s --label tswarm.backup.schedule=@daily -- true";
+    t.like(outcome(scheduled), { status: 1, stdout: "" });
+    t.regex(outcome("backup restore --as copy uploads").stderr, /backup \w+ is not this cluster's: it was made by/);
+    tsctl("backup-target update --take-over main");
+    t.notRegex(tsctl("backup ls uploads"), /MAKER/);
     tsctl("volume create uploads");
     const created = outcome("service create --name web --mount source=uploads,target=/mnt -- sleep 1000000");
     t.regex(created.stderr, /volume uploads starts empty, .*"tsctl backup restore uploads"/);

@@ -166,6 +166,23 @@ test("create reminds of the key, and update keeps what it is not told to change"
   t.deepEqual(peer.requests("putTarget")[1], { target, isUpdate: true });
 });
 
+test("--read-only and --take-over are sent only to a leader that follows them", async (t) => {
+  const { peer } = t.context;
+  setBackups(t);
+  peer.overrides.set("putTarget", () => ({ warnings: [] }));
+  const update = (...flags: string[]) => tsctl(peer, "backup-target", "update", ...flags, "s3");
+  for (const flag of ["--read-only", "--take-over"])
+    t.regex((await update(flag)).stderr, /leader runs an older tswarm/);
+  peer.overrides.set("getBackups", () => ({ ...overview(), makerId: "own" }));
+  t.is((await update("--read-only", "--take-over")).status, 2);
+  for (const flag of ["--read-only", "--read-only=false", "--take-over"]) await update(flag);
+  t.like(peer.requests("putTarget"), [
+    { target: { isReadOnly: true } },
+    { target: { isReadOnly: false } },
+    { target: { isReadOnly: undefined, takesOver: true } },
+  ]);
+});
+
 test("bad input is refused by name, and an older leader is explained", async (t) => {
   const refusals: Readonly<Record<string, RegExp>> = {
     "backup-target create s3 --password-secret key": /^2 --repository is required/,

@@ -15,6 +15,7 @@ import type {
 } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs } from "../../api/time.js";
 import type { Log } from "../../log/log.js";
+import { removable, rivalText } from "../../model/backups/makers.js";
 import type { TaskController } from "../runtime/contract.js";
 import { quote } from "../shell.js";
 import { type Volume, VolumeError } from "../volumes/contract.js";
@@ -277,7 +278,9 @@ export class BackupRun {
       return;
     }
     // This run's backup counts as the newest, even if the node's clock is behind.
-    const snapshots = [...(await this.#earlier(restic, signal)), ...this.#made];
+    const all = [...(await this.#earlier(restic, signal)), ...this.#made];
+    const { own: snapshots, rival } = removable(all, restic.maker, removesDamaged ? Infinity : Date.now());
+    if (rival && retention) this.#warn(rivalText(rival));
     const expired = expiredSnapshots(snapshots, retention, timestampMs(keepsBefore), this.#damagedIds, Date.now());
     const isUnwanted = ({ id }: StoredSnapshot) => removesDamaged && this.#damagedIds.includes(id);
     const backups = snapshots.filter((one) => one.kind !== "prepare" && (expired.includes(one) || isUnwanted(one)));
@@ -327,7 +330,7 @@ export class BackupRun {
 
   async #save(restic: Restic, kind: SnapshotKind, content: Content, signal: AbortSignal, timeMs = Date.now()) {
     const { bytes, labels, wasKilled, ...request } = content;
-    const facts = { kind, timeMs, bytes, labels, wasKilled, nodeName: this.#node.nodeName };
+    const facts = { kind, timeMs, bytes, labels, wasKilled, maker: restic.maker, nodeName: this.#node.nodeName };
     const snapshot = await restic.save({ ...request, facts, onProgress: this.#onProgress }, signal);
     this.#made.push(snapshot);
     if (bytes > 0) this.progress = { bytes, totalBytes: bytes };

@@ -5,7 +5,7 @@ import { dirname, join, relative } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { getSystemErrorMap } from "node:util";
-import type { Repository, ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
+import type { Maker, Repository, ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
 import { pause } from "../../async/timeout.js";
 import { faultyBackupText, unreadableBackupText } from "../../model/backups/fault-texts.js";
 import {
@@ -261,6 +261,11 @@ export class Restic {
   async read(id: string, file: string, to: Writable, signal: AbortSignal): Promise<void> {
     const args = ["dump", "--no-lock", "--", id, `${DATA_PATH}/${file}`];
     await this.#readBackup(id, { args, read: (output) => pipeline(output, to) }, signal);
+  }
+
+  /** The cluster for which it runs; undefined under a leader of an earlier release. */
+  get maker(): Maker | undefined {
+    return this.#repository.maker;
   }
 
   get name(): string {

@@ -1,5 +1,5 @@
 /** What tswarm keeps in the tags of restic's snapshots, and which snapshots a retention keeps. Pure. */
-import { Consistency, type Retention, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { Consistency, Maker, type Retention, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampOf } from "../../api/time.js";
 
 /** The one file of a dump, and of the cluster's state. */
@@ -17,6 +17,7 @@ export interface SnapshotFacts {
   readonly wasKilled?: boolean | undefined;
   /** The volume's labels. A backup of the state has the cluster's id as "cluster", unless an earlier release made it. */
   readonly labels: Readonly<Record<string, string>>;
+  readonly maker?: Maker | undefined;
 }
 
 export interface StoredSnapshot extends SnapshotFacts {
@@ -50,13 +51,31 @@ const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number
 };
 
 /** restic splits tags at commas, so texts are encoded. */
-export function tagsOf({ kind, bytes, nodeName, labels, wasKilled }: SnapshotFacts): readonly string[] {
+export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker }: SnapshotFacts): readonly string[] {
   const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
   return [
     ...[`tswarm=${kind}`, `node=${encodeURIComponent(nodeName)}`, `bytes=${bytes}`],
     ...(wasKilled ? [KILLED_TAG] : []),
     ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
+    ...(maker ? makerTags(maker) : []),
   ];
+}
+
+function makerTags({ id, predecessors, takeOverMs }: Maker): readonly string[] {
+  return [
+    `maker=${id}`,
+    ...predecessors.map((one) => `predecessor=${one.id}@${one.untilMs}`),
+    ...(takeOverMs > 0 ? [`take-over=${takeOverMs}`] : []),
+  ];
+}
+
+function readMaker(tags: readonly string[]): Pick<SnapshotFacts, "maker"> {
+  const matches = (pattern: RegExp) => tags.map((tag) => pattern.exec(tag)).filter((match) => match !== null);
+  const id = matches(/^maker=(.+)$/)[0]?.[1];
+  const predecessors = matches(/^predecessor=(.+)@(\d{1,15})$/).map(([, id, ms]) => ({ id: id!, untilMs: Number(ms) }));
+  const takeOverMs = Number(matches(/^take-over=(\d{1,15})$/)[0]?.[1] ?? 0);
+  predecessors.sort((one, other) => one.untilMs - other.untilMs);
+  return id === undefined ? {} : { maker: Maker.fromPartial({ id, predecessors, takeOverMs }) };
 }
 
 /** Returns the tags of a snapshot that notes the names of volumes. It is of no kind that is listed or removed. */
@@ -103,6 +122,7 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
         kind: kind as SnapshotKind,
         timeMs: Date.parse(time),
         ...facts,
+        ...readMaker(tags),
         ...(tags.includes(KILLED_TAG) && { wasKilled: true }),
       },
     ];
@@ -111,11 +131,14 @@ export function readSnapshots(json: string): readonly StoredSnapshot[] {
 }
 
 export function backupsOf(snapshots: readonly StoredSnapshot[]): readonly Backup[] {
-  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled }) => {
+  return snapshots.flatMap(({ id, kind, timeMs, bytes, nodeName, labels, wasKilled, maker }) => {
     if (kind === "prepare") return [];
     const time = timestampOf(timeMs);
     return [
-      { ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName, wasKilled }), labels },
+      {
+        ...Snapshot.fromPartial({ id, time, consistency: CONSISTENCIES[kind], bytes, nodeName, wasKilled, maker }),
+        labels,
+      },
     ];
   });
 }

@@ -1,12 +1,12 @@
 /** Implements `tsctl backup-target create` and `update`. The leader checks the values, and tries them on the repository. */
 import type { Command } from "commander";
 import { BackupsService, BackupTarget } from "../../api/generated/tswarm/v1/backups.js";
-import { getBackups } from "../../client/backups/calls.js";
+import { findBackups, getBackups } from "../../client/backups/calls.js";
 import { requireSupport } from "../../client/volumes/pins.js";
 import { DEFAULT_KEEP } from "../../model/backups/labels.js";
 import { FILE_PURPOSES } from "../../model/backups/repository-settings.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
-import { UsageError } from "../failure.js";
+import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printChanged } from "../render/list.js";
@@ -25,6 +25,8 @@ const createTarget: Action = async (invocation) => {
     throw new UsageError('--password-secret is required: store a recovery key with "tsctl secret create", and name it');
   }
   await putTarget(invocation, target, false);
+  const stored = (await findBackups(await invocation.connect()))?.targets.find((one) => one.name === name);
+  if (stored?.isReadOnly) return;
   const { passwordSecret, clusterSchedule, timeZone } = target;
   const state =
     clusterSchedule === ""
@@ -42,6 +44,12 @@ const updateTarget: Action = async (invocation) => {
 
 async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate: boolean): Promise<void> {
   const connection = await invocation.connect();
+  if ((target.takesOver || target.isReadOnly) && (await getBackups(connection)).makerId === undefined) {
+    const flag = target.takesOver ? "--take-over" : "--read-only";
+    throw new CommandError(
+      `${flag}: the leader runs an older tswarm, which would ignore it: upgrade the managers first`,
+    );
+  }
   const call = connection.call(BackupsService.putTarget, { target, isUpdate }, invocation.settings.longTimeoutMs);
   printWarnings(invocation.terminal, (await requireSupport("using backups", call)).warnings);
   printChanged(invocation, [{ id: target.name, name: target.name }], "name");
@@ -51,6 +59,9 @@ async function putTarget(invocation: Invocation, target: BackupTarget, isUpdate:
 function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
   const text = (flag: string) => flags.value(flag, (value) => value);
   const [repository, passwordSecret] = ["--repository", "--password-secret"].map((flag) => flags.value(flag, nonEmpty));
+  const isReadOnly = flags.switched("--read-only");
+  const takesOver = flags.isSet("--take-over") || undefined;
+  if (isReadOnly && takesOver) throw new UsageError("--read-only cannot be combined with --take-over");
   const changeFiles = readMapChange(flags, "--file-secret", "PURPOSE=SECRET");
   const changeOptions = readMapChange(flags, "--option", "KEY=VALUE");
   return (target) => ({
@@ -63,6 +74,8 @@ function readChange(flags: FlagReader): (target: BackupTarget) => BackupTarget {
     clusterSchedule: text("--cluster-schedule") ?? target.clusterSchedule,
     timeZone: text("--time-zone") ?? target.timeZone,
     clusterKeep: text("--cluster-keep") ?? target.clusterKeep,
+    isReadOnly,
+    takesOver,
   });
 }
 
@@ -98,10 +111,10 @@ function addTargetFlags(command: Command): Command {
     .option("-o, --option <key=value>", "Set an extended option of restic (repeatable)", repeated)
     .option("--cluster-schedule <cron>", "When to back up the cluster's state (default: never)")
     .option("--time-zone <zone>", "Time zone of that schedule (default: UTC)")
-    .option(
-      "--cluster-keep <rules>",
-      `Which backups of the cluster's state to keep, or all (default: ${DEFAULT_KEEP})`,
-    );
+    .option("--cluster-keep <rules>", `Which backups of the cluster's state to keep, or all (default: ${DEFAULT_KEEP})`)
+    .option("--read-only", "Only list, verify and restore backups (default: if the location has another cluster's)")
+    .option("--no-read-only", "Write there, even beside another cluster")
+    .option("--take-over", "Take the place of the cluster whose backups are there, and own them");
 }
 
 /** Defines `tsctl backup-target create` and its flags. */

@@ -5,6 +5,7 @@ import { timestampMs, utcText } from "../../api/time.js";
 import { findBackups } from "../../client/backups/calls.js";
 import { type BackupSubject, consistencyText, shortSnapshotId, subjectText } from "../../client/backups/wording.js";
 import { requireSupport } from "../../client/volumes/pins.js";
+import { isOwn, made, makerId, shortMakerId } from "../../model/backups/makers.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { nonEmpty } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
@@ -16,7 +17,9 @@ import { formatRoughSize } from "../values/amount.js";
 export async function printSnapshots(invocation: Invocation, subject: BackupSubject): Promise<undefined> {
   const connection = await invocation.connect();
   const call = connection.call(BackupsService.listSnapshots, subject, invocation.settings.longTimeoutMs);
-  const { target, snapshots } = await requireSupport("listing backups", call);
+  const { target, snapshots, maker } = await requireSupport("listing backups", call);
+  const isOther = (one: Snapshot) => Boolean(maker && one.maker && !isOwn(maker, made(one)));
+  const makerCell = (one: Snapshot) => (isOther(one) ? shortMakerId(makerId(one)) : one.maker ? "own" : "");
   const nowMs = invocation.terminal.now();
   await printList(invocation, {
     rows: snapshots.toReversed(),
@@ -28,8 +31,12 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
       { title: "SIZE", value: ({ bytes }) => formatRoughSize(bytes), align: "right" },
       ...(subject.volume === "" ? [] : [{ title: "CONSISTENCY", value: consistencyText }]),
       { title: "NODE", value: ({ nodeName }) => nodeName },
+      ...(snapshots.some(isOther) ? [{ title: "MAKER", value: makerCell }] : []),
     ],
-    json: (snapshot) => snapshotJson({ ...subject, target }, snapshot),
+    json: (snapshot) => ({
+      ...snapshotJson({ ...subject, target }, snapshot),
+      ...(snapshot.maker && { maker: snapshot.maker.id, own: !isOther(snapshot) }),
+    }),
   });
   // A name with a typing error has no repository, which is not an error: the volume need not exist.
   const none = snapshots.length === 0 ? [`${subjectText(subject)} has no backups on ${target}`] : [];

@@ -5,10 +5,12 @@ import {
   BackupsService,
   type BackupTarget,
 } from "../../api/generated/tswarm/v1/backups.js";
+import { utcText } from "../../api/time.js";
 import { getBackups } from "../../client/backups/calls.js";
 import { NotFoundError } from "../../client/failure.js";
 import { byName } from "../../client/objects.js";
 import { requireSupport } from "../../client/volumes/pins.js";
+import { shortMakerId } from "../../model/backups/makers.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { inspectEach } from "../inspect.js";
 import type { Action } from "../invocation.js";
@@ -56,6 +58,7 @@ function rowJson(row: Row): Record<string, unknown> {
     clusterKeep: row.clusterKeep,
     clusterBackup: statusJson(row.cluster),
     volumes: row.volumes.map(({ volume }) => volume),
+    readOnly: row.isReadOnly ?? false,
   };
 }
 
@@ -74,7 +77,7 @@ const listTargets: Action = async (invocation) => {
         narrow: ({ repository }, cells) => cutTo(repository, cells),
       },
       { title: "VOLUMES", value: ({ volumes }) => String(volumes.length), align: "right" },
-      { title: "CLUSTER SCHEDULE", value: ({ clusterSchedule }) => clusterSchedule },
+      { title: "CLUSTER SCHEDULE", value: (row) => (row.isReadOnly ? "(read-only)" : row.clusterSchedule) },
       { title: "CLUSTER BACKUP", value: ({ cluster }) => backupCell(cluster, nowMs) },
     ],
     json: rowJson,
@@ -100,16 +103,20 @@ const inspectTargets: Action = async (invocation) => {
       ClusterSchedule: row.clusterSchedule,
       TimeZone: row.timeZone,
       ClusterKeep: row.clusterKeep,
+      ReadOnly: row.isReadOnly ?? false,
     }),
-    describe: async (row) => describe(row, invocation.terminal.now()),
+    describe: async (row) => describe(row, overview.makerId ?? "", invocation.terminal.now()),
   });
 };
 
-function describe(row: Row, nowMs: number): string {
+function describe(row: Row, makerId: string, nowMs: number): string {
   const { cluster, clusterKeep } = row;
   return renderSections([
     ["Name", row.name],
     ["Repository", row.repository],
+    ["Access", row.isReadOnly ? "read-only" : ""],
+    ["Own maker ID", shortMakerId(makerId)],
+    ["Taken over", row.takeOverMs ? utcText(row.takeOverMs) : ""],
     ["Password secret", row.passwordSecret],
     ["Environment secret", row.environmentSecret],
     ["File secrets", labelLines(row.fileSecrets)],

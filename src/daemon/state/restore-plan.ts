@@ -2,6 +2,7 @@
 import type { Backup } from "../../agent/backups/snapshots.js";
 import type { Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { lastOfEach, makerText, openLines } from "../../model/backups/makers.js";
 import { formatBytes } from "../../model/text/format.js";
 import type { RequestedAddresses } from "../addresses/choose.js";
 import type { HostInterface } from "../addresses/interfaces.js";
@@ -21,14 +22,41 @@ export function storeEnvironment(environment: NodeJS.ProcessEnv): Buffer {
 /**
  * Chooses the newest backup up to a time. Lists show whole seconds, and such a time means the backup that it was shown for.
  * @param backups the oldest first
- * @throws Error with a message of one line when there is none
+ * @throws Error with a message of one line when there is none, or when the time is no backup's own and there are several lines of descent
  */
 export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POSITIVE_INFINITY): Snapshot {
   const [oldest] = backups;
   if (!oldest) throw new Error("this target has no backup of the cluster's state");
-  const chosen = backups.findLast(({ time }) => Math.floor(timestampMs(time) / 1000) * 1000 <= atMs);
-  if (chosen) return chosen;
-  throw new Error(`--at: no backup is that old; the oldest is of ${utcText(timestampMs(oldest.time))}`);
+  const isExact = atMs % 1000 !== 0 || backups.some(({ time }) => timestampMs(time) === atMs);
+  const shownMs = (one: Snapshot) => (isExact ? timestampMs(one.time) : secondOf(one));
+  const earlier = backups.filter((one) => shownMs(one) <= atMs);
+  const chosen = earlier.at(-1);
+  if (!chosen) throw new Error(`--at: no backup is that old; the oldest is of ${utcText(timestampMs(oldest.time))}`);
+  const named = earlier.filter((one) => shownMs(one) === atMs);
+  checkOneLine(named.length > 0 ? lastOfEach(named) : openLines(earlier), backups);
+  return chosen;
+}
+
+/** @param ends the last backup of each line of descent @throws Error with a message of one line */
+function checkOneLine(ends: readonly Snapshot[], backups: readonly Snapshot[]): void {
+  if (ends.length <= 1) return;
+  const texts = ends
+    .toReversed()
+    .map((one) => `--at ${exactTime(one, backups)} (on ${one.nodeName}, by ${makerText(one)})`);
+  throw new Error(
+    `the newest backup may be of another cluster or of a copy, and not of the one that you mean: choose among the last of each with ${texts.join(" or ")}`,
+  );
+}
+
+/** Returns the value of --at that means this backup. A cluster and its copy have the same schedule, so theirs may be of one second. */
+function exactTime(backup: Snapshot, backups: readonly Snapshot[]): string {
+  const timeMs = timestampMs(backup.time);
+  if (!backups.some((one) => one !== backup && secondOf(one) === secondOf(backup))) return utcText(timeMs);
+  return new Date(timeMs).toISOString();
+}
+
+function secondOf({ time }: Snapshot): number {
+  return Math.floor(timestampMs(time) / 1000) * 1000;
 }
 
 /**
@@ -37,12 +65,13 @@ export function backupAt(backups: readonly Snapshot[], atMs: number = Number.POS
  * @throws Error with a message of one line
  */
 export function checkOneCluster(backups: readonly Backup[]): void {
+  checkOneLine(openLines(backups), backups);
   const candidates = backups.filter((one, at) => !backups[at + 1] || isOfOtherCluster(one, backups[at + 1]!));
   if (candidates.length <= 1) return;
   const texts = candidates
     .slice(-MAX_CANDIDATES)
     .reverse()
-    .map(({ time, nodeName, bytes }) => `--at ${utcText(timestampMs(time))} (${nodeName}, ${formatBytes(bytes)})`);
+    .map((one) => `--at ${exactTime(one, backups)} (${one.nodeName}, ${formatBytes(one.bytes)})`);
   throw new Error(
     `the newest backup may be of another cluster than earlier ones: choose among the last of each with ${texts.join(" or ")}`,
   );

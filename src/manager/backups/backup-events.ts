@@ -5,6 +5,7 @@ import {
   type BackupTarget,
   BackupRun_Phase as Phase,
 } from "../../api/generated/tswarm/v1/backups.js";
+import { utcText } from "../../api/time.js";
 import { damageText } from "../../model/backups/health.js";
 import { Fields } from "../../model/field-changes.js";
 import type { NewEvent } from "../../store/cause.js";
@@ -34,6 +35,7 @@ function fieldsOf(target: BackupTarget): Fields {
   fields.set("time-zone", target.timeZone);
   fields.set("cluster-keep", target.clusterKeep);
   fields.set("read-only", target.isReadOnly ? "true" : "");
+  fields.set("take-over", target.takeOverMs ? utcText(target.takeOverMs) : "");
   return fields;
 }
 

@@ -15,6 +15,7 @@ import type { Feature, LeaderPart } from "../feature.js";
 import { PINS } from "../volumes/records.js";
 import { damageEvent, runEvent, targetEvent } from "./backup-events.js";
 import { addBackups } from "./backup-series.js";
+import { noteDescent } from "./descent.js";
 import { backupFilesService } from "./files-service.js";
 import { checkBackupLabels, labelsOf } from "./label-checks.js";
 import { LeaderBackups } from "./leader-backups.js";
@@ -125,12 +126,13 @@ export const BACKUP_MAKERS: Feature = {
   use: {
     capability: "backup-makers",
     byCluster: (read) =>
-      TARGETS.all(read).flatMap(({ name, isReadOnly }) =>
-        isReadOnly ? { what: `that backup target ${name} is read-only` } : [],
+      TARGETS.all(read).flatMap(({ name, isReadOnly, takeOverMs }) =>
+        isReadOnly || takeOverMs ? { what: `whose backups are on target ${name}` } : [],
       ),
   },
   admission: [{ paths: [...CHOSEN, "advice"], check: checkSchedules }],
   afterRestore(tx, restore) {
+    noteDescent(tx, restore);
     if (restore.isRehearsal) beginRehearsal(tx, restore.timeMs);
   },
 };

@@ -13,6 +13,7 @@ import type { LeaderContext } from "../feature.js";
 import { nodeNameOf } from "../names.js";
 import { nodeError } from "../volumes/operation-driver.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
+import { makerAt, makerWarnings } from "./descent.js";
 import { listSnapshots, readyVolumeNode } from "./node-steps.js";
 import { recordOf } from "./records.js";
 import { repositoryOf, targetFor } from "./repositories.js";
@@ -43,10 +44,12 @@ async function* readBackup(context: LeaderContext, request: ReadBackupRequest): 
   const nodeId = store.view((read) => readyVolumeNode(read, volume)) ?? context.nodeId;
   const snapshots = await listSnapshots(context, target, volume, nodeId);
   const record = store.view((read) => recordOf(read, { volume, target: target.name }));
+  const maker = store.view((read) => makerAt(read, target));
   // As with a restore into a new volume, a dump is as good as files.
-  const snapshot = chooseBackup({ ...request, newName: volume }, target.name, snapshots, record, clock.now());
+  const snapshot = chooseBackup({ ...request, newName: volume }, target.name, snapshots, record, clock.now(), maker);
   if ("candidates" in snapshot) return yield { part: { $case: "choice", value: snapshot } };
-  const warnings = isDamaged(snapshot, record) ? [`the last check found backup ${snapshot.id} damaged`] : [];
+  const warnings = store.view((read) => makerWarnings(read, target.name, snapshot));
+  if (isDamaged(snapshot, record)) warnings.push(`the last check found backup ${snapshot.id} damaged`);
   yield { part: { $case: "source", value: { target: target.name, snapshot, warnings } } };
   const repository = store.view((read) => repositoryOf(read, target, volume));
   const order = { nodeId, volume, repository, snapshotId: snapshot.id, path, lists };

@@ -31,6 +31,7 @@ import { Surveyor } from "../volumes/survey.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
 import { BackupRunner } from "./backup-runner.js";
 import { BackupScheduler } from "./backup-scheduler.js";
+import { makerAt, ownMakerId } from "./descent.js";
 import { listSnapshots, type StepDependencies } from "./node-steps.js";
 import { backupOverview, shownRun } from "./overview.js";
 import { checkWritable } from "./read-only.js";
@@ -105,13 +106,14 @@ export class LeaderBackups {
   }
 
   getBackups(): BackupOverview {
-    return this.#options.store.view((read) => backupOverview(read, this.#now()));
+    return this.#options.store.view((read) => ({ ...backupOverview(read, this.#now()), makerId: ownMakerId(read) }));
   }
 
   async listSnapshots({ volume, target: asked }: ListSnapshotsRequest): Promise<ListSnapshotsResponse> {
     if (volume !== "") checkVolumeName(volume);
     const target = this.#options.store.view((read) => targetFor(read, volume, asked));
-    return { target: target.name, snapshots: await listSnapshots(this.#options, target, volume) };
+    const maker = this.#options.store.view((read) => makerAt(read, target));
+    return { target: target.name, maker, snapshots: await listSnapshots(this.#options, target, volume) };
   }
 
   async startBackup({ volume, target: asked, ...wishes }: StartBackupRequest, cause?: Cause): Promise<BackupRun> {

@@ -10,6 +10,8 @@ import {
   type ResticStepResponse,
   type Snapshot,
 } from "../../api/generated/tswarm/v1/restic.js";
+import { compareTimes } from "../../api/time.js";
+import { isOwn, made } from "../../model/backups/makers.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -26,6 +28,12 @@ import { repositoryOf } from "./repositories.js";
 export type Step = NonNullable<ResticStepRequest["step"]>;
 
 export type StepDependencies = MoveDependencies & Dependencies<"nodeId" | "clock">;
+
+interface Place {
+  readonly nodeId: string;
+  readonly volume: string;
+  readonly repository: Repository;
+}
 
 /** How long the steps take at most for which a client waits. restic tries an unreachable server for about a minute. */
 const STEPS_LIMIT_MS = 120_000;
@@ -65,10 +73,29 @@ export async function listSnapshots(
   const repository = store.view((read) => repositoryOf(read, target, volume));
   const subject = { volume, target: target.name };
   const { last, faultyIds } = store.view((read) => recordOf(read, subject));
-  const { snapshots } = await runSteps(dependencies, { nodeId, volume, repository }, [{ $case: "list", value: {} }]);
-  if (last && !snapshots.some(({ id }) => id === last.id))
+  const snapshots = await listWithMakers(dependencies, { nodeId, volume, repository });
+  // A restored state knows nothing of the later backups, for which its last one may have expired.
+  const isLater = (one: Snapshot) =>
+    one.maker && isOwn(repository.maker!, made(one)) && compareTimes(one.time, last?.time) > 0;
+  if (last && !snapshots.some((one) => one.id === last.id || isLater(one)))
     await store.update((tx) => noteMissing(tx, subject, last.id));
   return snapshots.filter(({ id }) => !faultyIds.includes(id));
+}
+
+async function listWithMakers(dependencies: StepDependencies, place: Place): Promise<readonly Snapshot[]> {
+  const { store } = dependencies;
+  const { nodeId } = place;
+  const listOn = async (id: string) =>
+    (await runSteps(dependencies, { ...place, nodeId: id }, [{ $case: "list", value: {} }])).snapshots;
+  const snapshots = await listOn(nodeId);
+  const knowsMakers = store.view((read) => hasFeature(read.get("node", nodeId)?.description, "backup-makers"));
+  if (knowsMakers || nodeId === dependencies.nodeId) return snapshots;
+  // An older node lists no makers. A repository that only it reaches has no other cluster's backups.
+  const named = await listOn(dependencies.nodeId).catch((error: unknown) => {
+    if (!(error instanceof StatusError)) throw error;
+    return [];
+  });
+  return snapshots.map((one) => named.find(({ id }) => id === one.id) ?? one);
 }
 
 export function readyVolumeNode(read: StoreReader, volume: string): string | undefined {
@@ -83,7 +110,7 @@ export function readyVolumeNode(read: StoreReader, volume: string): string | und
  */
 export async function runSteps(
   { store, caller, random, log }: StepDependencies,
-  place: { readonly nodeId: string; readonly volume: string; readonly repository: Repository },
+  place: Place,
   steps: readonly Step[],
 ): Promise<ResticStepResponse> {
   const request = { ...place, runId: newObjectId(random), damagedIds: [] as string[] };

@@ -7,6 +7,7 @@ import { BackupSettingError, repositoryAt } from "../../model/backups/repository
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { orInvalid } from "../refusals.js";
+import { makerAt } from "./descent.js";
 import { chosenTarget, volumePolicies } from "./policies.js";
 import { TARGETS } from "./records.js";
 import { targetsWithBackups } from "./restorable.js";
@@ -42,7 +43,11 @@ export function repositoryOf(read: StoreReader, target: BackupTarget, volume: st
   const environment = environmentSecret === "" ? undefined : dataOf(environmentSecret);
   const files = Object.fromEntries(Object.entries(fileSecrets).map(([purpose, name]) => [purpose, dataOf(name)]));
   const place = { location, key, environment, files, options };
-  return { ...orInvalid(BackupSettingError, () => repositoryAt(place, volume)), isReadOnly: target.isReadOnly };
+  return {
+    ...orInvalid(BackupSettingError, () => repositoryAt(place, volume)),
+    isReadOnly: target.isReadOnly,
+    maker: makerAt(read, target),
+  };
 }
 
 /** @throws StatusError */

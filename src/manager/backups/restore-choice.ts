@@ -1,11 +1,13 @@
 /** Chooses the backup that a restore uses, or the candidates among which the operator has to choose. The module is pure. */
 import type { BackupRecord } from "../../api/generated/tswarm/v1/backups.js";
-import { Consistency, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { Consistency, type Maker, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import type { BackupChoice, StartRestoreRequest } from "../../api/generated/tswarm/v1/restores.js";
 import { compareTimes, timestampMs, utcText } from "../../api/time.js";
+import { makerText, UNNAMED } from "../../model/backups/makers.js";
 import { formatBytes } from "../../model/text/format.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import { hasShrunk } from "./lineage.js";
+import { OwnBackups } from "./own-backups.js";
 
 export type BackupRequest = Pick<StartRestoreRequest, "volume" | "at" | "snapshotId" | "newName" | "loadsDump">;
 
@@ -17,19 +19,23 @@ const MAX_DOUBTS = 4;
 const CLOCK_SKEW_MS = 300_000;
 
 /**
- * @param snapshots what the target's repository has, the oldest first
+ * @param all what the target's repository has, the oldest first
  * @param record what the cluster knows of that repository
  * @param nowMs by the host's clock
+ * @param self this cluster
  * @throws StatusError
  */
 export function chooseBackup(
   request: BackupRequest,
   target: string,
-  snapshots: readonly Snapshot[],
+  all: readonly Snapshot[],
   record?: BackupRecord,
   nowMs = Number.POSITIVE_INFINITY,
+  self: Maker = UNNAMED,
 ): Snapshot | BackupChoice {
   const { volume, at, snapshotId, newName } = request;
+  const own = new OwnBackups(all, self, record);
+  const snapshots = snapshotId === "" ? own.considered : all;
   if (snapshots.length === 0) throw notFound(`target ${target} has no backup of volume ${volume}`);
   const chosen = snapshotId === "" ? byTime(request, snapshots) : byId(request, snapshots);
   const last = record?.last;
@@ -40,7 +46,14 @@ export function chooseBackup(
     );
   }
   const doubts = at ? [] : [...misdated(snapshots, nowMs), ...lossesOf(snapshots, record)];
-  const choice = snapshotId === "" ? choiceOf(request, chosen, doubts, snapshots, record) : undefined;
+  const rivals = own.rivalsOf(
+    chosen,
+    all.filter((one) => isUpTo(one, request)),
+  );
+  const choice =
+    snapshotId === ""
+      ? withRivals(choiceOf(request, chosen, doubts, snapshots, record), { volume, chosen, rivals, own })
+      : undefined;
   const isUsable = (snapshot: Snapshot) => newName !== "" || request.loadsDump || !isDump(snapshot);
   if (choice?.candidates.some(({ snapshot }) => isUsable(snapshot!))) return choice;
   if (isUsable(chosen)) return chosen;
@@ -93,6 +106,31 @@ function choiceOf(
   return { reason, candidates };
 }
 
+interface Lines {
+  readonly volume: string;
+  readonly chosen: Snapshot;
+  readonly rivals: readonly Snapshot[];
+  readonly own: OwnBackups;
+}
+
+/** Adds the other lines of descent to a choice, and names the makers. */
+function withRivals(
+  choice: BackupChoice | undefined,
+  { volume, chosen, rivals, own }: Lines,
+): BackupChoice | undefined {
+  if (!choice && rivals.length === 0) return undefined;
+  const notes = new Map(choice?.candidates.map(({ snapshot, note }) => [snapshot!, note]) ?? [[chosen, ""]]);
+  for (const rival of rivals) notes.set(rival, notes.get(rival) ?? "");
+  const candidates = [...notes].map(([snapshot, note]) => {
+    const isNamed = rivals.length > 0 || (snapshot.maker && !own.has(snapshot));
+    const maker = `by ${makerText(snapshot)}${own.has(snapshot) ? " (own)" : ""}`;
+    return { snapshot, note: [note, isNamed && maker].filter(Boolean).join(", ") };
+  });
+  candidates.sort((one, other) => compareTimes(other.snapshot.time, one.snapshot.time));
+  const ofLines = `several clusters, or copies of one, have backed up volume ${volume}, so only --backup can tell which is meant`;
+  return { reason: rivals.length > 0 ? ofLines : choice!.reason, candidates };
+}
+
 /** A reason to doubt that the newest backup is the wanted one. */
 interface Doubt {
   /** The backup that may be meant instead. */
@@ -140,8 +178,13 @@ function timeOf({ time }: Snapshot): string {
 }
 
 /** Lists show times to the second, so a backup's own time, as shown, chooses that backup. */
-function byTime({ volume, at }: BackupRequest, snapshots: readonly Snapshot[]): Snapshot {
-  const chosen = snapshots.findLast(({ time }) => !at || (time?.seconds ?? 0) <= at.seconds);
+function isUpTo({ time }: Snapshot, { at }: BackupRequest): boolean {
+  return !at || (time?.seconds ?? 0) <= at.seconds;
+}
+
+function byTime(request: BackupRequest, snapshots: readonly Snapshot[]): Snapshot {
+  const { volume, at } = request;
+  const chosen = snapshots.findLast((one) => isUpTo(one, request));
   if (chosen) return chosen;
   const [wanted, oldest] = [at, snapshots[0]!.time].map((time) => utcText(timestampMs(time)));
   throw notFound(`volume ${volume} has no backup up to ${wanted}: the oldest is of ${oldest}`);

@@ -24,6 +24,7 @@ import type { VolumeSurvey } from "../volumes/survey.js";
 import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
 import { trialPlacement } from "../volumes/volume-placement.js";
+import { makerWarnings } from "./descent.js";
 import { loaderSlot } from "./dump-loader.js";
 import { recordOf } from "./records.js";
 import { isDamaged } from "./restore-choice.js";
@@ -88,6 +89,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const warnings = neighbours
     .filter(({ nodeId }) => nodeId !== node.id)
     .map((other) => splitWarning(other, node, read));
+  warnings.unshift(...makerWarnings(read, target, snapshot));
   if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }

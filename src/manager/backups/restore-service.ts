@@ -23,6 +23,7 @@ import { nodeError, OperationDriver } from "../volumes/operation-driver.js";
 import { PINS } from "../volumes/records.js";
 import { Surveyor } from "../volumes/survey.js";
 import { checkVolumeName } from "../volumes/volume-pins-service.js";
+import { makerAt } from "./descent.js";
 import { loaderOf } from "./dump-loader.js";
 import type { LeaderBackupsOptions } from "./leader-backups.js";
 import { listSnapshots } from "./node-steps.js";
@@ -117,6 +118,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     // A repository in a folder is not on every node.
     const readerId = store.view((read) => (isReady(read.get("node", nodeId)) ? nodeId : undefined));
     const record = store.view((read) => recordOf(read, { volume: source, target: target.name }));
+    const maker = store.view((read) => makerAt(read, target));
     const snapshots = await listSnapshots(this.#options, target, source, readerId);
     const found = request.loadsDump ? store.view((read) => loaderOf(read, source)) : undefined;
     const snapshot = chooseBackup(
@@ -125,6 +127,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       snapshots,
       record,
       this.#options.clock.now(),
+      maker,
     );
     if ("candidates" in snapshot) return snapshot;
     const loader = snapshot.consistency === Consistency.CONSISTENCY_DUMP ? found : undefined;

@@ -4,6 +4,7 @@ import { BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampOf } from "../../api/time.js";
 import { BACKUP_LABEL, DEFAULT_KEEP, parseKeep } from "../../model/backups/labels.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
@@ -13,6 +14,7 @@ import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
 import { isUnpinned } from "../volumes/slot-rules.js";
 import { checkUnlocked, locked } from "../volumes/volume-lock.js";
+import { isUnchangedSinceUpgrade } from "./descent.js";
 import { backupNodeProblem } from "./node-steps.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, type Subject, TARGETS } from "./records.js";
@@ -78,15 +80,20 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
   const nodeName = nodeNameOf(read, nodeId, pin?.nodeName);
   const { dump, isLive } = labels?.policy ?? {};
   const { CONSISTENCY_DUMP, CONSISTENCY_LIVE, CONSISTENCY_STOPPED } = Consistency;
+  const stored = TARGETS.get(read, target)!;
+  const node = read.get("node", nodeId);
+  const retention = pin ? labels?.policy?.retention : parseKeep(stored.clusterKeep || DEFAULT_KEEP);
+  const mayPrune = !pin || hasFeature(node?.description, "backup-makers") || isUnchangedSinceUpgrade(read, stored);
   const run = BackupRun.fromPartial({
     ...{ id, groupId, attempt, volume, target, nodeId, nodeName, acceptsSize, createsRepository, command: dump ?? [] },
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
-    retention: pin ? labels?.policy?.retention : parseKeep(TARGETS.get(read, target)!.clusterKeep || DEFAULT_KEEP),
+    retention: mayPrune ? retention : undefined,
+    warnings:
+      mayPrune || !retention ? [] : [`no backup expires, because node ${nodeName} runs an older tswarm: upgrade it`],
     started: timestampOf(now.hostMs),
     since: timestampOf(now.clusterMs),
   });
   const refused = (error: string): BackupRun => ({ ...run, phase: Phase.FAILED, error, isClosed: true });
-  const node = read.get("node", nodeId);
   const problem = node ? backupNodeProblem(node) : `node ${nodeName} was removed`;
   if (problem !== undefined) return refused(problem);
   const users = usersOf(run, read).filter(isWanted);

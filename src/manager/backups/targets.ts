@@ -23,13 +23,14 @@ import { orInvalid } from "../refusals.js";
 import { addExtension, type RecordWriter } from "../resource-records.js";
 import { isRehearsal } from "../state-restore.js";
 import { checkBackupNode, runSteps, type StepDependencies } from "./node-steps.js";
-import { volumePolicies } from "./policies.js";
+import { readOnlyProblem, volumePolicies } from "./policies.js";
 import { BACKUPS, isRunning, RUNS, subjectKey, subjectText, TARGETS } from "./records.js";
 import { repositoryOf } from "./repositories.js";
 import { CATALOGS } from "./restore-records.js";
 import { failed } from "./run-plan.js";
 import { writeRun } from "./run-writes.js";
 import { wantedSubjects } from "./subjects.js";
+import { claimTarget, otherMakers } from "./target-claim.js";
 import { checkSecretsUnused, secretsOf } from "./target-secrets.js";
 import { timetableProblem } from "./timetable.js";
 
@@ -42,32 +43,39 @@ export async function putTarget(
   { target: asked, isUpdate }: PutTargetRequest,
   cause: Cause | undefined,
 ): Promise<readonly string[]> {
-  const { store, nodeId } = dependencies;
+  const { store, clock, nodeId } = dependencies;
   if (!asked) throw invalidArgument("invalid argument: the target is missing");
   checkSettings(asked);
+  const { takesOver = false, ...settings } = asked;
+  if (takesOver && asked.isReadOnly) throw invalidArgument("a cluster cannot take over a target that is read-only");
   const before = store.view((read) => TARGETS.get(read, asked.name));
-  const target = {
-    ...asked,
-    isReadOnly: asked.isReadOnly ?? before?.isReadOnly ?? (store.view(isRehearsal) || undefined),
+  const kept = before && isSamePlace(before, asked) ? before : undefined;
+  const wasReadOnly = before?.isReadOnly || store.view(isRehearsal) || undefined;
+  const wanted: BackupTarget = {
+    ...settings,
+    isReadOnly: takesOver ? false : (asked.isReadOnly ?? wasReadOnly),
+    takeOverMs: kept?.takeOverMs,
+    knowsMakers: kept ? kept.knowsMakers : true,
   };
-  const repository = store.view((read) => checkAgainstCluster(read, target, isUpdate, nodeId));
-  const isNewPlace = !before || !isSamePlace(before, target);
+  const repository = store.view((read) => checkAgainstCluster(read, wanted, isUpdate, nodeId));
+  const looksForOthers = !wanted.isReadOnly && (!kept || kept.isReadOnly || takesOver);
   // A repository that has vanished is not created again: without it, nothing would notice another key.
-  const open = {
-    $case: "open",
-    value: { creates: isNewPlace && !target.isReadOnly, faultyIds: [] as string[] },
-  } as const;
-  const steps = isNewPlace ? ([open, { $case: "list", value: {} }] as const) : [open];
+  const open = { $case: "open", value: { creates: !kept && !wanted.isReadOnly, faultyIds: [] as string[] } } as const;
+  const steps = looksForOthers ? ([open, { $case: "list", value: {} }] as const) : [open];
   const { snapshots } = await runSteps(dependencies, { nodeId, volume: "", repository }, steps);
+  const others = looksForOthers ? await otherMakers(dependencies, wanted, snapshots) : "";
+  const { target, warnings } = claimTarget(wanted, others, takesOver ? Math.ceil(clock.now()) : undefined);
   return store.update((tx) => {
-    const isSame = isDeepStrictEqual(checkAgainstCluster(tx, target, isUpdate, nodeId), repository);
+    const isSame = isDeepStrictEqual(checkAgainstCluster(tx, wanted, isUpdate, nodeId), repository);
     if (!isSame || TARGETS.get(tx, target.name) !== before) {
       throw failedPrecondition(`backup target ${target.name} or one of its secrets was changed meanwhile: try again`);
     }
+    if (takesOver || others !== "")
+      checkManagers(tx, nodeId, "backup-makers", "a target with another cluster's backups");
     for (const { kind } of [TARGETS, RUNS, BACKUPS]) addExtension(tx, kind);
-    if (isNewPlace) forgetRecords(tx, target.name);
+    if (!kept) forgetRecords(tx, target.name);
     TARGETS.put(tx, target);
-    return isNewPlace ? placeWarnings(tx, target, snapshots.length) : [];
+    return [...warnings, ...(kept ? [] : placeWarnings(tx, target)), ...scheduleWarnings(tx, target)];
   }, cause);
 }
 
@@ -138,16 +146,11 @@ function isSamePlace(a: BackupTarget, b: BackupTarget): boolean {
   return one === other;
 }
 
-function placeWarnings(read: StoreReader, { name, repository }: BackupTarget, backups: number): readonly string[] {
+function placeWarnings(read: StoreReader, { name, repository }: BackupTarget): readonly string[] {
   const warnings: string[] = [];
   if (checkLocation(repository) === "local") {
     warnings.push(
       `${repository} must be the same shared folder on all nodes: a backup on a node's own disk is lost with it`,
-    );
-  }
-  if (backups > 0) {
-    warnings.push(
-      "the repository has backups of a cluster's state already: they stay, but two clusters must not share a target",
     );
   }
   const open = wantedSubjects(read).filter(({ target }) => target === "");
@@ -158,6 +161,12 @@ function placeWarnings(read: StoreReader, { name, repository }: BackupTarget, ba
     );
   }
   return warnings;
+}
+
+function scheduleWarnings(read: StoreReader, { name, isReadOnly }: BackupTarget): readonly string[] {
+  const [first, ...rest] = isReadOnly ? wantedSubjects(read).filter(({ target }) => target === name) : [];
+  const more = rest.length > 0 ? ` and ${rest.length} more` : "";
+  return first ? [`volume ${first.volume}${more} will not be backed up: ${readOnlyProblem(read, name)}`] : [];
 }
 
 /** @throws StatusError */

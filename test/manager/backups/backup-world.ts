@@ -18,6 +18,7 @@ import { BACKUP_MAKERS } from "../../../src/manager/backups/feature.js";
 import { LeaderBackups } from "../../../src/manager/backups/leader-backups.js";
 import { recordRestore, type StateRestore } from "../../../src/manager/state-restore.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
+import type { Transaction } from "../../../src/store/transaction.js";
 import { seededBytes } from "../manual-clock.js";
 import { VolumeWorld, type Wish } from "../volumes/volume-world.js";
 
@@ -51,6 +52,11 @@ export class BackupWorld {
   warnings: string[] = [];
   /** What a repository lists. */
   stored: () => Partial<Snapshot>[] = () => [];
+  /** Gives the answer to a step in place of the script, where a test has repositories. */
+  answer: (request: ResticStepRequest) => Partial<ResticStepResponse> | undefined = () => undefined;
+  /** Worlds with the same seed choose the same ids, from their next term on. */
+  seed = 100;
+  options!: ConstructorParameters<typeof LeaderBackups>[0];
   #newestId = "";
   /** What unfinished steps have read. */
   readBytes = 0;
@@ -84,9 +90,10 @@ export class BackupWorld {
   }
 
   /** Begins the first term after `tswarmd restore`. */
-  async restoreState(restore: Omit<StateRestore, "timeMs">): Promise<void> {
+  async restoreState(restore: Omit<StateRestore, "timeMs">, load?: (tx: Transaction) => void): Promise<void> {
     const { store, clock } = this.volumes;
     await this.#endTerm();
+    if (load) await store.update(load);
     const pending = { restore: { ...restore, timeMs: clock.now() }, forget: async () => {} };
     await recordRestore(store, pending, [BACKUP_MAKERS]);
     this.#beginTerm("a");
@@ -158,7 +165,8 @@ export class BackupWorld {
     const { store, clock, logged } = this.volumes;
     const caller = { ask: (method, request) => this.#answer(method.path, request) } as NodeCaller;
     const log = (line: string) => void logged.push(line);
-    this.backups = new LeaderBackups({ store, clock, caller, random: seededBytes(100 + ++this.#terms), nodeId, log });
+    this.options = { store, clock, caller, random: seededBytes(this.seed + ++this.#terms), nodeId, log };
+    this.backups = new LeaderBackups(this.options);
     this.backups.start();
   }
 
@@ -193,6 +201,8 @@ export class BackupWorld {
       return ResticStepResponse.fromPartial({ progress: { bytes: this.readBytes } });
     }
     this.done.push(request);
+    const answer = this.answer(request);
+    if (answer) return ResticStepResponse.fromPartial({ isDone: true, ...answer });
     if (stepName(request) === "list") return ResticStepResponse.fromPartial({ isDone: true, snapshots: this.stored() });
     const consistency = CONSISTENCIES[stepName(request)];
     const facts = { id: `s${this.done.length}`, time: timestampOf(clock.now()), bytes: this.bytes };

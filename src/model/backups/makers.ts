@@ -1,0 +1,93 @@
+/** Decides whose a backup is, where several clusters or copies of one cluster have used a target. This module is pure. */
+import { Maker, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
+import { timestampMs, utcText } from "../../api/time.js";
+
+export interface Made {
+  /** Undefined for a backup of an earlier release. */
+  readonly maker?: Maker | undefined;
+  readonly timeMs: number;
+}
+
+/** The end of a claim that has none. */
+export const ALWAYS_MS: number = Number.MAX_SAFE_INTEGER;
+/** Stands for whoever has made the backups that name no maker. */
+export const UNNAMED: Maker = Maker.fromPartial({ unnamedUntilMs: ALWAYS_MS });
+/** A restored cluster may be a copy that runs beside the original, which shows that by its next backup. With a weekly schedule it has done so by then. */
+const SUCCESSION_MS = 8 * 86_400_000;
+
+export function made({ maker, time }: Snapshot): Made {
+  return { maker, timeMs: timestampMs(time) };
+}
+
+export function makerId({ maker }: Pick<Made, "maker">): string {
+  return maker?.id ?? "";
+}
+
+export function shortMakerId(id: string): string {
+  return id.slice(0, 12);
+}
+
+export function makerText({ maker }: Pick<Made, "maker">): string {
+  if (!maker) return "an earlier release";
+  const restoredMs = maker.predecessors.at(-1)?.untilMs;
+  return `cluster ${shortMakerId(maker.id)}${restoredMs ? `, restored at ${utcText(restoredMs)}` : ""}`;
+}
+
+/** Whether a cluster has made a backup, or has since taken the place of the one that did. */
+export function isOwn(self: Maker, { maker, timeMs }: Made): boolean {
+  if (!maker) return timeMs <= self.unnamedUntilMs;
+  const inheritedMs = self.predecessors.find(({ id }) => id === maker.id)?.untilMs ?? -1;
+  return maker.id === self.id || timeMs <= Math.max(inheritedMs, self.takeOverMs || -1);
+}
+
+/**
+ * Chooses the snapshots that a cluster may remove: those that it has made, and those that it has inherited, unless a cluster that it has not replaced owns
+ * them too. A restored cluster may be a copy, so it gives the original time to show that by a backup.
+ * @param snapshots the oldest first
+ * @param self undefined under a leader of an earlier release
+ * @returns also the last snapshot of a cluster that keeps it from removing inherited ones
+ */
+export function removable<T extends Made>(
+  snapshots: readonly T[],
+  self: Maker = UNNAMED,
+  nowMs = Infinity,
+): { readonly own: readonly T[]; readonly rival: T | undefined } {
+  const others = lastOfEach(snapshots).filter((one) => !isOwn(self, one));
+  const rivalOf = (snapshot: T) =>
+    makerId(snapshot) === self.id ? undefined : others.find(({ maker = UNNAMED }) => isOwn(maker, snapshot));
+  const restoredMs = self.predecessors.at(-1)?.untilMs ?? -Infinity;
+  const waits = self.takeOverMs < restoredMs && nowMs < restoredMs + SUCCESSION_MS;
+  const claimed = snapshots.filter((one) => isOwn(self, one));
+  const own = claimed.filter((one) => (waits ? makerId(one) === self.id : !rivalOf(one)));
+  return { own, rival: claimed.map(rivalOf).find(Boolean) };
+}
+
+export function rivalText(rival: Made): string {
+  const remedy = 'once it is gone, run "tsctl backup-target update --take-over TARGET"';
+  return `inherited backups do not expire, because the target is also used by ${makerText(rival)}: ${remedy}`;
+}
+
+/** Returns the last backup of each maker. @param backups the oldest first, as is the result */
+export function lastOfEach<T extends Pick<Made, "maker">>(backups: readonly T[]): readonly T[] {
+  const last = new Map(backups.map((one) => [makerId(one), one]));
+  return backups.filter((one) => last.get(makerId(one)) === one);
+}
+
+/**
+ * Returns the last backup of each line of descent that may be the real cluster's.
+ * @param backups the oldest first, as is the result, which ends with the newest
+ */
+export function openLines<T extends Snapshot>(backups: readonly T[]): readonly T[] {
+  const ends = lastOfEach(backups);
+  return ends.filter((end, at) => !ends.slice(at + 1).some((later) => hasReplaced(made(later), made(end))));
+}
+
+/** Compares the last backups of two makers. */
+function hasReplaced({ maker, timeMs }: Made, earlier: Made): boolean {
+  if (!maker) return false;
+  if (earlier.timeMs <= maker.takeOverMs) return true;
+  const restoredMs = maker.predecessors.at(-1)?.untilMs;
+  // The cluster was upgraded.
+  if (restoredMs === undefined) return !earlier.maker;
+  return earlier.timeMs <= restoredMs && timeMs >= restoredMs + SUCCESSION_MS;
+}
