@@ -36,6 +36,11 @@ export function isRehearsal(read: StoreReader): boolean {
   return lastRestore(read)?.isRehearsal ?? false;
 }
 
+/** Returns the id of the cluster, if it is a rehearsal. */
+export function rehearsalId(read: StoreReader): string | undefined {
+  return isRehearsal(read) ? read.all("cluster")[0]?.id : undefined;
+}
+
 export async function recordRestore(
   store: Store,
   pending: PendingRestore | undefined,

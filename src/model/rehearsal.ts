@@ -54,10 +54,13 @@ export function isConfined(task: Task): boolean {
   return id !== undefined && allowedIn(task.serviceAnnotations) !== id;
 }
 
-/** Marks a task of a rehearsal. A confined container keeps its log on its node, because the engine would send it from the host's network. */
-export function inRehearsal(task: Task, clusterId: string): Task {
+/**
+ * Marks a task of a rehearsal. A confined container keeps its log on its node, because the engine would send it from the host's network.
+ * @param clusterId undefined in any other cluster
+ */
+export function inRehearsal(task: Task, clusterId: string | undefined): Task {
   // An attachment only holds addresses for a container that a user of the host has started.
-  if (task.serviceId === "") return task;
+  if (clusterId === undefined || task.serviceId === "") return task;
   const labels = { ...task.annotations?.labels, [TASK_REHEARSAL_LABEL]: clusterId };
   const marked = { ...task, annotations: { name: "", indices: [], ...task.annotations, labels } };
   const driver = (task.logDriver ?? task.spec?.logDriver)?.name;

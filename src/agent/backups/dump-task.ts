@@ -2,6 +2,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Annotations, Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
+import { inRehearsal, rehearsalOf } from "../../model/rehearsal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { directoryOf, isWithin } from "../../model/volume-directories.js";
 import { volumeUses } from "../../model/volume-use.js";
@@ -66,7 +67,8 @@ export function loadTask(original: Task, id: string, place: LoadPlace): LoadTask
     labels: { [ISOLATED_LABEL]: "true" },
   });
   const spec = { ...original.spec!, runtime, networks: [] };
-  return { task: { ...original, id, annotations, spec, networks: [], endpoint: undefined }, standIns };
+  const task = { ...original, id, annotations, spec, networks: [], endpoint: undefined };
+  return { task: inRehearsal(task, rehearsalOf(original)), standIns };
 }
 
 function stagingMount(mount: Mount, staging: string): Mount {

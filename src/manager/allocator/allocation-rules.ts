@@ -15,7 +15,7 @@ import { canEncrypt } from "../../model/node-encryption.js";
 import { withPublishLabel } from "../../model/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
 import type { StoreReader } from "../../store/tables.js";
-import { isRehearsal } from "../state-restore.js";
+import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
 import type { AllocationRules, TakeAddresses } from "./address-allocations.js";
 import type { Allocation } from "./allocation.js";
@@ -144,14 +144,13 @@ export function taskRules(context: AllocationContext): AllocationRules<"task"> {
         // The tasks of a service are alike, so none of them can have a chosen address.
         return attachmentOf(network, take(networkId, service ? {} : { chosen }), aliases);
       });
-      const [cluster] = read.all("cluster");
-      const rehearsalId = isRehearsal(read) ? cluster?.id : undefined;
-      const marked = (one: Task) => (rehearsalId === undefined ? one : inRehearsal(one, rehearsalId));
+      const cluster = read.all("cluster")[0]?.spec;
+      const rehearsal = rehearsalId(read);
       return {
         allocation: attachments,
         write: (current) =>
           stateOf(current) === TaskState.NEW && isWanted(current)
-            ? marked(withEgressDecision(allocated(current, service, attachments, now()), cluster?.spec))
+            ? inRehearsal(withEgressDecision(allocated(current, service, attachments, now()), cluster), rehearsal)
             : undefined,
       };
     },

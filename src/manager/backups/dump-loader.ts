@@ -6,12 +6,14 @@ import type {
   VolumeRestore,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { BACKUP_LABEL, NO_LOAD, usesLoadLabel } from "../../model/backups/labels.js";
+import { inRehearsal } from "../../model/rehearsal.js";
 import { slotUser, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";
 import { plannedTask } from "../scheduler/plan-placement.js";
+import { rehearsalId } from "../state-restore.js";
 import { PINS } from "../volumes/records.js";
 import { type SlotUses, slotsOf } from "../volumes/users.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
@@ -57,7 +59,7 @@ export function loadOf(read: StoreReader, { loader, source: volume, nodeId }: Vo
   const { service, slot } = loaderSlot(read, loader);
   const command = volumePolicies(read).get(volume)?.policy?.load;
   if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
-  const task = { ...plannedTask(service), slot, nodeId };
+  const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
   const { secrets, configs } = readWorkload(task.spec).settings;
   return {
     ...{ task, volume, command: [...command] },

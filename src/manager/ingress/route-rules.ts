@@ -16,7 +16,7 @@ import { algorithmOf } from "../../model/load-balancing.js";
 import { passwordFileProblem } from "../../model/password-file.js";
 import { allowedIn, rehearsalRefusal } from "../../model/rehearsal.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
-import { isRehearsal } from "../state-restore.js";
+import { rehearsalId } from "../state-restore.js";
 import { POLICIES } from "./policy-records.js";
 import { secretNamed } from "./route-secrets.js";
 
@@ -86,9 +86,9 @@ export function resolveRoutes(
 
 /** @throws Closed in a rehearsal, where a machine outside of the cluster is one of production */
 function checkWayOut(read: StoreReader, spec: Service["spec"]): void {
-  if (!isRehearsal(read)) return;
-  const { id } = read.all("cluster")[0]!;
-  if (allowedIn(spec?.annotations) !== id) throw new Closed(rehearsalRefusal("requests to a machine outside", id));
+  const id = rehearsalId(read);
+  if (id === undefined || allowedIn(spec?.annotations) === id) return;
+  throw new Closed(rehearsalRefusal("requests to a machine outside", id));
 }
 
 export function closedRules(closedBecause: string): RouteRules {

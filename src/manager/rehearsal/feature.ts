@@ -10,7 +10,7 @@ import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { CHOSEN, type ServiceWrite } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
-import { isRehearsal } from "../state-restore.js";
+import { isRehearsal, rehearsalId } from "../state-restore.js";
 
 const USE = { what: "the limits of a rehearsal", underDocker: "the cluster is a rehearsal: Docker confines no tasks" };
 
@@ -28,7 +28,7 @@ export const REHEARSAL: Feature = {
 function checkAllowance({ spec, stored }: ServiceWrite, read: StoreReader): void {
   const given = allowedIn(spec.annotations);
   if (given === undefined || given === allowedIn(stored?.spec?.annotations)) return;
-  if (!isRehearsal(read)) throw invalidArgument(`label ${ALLOW_LABEL}: this cluster is not a rehearsal`);
-  const { id } = read.all("cluster")[0]!;
+  const id = rehearsalId(read);
+  if (id === undefined) throw invalidArgument(`label ${ALLOW_LABEL}: this cluster is not a rehearsal`);
   if (given !== id) throw invalidArgument(`label ${ALLOW_LABEL}: the value must be the ID of this rehearsal, ${id}`);
 }

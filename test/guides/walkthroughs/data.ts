@@ -87,9 +87,16 @@ export const BACKUP: Walkthrough = {
       at: "--connect-to",
       repeat: true,
       shown: "Backed up",
+      after: {
+        host4: `docker volume create -o type=nfs -o o=addr=192.168.99.11 -o device=:/srv shared
+          tsctl service create -d --name files --mount source=shared,target=/data --image nginx
+          tsctl service create -d --name direct --network host --image nginx`,
+      },
       check: {
         host4: `curl -fsS ${AS_ADMIN} --connect-to ::127.0.0.1: ${CATEGORIES} | grep -v Later
-          tsctl exec reader_db.1 psql --host 192.168.99.11 --port 2377 2>&1 | grep 'Connection refused'`,
+          tsctl exec reader_db.1 psql --host 192.168.99.11 --port 2377 2>&1 | grep 'Connection refused'
+          tsctl service ps --no-trunc files | grep 'does not allow the remote volume shared'
+          tsctl service ps --no-trunc direct | grep 'does not allow the host network'`,
       },
     },
     {

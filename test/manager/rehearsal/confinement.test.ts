@@ -1,5 +1,6 @@
 /** Tests which tasks of a rehearsal may run, and where. */
 import test from "ava";
+import { loadTask } from "../../../src/agent/backups/dump-task.js";
 import { shareAt } from "../../../src/agent/volumes/remote-mounts.js";
 import { type Network, Node, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -63,6 +64,12 @@ for (const [title, asked, obstacle] of CASES) {
 test("a confined container keeps its log on its node", (t) => {
   const driver = (log: string, allowed?: string) => inRehearsal(taskOf({ log }, allowed), "copy").logDriver?.name;
   t.deepEqual([driver("gelf"), driver("journald"), driver("gelf", "copy")], ["json-file", undefined, undefined]);
+});
+
+test("the task that loads a dump is confined as its service is", (t) => {
+  const place = { volume: "data", staging: "new", present: new Set<string>(), socketFolders: [] };
+  const tasks = [undefined, "copy"].map((id) => loadTask(inRehearsal(taskOf({}), id), "load", place).task);
+  t.deepEqual(tasks.map(isConfined), [false, true]);
 });
 
 test("only nodes that know rehearsals get their tasks, also those that are allowed out", (t) => {
