@@ -17,11 +17,13 @@ import type { Action, Invocation } from "../invocation.js";
 import { warnOfDeployment } from "../member-warnings.js";
 import { namesOf } from "../names.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines } from "./plan-text.js";
 import { watchWarnings } from "./strict.js";
+import { renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack deploy STACK`. */
 const deployStack: Action = async (given) => {
@@ -54,6 +56,7 @@ const deployStack: Action = async (given) => {
   checkStrict("nothing was changed");
   // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
   await warnOfDeployment(given, connection, plan);
+  printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {

@@ -6,8 +6,10 @@ import { FlagReader } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
 import { addStackFileFlags, addStackImageFlags, planStack, readStack } from "./load.js";
 import { driftLines, pauseLines, planJson, planText, rightsLines } from "./plan-text.js";
+import { renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
 const diffStack: Action = async (invocation) => {
@@ -15,11 +17,14 @@ const diffStack: Action = async (invocation) => {
   const flags = new FlagReader(invocation.flags);
   const isPruned = flags.isSet("--prune");
   const stack = await readStack(invocation);
-  const { plan, live, warnings } = await planStack(invocation, await invocation.connect(), stack);
+  const connection = await invocation.connect();
+  const { plan, live, warnings } = await planStack(invocation, connection, stack);
+  const ofRenaming = await renamedStackWarnings(connection, plan, live);
+  printWarnings(terminal, ofRenaming);
   const rights = newRights(plan, live);
   const differs = changesAnything(plan) || plan.drift.length > 0 || (isPruned && plan.orphans.length > 0);
   if (settings.format === "json") {
-    printJson(invocation, { ...planJson(plan, isPruned), warnings, newRights: rights });
+    printJson(invocation, { ...planJson(plan, isPruned), warnings: [...warnings, ...ofRenaming], newRights: rights });
   } else {
     terminal.write(planText(plan, isPruned));
     for (const line of [...driftLines(plan), ...rightsLines(rights)]) terminal.write(`${visible(line)}\n`);

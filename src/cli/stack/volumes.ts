@@ -1,11 +1,15 @@
 /** Tells the user about the volumes of a stack. */
+import { findBackups } from "../../client/backups/calls.js";
 import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
 import { listNodes, listServices } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
 import { namesVolumes, slotUser, volumeUses } from "../../model/volume-use.js";
+import type { LiveObjects } from "../../stacks/deploy/live-stack.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
+import { type FormerStack, formerStacks, renameWarning } from "../../stacks/deploy/renamed-stack.js";
 import { STACK_LABEL, type Stack } from "../../stacks/stack.js";
 
 /** Returns a warning for each external volume that a new or changed service mounts and that no node has. */
@@ -26,6 +30,39 @@ export async function missingExternalVolumes(connection: Connection, stack: Stac
   return external
     .filter((name) => !known.has(name))
     .map((name) => `${where} the external volume ${name}, so it is created empty: "tsctl volume ls" shows the names`);
+}
+
+/** Returns one warning for a new stack that looks like another one under a new name. It is a guess, so no failure stops the deployment. */
+export async function renamedStackWarnings(connection: Connection, plan: Plan, live: LiveObjects): Promise<string[]> {
+  const specs = plan.services.map(({ wanted }) => wanted.spec);
+  const isNew = plan.services.every(({ action }) => action === "create");
+  if (!isNew || !specs.some(({ task, annotations }) => namesVolumes(task, annotations))) return [];
+  const pins = await unlessFailed(listPins(connection));
+  for (const former of pins ? formerStacks(plan.stack, specs, live.services, pins) : []) {
+    if (former.isDeployed || (await hasItsVolumes(connection, former))) {
+      return [renameWarning(plan.stack, former, await targetFlags(connection, former))];
+    }
+  }
+  return [];
+}
+
+/** "blog_db_data" may be of a stack "blog_db", of "blog" or of none, which only its label tells. */
+async function hasItsVolumes(connection: Connection, { name, volumes }: FormerStack): Promise<boolean> {
+  const listing = await unlessFailed(
+    listNodes(connection).then((nodes) => findVolumes(connection, nodes, volumes[0]!.from)),
+  );
+  if (!listing || listing.problems.length > 0) return true;
+  return listing.volumes.some(({ labels }) => labels[STACK_LABEL] === name);
+}
+
+/** Prefers the target that has the former stack's backups. @returns undefined without a target to write to */
+async function targetFlags(connection: Connection, { volumes }: FormerStack): Promise<readonly string[] | undefined> {
+  const { targets = [], statuses = [] } = (await findBackups(connection)) ?? {};
+  const writable = targets.filter(({ isReadOnly }) => !isReadOnly).map(({ name }) => name);
+  const used = statuses.find(({ volume, target }) => volume === volumes[0]!.from && writable.includes(target));
+  const target = used?.target ?? writable[0];
+  if (target === undefined) return undefined;
+  return targets.length > 1 ? ["--target", target] : [];
 }
 
 /** Returns a line for each pinned volume of a stack's services, which stays when they are removed. */

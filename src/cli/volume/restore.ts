@@ -32,7 +32,7 @@ const restoreVolume: Action = async (invocation) => {
   const volume = volumeArgument(invocation);
   if (flags.isSet("--cancel")) {
     flags.refuse(
-      ["--at", "--backup", "--target", "--to", "--as", "--no-load", "--force"],
+      ["--at", "--backup", "--target", "--to", "--as", "--replace", "--no-load", "--force"],
       "cannot be combined with --cancel",
     );
     return cancelRestore(invocation, volume);
@@ -40,6 +40,8 @@ const restoreVolume: Action = async (invocation) => {
   if (flags.has("--backup")) flags.refuse(["--at"], "cannot be combined with --backup");
   const loadsDump = !flags.has("--no-load");
   if (!loadsDump && !flags.has("--as")) throw new UsageError("--no-load needs --as, for the volume that gets the file");
+  if (!flags.has("--as")) flags.refuse(["--replace"], "requires --as");
+  if (!loadsDump) flags.refuse(["--replace"], "cannot be combined with --no-load");
   const request = {
     loadsDump,
     volume,
@@ -47,6 +49,7 @@ const restoreVolume: Action = async (invocation) => {
     at: flags.value("--at", (text, flag) => parseSince(text, flag, invocation.terminal.now())),
     snapshotId: flags.value("--backup", nonEmpty) ?? "",
     newName: flags.value("--as", volumeName) ?? "",
+    replaces: flags.isSet("--replace") || undefined,
     isConfirmed: flags.isSet("--force"),
     canChoose: true,
   };
@@ -153,6 +156,7 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("--target <backup-target>", "Backup target (default: the volume's, or the only one)")
       .option("--to <node>", "Destination node (default: the volume's node if it is up, or a suitable one)")
       .option("--as <name>", "Restore into a new volume, and leave the volume and its tasks as they are")
+      .option("--replace", "With --as, replace that volume if it exists, and restart its tasks")
       .option("--no-load", "With --as, put a dump into the new volume as a file")
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")

@@ -42,6 +42,8 @@ export interface RestoreOrder {
   readonly snapshot: Snapshot;
   /** Absent unless the backup is a dump that is loaded. */
   readonly loader?: DumpLoader | undefined;
+  /** Whether a volume other than the source may exist already. */
+  readonly replaces?: boolean | undefined;
   /** Empty to have one chosen. */
   readonly nodeId: string;
   /** What the nodes have said about the volume that gets the data. */
@@ -67,7 +69,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const current = currentNodeIds(pin, survey);
   const slots = allSlots(read).filter(({ uses }) => uses.some(({ name }) => name === volume));
   const mounts = slots.flatMap(({ uses }) => uses.filter(({ name }) => name === volume));
-  if (source !== volume) checkNew(order, pin, read);
+  if (source !== volume && !order.replaces) checkNew(order, pin, read);
   checkPlain(volume, [...mounts, ...survey.found.values()]);
   const tied = slots.filter(({ service, uses }) =>
     uses.some((use) => use.name === volume && isTiedTo(use, service, read)),
@@ -130,7 +132,7 @@ function checkNew({ volume, survey }: RestoreOrder, pin: VolumePin | undefined, 
   const [nodeId] = [...survey.found.keys(), ...currentNodeIds(pin, survey)];
   if (nodeId === undefined) return;
   throw failedPrecondition(
-    `volume ${volume} already exists on node ${nodeNameOf(read, nodeId, pin?.nodeName)}: choose another name for --as`,
+    `volume ${volume} already exists on node ${nodeNameOf(read, nodeId, pin?.nodeName)}: choose another name for --as, or add --replace`,
   );
 }
 

@@ -107,7 +107,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
   /** The backups are read from the repository: after a disaster, the store knows nothing of the newest ones. */
   async #orderOf(request: StartRestoreRequest): Promise<RestoreOrder | BackupChoice> {
     const { store, caller } = this.#options;
-    const { volume: source, newName, nodeId } = request;
+    const { volume: source, newName, nodeId, replaces } = request;
     const volume = newName || source;
     for (const name of [source, volume]) checkVolumeName(name);
     if (newName === source) throw invalidArgument(`--as needs another name than ${source}`);
@@ -122,7 +122,8 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     const snapshots = await listSnapshots(this.#options, target, source, readerId);
     const found = request.loadsDump ? store.view((read) => loaderOf(read, source)) : undefined;
     const snapshot = chooseBackup(
-      { ...request, loadsDump: found !== undefined },
+      // The file of a dump must not take the place of a database.
+      { ...request, newName: replaces ? "" : newName, loadsDump: found !== undefined },
       target.name,
       snapshots,
       record,
@@ -133,7 +134,17 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     const loader = snapshot.consistency === Consistency.CONSISTENCY_DUMP ? found : undefined;
     if (loader) store.view((read) => checkManagers(read, this.#options.nodeId, "dump-loads", "loading a dump"));
     const survey = (await new Surveyor(store, caller).survey([volume]))(volume);
-    return { source, volume, target: target.name, snapshot, loader, nodeId, survey, nowMs: store.clock.now() };
+    return {
+      source,
+      volume,
+      target: target.name,
+      snapshot,
+      loader,
+      replaces,
+      nodeId,
+      survey,
+      nowMs: store.clock.now(),
+    };
   }
 
   async #beginOnNode(restore: VolumeRestore): Promise<void> {

@@ -123,5 +123,9 @@ export const BACKUP: Walkthrough = {
       after: `mkdir -p /srv/db; tsctl stack deploy -c compose.yaml -c bind.yaml reader
         tsctl backup create hostdir--srv--db`,
     },
+    {
+      at: "compose.yaml news",
+      check: "tsctl exec news_db.1 -- psql -U miniflux -c 'SELECT username FROM users' | grep admin",
+    },
   ],
 };

@@ -1,0 +1,54 @@
+/** Tests which stacks a new one is taken for, and what the warning advises. */
+import test from "ava";
+import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { ListPinsResponse } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
+import { formerStacks, renameWarning } from "../../../src/stacks/deploy/renamed-stack.js";
+import { STACK_LABEL } from "../../../src/stacks/stack.js";
+
+function service(stack: string, { key = "db", image = "postgres:17", source = `${stack}_data`, replicas = 1 } = {}) {
+  const mounts = [{ type: MountType.VOLUME, source, target: "/data" }];
+  return Service.fromPartial({
+    spec: {
+      annotations: { name: `${stack}_${key}`, labels: { [STACK_LABEL]: stack } },
+      task: { runtime: { $case: "container", value: { image, mounts } } },
+      mode: { $case: "replicated", value: { replicas } },
+    },
+  });
+}
+
+function find(volumes: readonly string[], live: readonly Service[], wanted = service("store"), used = "") {
+  const pins = volumes.map((name) => ({ name, hasData: true }));
+  return formerStacks("store", [wanted.spec!], live, ListPinsResponse.fromPartial({ pins, uses: [{ volume: used }] }));
+}
+
+for (const [what, found, names] of [
+  ["a stack that was removed", find(["shop_data"], []), ["shop"]],
+  ["one with another version", find(["shop_data"], [service("shop", { image: "postgres:16" })]), ["shop"]],
+  ["a removed one before a deployed one", find(["blog_data", "shop_data"], [service("blog")]), ["shop", "blog"]],
+  ["none with another image", find(["shop_data"], [service("shop", { image: "redis" })]), []],
+  ["none with another service", find(["shop_data"], [service("shop", { key: "main" })]), []],
+  ["none with other volumes", find(["shop_uploads", "data"], []), []],
+  ["none whose volume another service uses", find(["shop_data"], [], service("store"), "shop_data"), []],
+  ["none if it has its own data", find(["shop_data", "store_data"], []), []],
+  ["none if it is deployed", find(["shop_data"], [service("store", { key: "web" })]), []],
+  ["none if it names the old volume", find(["shop_data"], [], service("store", { source: "shop_data" })), []],
+] as const) {
+  test(`a new stack is taken for ${what}`, (t) => {
+    t.deepEqual(
+      found.map(({ name }) => name),
+      [...names],
+    );
+  });
+}
+
+test("the advice covers the volumes of all replicas", (t) => {
+  const wanted = service("store", { source: "{{.Service.Name}}-{{.Task.Slot}}", replicas: 2 });
+  const [former] = find(["shop_db-1", "shop_db-2"], [], wanted);
+  t.regex(renameWarning("store", former!, undefined), /file: "name: shop_db-{{\.Task\.Slot}}"$/);
+  const commands = renameWarning("store", former!, ["--target", "s3"]).split('"')[1]!.split(" && ");
+  t.deepEqual(commands.slice(2), [
+    "tsctl backup create shop_db-2 --target s3",
+    "tsctl backup restore shop_db-2 --as store_db-2 --replace --target s3",
+  ]);
+});
