@@ -78,6 +78,7 @@ export const BACKUP: Walkthrough = {
       at: "systemctl stop",
       before: `tsctl ingress enable --email admin@example.com
         until curl -fsS ${AS_ADMIN} -d '{"title":"Backed up"}' ${CATEGORIES}; do sleep 1; done
+        docker tag nginx:1.28 own:1; tsctl image push own:1; ${createService("own", "--publish 8080:80 --image own:1")}
         tsctl backup create reader_db-data; tsctl backup create --cluster
         until curl -fsS ${AS_ADMIN} -d '{"title":"Later"}' ${CATEGORIES}; do sleep 1; done
         ${PRODUCTION_STATE} >production.txt`,
@@ -95,12 +96,14 @@ export const BACKUP: Walkthrough = {
       check: {
         host4: `curl -fsS ${AS_ADMIN} --connect-to ::127.0.0.1: ${CATEGORIES} | grep -v Later
           tsctl exec reader_db.1 psql --host 192.168.99.11 --port 2377 2>&1 | grep 'Connection refused'
+          curl -fsS http://192.168.99.14:8080/ | grep nginx:1.28
           tsctl service ps --no-trunc files | grep 'does not allow the remote volume shared'
           tsctl service ps --no-trunc direct | grep 'does not allow the host network'`,
       },
     },
     {
       at: "docker volume rm",
+      after: "tsctl service rm own; docker image rm own:1",
       check: {
         host4: '[ -z "$(docker ps -aq; docker volume ls -q | grep reader)" ]',
         host1: `${PRODUCTION_STATE} | diff production.txt -; curl -fsS ${AS_ADMIN} ${CATEGORIES} | grep Later`,
