@@ -1,8 +1,8 @@
 /**
- * Runs the commands of docs/backup.md: backs up the example application, destroys every host, and brings it back on hosts with other names and addresses
- * from the target, the recovery key and the unlock key. Needs root.
+ * Runs the commands of docs/backup.md: deploys the example application from source, backs it up as files and as a dump, destroys every host, and brings it
+ * back on hosts with other names and addresses from the target, the recovery key and the unlock key. Needs root.
  */
-import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { running, tasks } from "../cluster/with-cluster.js";
@@ -10,11 +10,14 @@ import { headOf, type PageCommand, pageCommands, Shell } from "../https/applicat
 import { READER_NAME, READER_PAGE, Reader } from "../https/application/reader.js";
 import { HttpsBed, type HttpsBedOptions } from "../https/bed.js";
 import { THREE_HOSTS } from "../https/use-bed.js";
+import { sourceText } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
 const PAGE = new Map([...pageCommands("docs/reference/backups.md"), ...pageCommands("docs/backup.md")]);
 const NEW_HOSTS: readonly string[] = ["host4", "host5", "host6"];
 const VOLUME = "reader_db-data";
+/** A file that only the image which was built has. */
+const SOURCE = "made from source";
 
 interface Folders {
   /** What the hosts have mounted at /mnt. */
@@ -31,8 +34,12 @@ interface Lost {
   readonly fingerprint: string;
   readonly objects: string;
   readonly backups: string;
-  /** The rows that were confirmed before the last backup began. */
+  /** The id of the last backup of the files. A dump is newer. */
+  readonly files: string;
+  /** The rows that were confirmed before that backup began. */
   readonly rows: readonly string[];
+  /** All rows at the time of the dump. */
+  readonly dumped: readonly string[];
 }
 
 test("the application comes back on fresh hosts, with its services, secrets, certificate and rows", async (t) => {
@@ -57,7 +64,10 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
   const leader = await cluster.untilLeader();
   await bed.tsctl("volume", "create", "--node", leader, VOLUME);
   const first = pageCommands(READER_PAGE);
-  for (const { script } of [...first.get("Switch on HTTPS")!, ...first.get("Deploy")!]) await shell.run(script);
+  useSources(folders.reader);
+  for (const { script } of [...first.get("Switch on HTTPS")!, ...first.get("Deploy")!]) {
+    await shell.run(script.replace("stack deploy", "stack deploy --build"));
+  }
   await reader.untilHealthy();
 
   await follow(t, "Create a target", ({ script }) => shell.run(script));
@@ -82,17 +92,43 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
     await cluster.until("rows are stored", () => confirmed.length > 20);
     await follow(t, "Back up", ({ script }) => {
       if (script === `tsctl backup create ${VOLUME}`) rows = [...confirmed];
-      return shell.run(script);
+      // The state is backed up below, when it has the labels of the dump.
+      return script.endsWith("--cluster") ? Promise.resolve("") : shell.run(script);
     });
   } finally {
     isOver = true;
     await storing;
   }
   const [answer] = await bed.untilServed(READER_NAME, { path: "/healthcheck" });
+  const [files = ""] = (await backupsOf(bed)).split("\n");
+  t.true(await reader.addCategory("host1", "only in the dump"));
+  const dumped = await reader.categories("host1");
+  await updateDatabase(bed, dumpLabels());
+  await Promise.all([bed.tsctl("backup", "create", VOLUME), bed.tsctl("backup", "create", "--cluster")]);
   t.true(await reader.addCategory("host1", "too late"));
   const [objects, backups] = [await objectsOf(bed), await backupsOf(bed)];
   await Promise.all(THREE_HOSTS.map((host) => cluster.powerOff(host)));
-  return { root: bed.root, fingerprint: answer!.certificate.fingerprint256, objects, backups, rows };
+  return { root: bed.root, fingerprint: answer!.certificate.fingerprint256, objects, backups, files, rows, dumped };
+}
+
+/** Makes the web service one that is built. */
+function useSources(folder: string): void {
+  const compose = readFileSync(join(folder, "compose.yaml"), "utf8");
+  const [line, base] = /image: (miniflux\S+)/.exec(compose)!;
+  writeFileSync(join(folder, "compose.yaml"), compose.replace(line, "build: web"));
+  mkdirSync(join(folder, "web"));
+  writeFileSync(join(folder, "web/Dockerfile"), `FROM ${base}\nCOPY source /\n`);
+  writeFileSync(join(folder, "web/source"), SOURCE);
+}
+
+function updateDatabase(bed: HttpsBed, flags: readonly string[]): Promise<string> {
+  return bed.tsctl("service", "update", "--detach", ...flags, "reader_db");
+}
+
+/** Returns the flags that set the guide's labels for a dump. */
+function dumpLabels(): readonly string[] {
+  const labels = sourceText("docs/backup.md").matchAll(/^ +(tswarm\.backup\.(?:dump|load)): (.*)$/gm);
+  return [...labels].flatMap(([, name, command]) => ["--label-add", `${name}=${command}`]);
 }
 
 async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lost: Lost): Promise<void> {
@@ -113,7 +149,14 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
   const answers = await bed.untilServed(READER_NAME, { path: "/healthcheck" });
   t.deepEqual([...new Set(answers.map(({ certificate }) => certificate.fingerprint256))], [lost.fingerprint]);
   t.is(await objectsOf(bed), lost.objects);
+  t.is(await bed.tsctl("exec", running(cluster, "reader_web")[0]!.id, "cat", "/source"), SOURCE);
+  t.deepEqual((await reader.categories("host6")).toSorted(), lost.dumped.toSorted());
+  t.is(await reader.databaseNode(), "host5");
+
+  await bed.tsctl("backup", "restore", "--force", "--backup", lost.files, VOLUME);
+  await reader.untilHealthy();
   const stored = await reader.categories("host6");
+  t.false(stored.includes("only in the dump"));
   t.true(lost.rows.length > 20);
   t.deepEqual(
     lost.rows.filter((row) => !stored.includes(row)),
@@ -132,14 +175,17 @@ async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lo
   t.regex(files!, /^PG_VERSION$/m);
 }
 
-/** Checks that the database neither starts nor is backed up without its data. */
+/** Checks that the database neither starts nor is backed up without its data, as a dump or as files. */
 async function waitsForVolume(t: ExecutionContext, bed: HttpsBed, lost: Lost): Promise<void> {
   const { cluster } = bed;
   await cluster.until("the database misses its volume", () =>
     tasks(cluster, "reader_db").some(({ node, error }) => node === "host4" && error.includes(VOLUME)),
   );
   t.deepEqual(running(cluster, "reader_db"), []);
+  await t.throwsAsync(bed.tsctl("volume", "backup", VOLUME), { message: /has no running task/ });
+  await updateDatabase(bed, ["--label-rm", "tswarm.backup.dump", "--label-rm", "tswarm.backup.load"]);
   await t.throwsAsync(bed.tsctl("volume", "backup", VOLUME), { message: /no longer|missing|no such|not exist/ });
+  await updateDatabase(bed, dumpLabels());
   t.is(await backupsOf(bed), lost.backups);
   for (const host of NEW_HOSTS) t.is(await new Shell(bed, host, "/").run("docker volume ls --quiet"), "");
 }
@@ -169,7 +215,7 @@ function backupsOf(bed: HttpsBed): Promise<string> {
   return bed.tsctl("volume", "backups", "--quiet", VOLUME);
 }
 
-/** Provides three hosts with engines, the application's images and the share, and removes them with their disks. */
+/** Provides three hosts with engines and the share, of which fresh ones lack the web service's image,, and removes them with their disks. */
 async function withHosts<T>(
   t: ExecutionContext,
   folders: Folders,
@@ -184,7 +230,7 @@ async function withHosts<T>(
   });
   try {
     for (const host of options.hosts) bed.cluster.run(host, ["mount", "--bind", folders.share, "/mnt"]);
-    return await work(await Reader.prepare(bed, folders.reader));
+    return await work(await Reader.prepare(bed, folders.reader, !options.isFresh));
   } catch (error) {
     t.log(bed.cluster.logs());
     throw error;

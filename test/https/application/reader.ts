@@ -16,16 +16,26 @@ export class Reader {
     readonly folder: string,
   ) {}
 
-  /** Provides what the page expects: the images, the name in DNS, and the Compose file. @param folder it may be that of an earlier bed */
-  static async prepare(bed: HttpsBed, folder: string = join(bed.cluster.directory, "reader")): Promise<Reader> {
+  /**
+   * Provides what the page expects: the images, the name in DNS, and the Compose file.
+   * @param folder it may be that of an earlier bed
+   * @param hasMiniflux false for hosts that have only the database's image
+   */
+  static async prepare(
+    bed: HttpsBed,
+    folder: string = join(bed.cluster.directory, "reader"),
+    hasMiniflux = true,
+  ): Promise<Reader> {
     const file = sourceText(COMPOSE_FILE);
     const tagOf = (pattern: RegExp, text: string) => pattern.exec(text)![1]!;
     const { engines } = bed.cluster;
     await engines.load(postgresImage(tagOf(/image: (postgres:\S+)/, file)));
-    await engines.load(minifluxImage(tagOf(/image: (miniflux\S+)/, file), "trixie"));
-    await engines.load(
-      minifluxImage(`miniflux/${tagOf(/sed -i s\/[^/]+\/([^/]+)\//, sourceText(READER_PAGE))}`, "forky"),
-    );
+    if (hasMiniflux) {
+      await engines.load(minifluxImage(tagOf(/image: (miniflux\S+)/, file), "trixie"));
+      await engines.load(
+        minifluxImage(`miniflux/${tagOf(/sed -i s\/[^/]+\/([^/]+)\//, sourceText(READER_PAGE))}`, "forky"),
+      );
+    }
     await bed.point(READER_NAME);
     if (mkdirSync(folder, { recursive: true })) copyFileSync(join(PROJECT, COMPOSE_FILE), join(folder, "compose.yaml"));
     return new Reader(bed, folder);
