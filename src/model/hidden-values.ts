@@ -5,7 +5,7 @@ import { stepsOf } from "./pre-start.js";
 import { withoutUrlPasswords } from "./text/url-passwords.js";
 import { containerOf, readWorkload } from "./workload.js";
 
-const HIDDEN = "(hidden)";
+export const HIDDEN = "(hidden)";
 /** Shorter values, such as "1" and "yes", are ordinary words of any message. */
 const MIN_VALUE_LENGTH = 4;
 /** Matches what an engine says about a local volume that it cannot mount: its device and its options, up to the kernel's answer. */

@@ -1,6 +1,8 @@
 /** Explains in one line why a task is unhealthy. Pure. */
+
 import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { oneLine } from "../../log/one-line.js";
+import { withoutOutput } from "../../model/program-output.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
 
 /** The result of one check. */
@@ -23,11 +25,6 @@ export function unhealthyText(failures: number, last: CheckResult, timeoutMs: nu
 /** Explains why a task that is still starting is not healthy yet. */
 export function notYetText(last: CheckResult, timeoutMs: number): string {
   return `task: not healthy yet: the last check ${describeResult(last, timeoutMs)}`;
-}
-
-/** Cuts off what the check has printed, which may be a secret of the task. */
-export function withoutOutput(text: string): string {
-  return text.replace(/( exited with status -?\d+| took longer than [\d.]+m?s): .*/s, "$1");
 }
 
 /** Returns a task's error for its status, which all clients read. A check may print the variables that the task has from secrets. */

@@ -2,13 +2,15 @@
  * Runs the hooks of one task, one after the other and within a time limit. The task's status message says when they have succeeded, so that the next
  * agent repeats only those of which that is not on record.
  */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/lifecycle-hooks.js";
-import { type CheckResult, describeResult, withoutOutput } from "../health/health-text.js";
+import { withoutOutput } from "../../model/program-output.js";
+import { type CheckResult, describeResult } from "../health/health-text.js";
 import type { TaskController } from "../runtime/contract.js";
 import type { TaskDependencies } from "./task-dependencies.js";
 import type { StepStatus } from "./task-step.js";

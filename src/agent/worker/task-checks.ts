@@ -2,9 +2,11 @@
  * Runs the health check and the primary check of one task, and tells the network and the task's status whether it is to get traffic. The next agent
  * continues from that status.
  */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { withoutOutput } from "../../model/program-output.js";
 import {
   isReadinessError,
   type Readiness,
@@ -15,7 +17,6 @@ import {
 import { keepsUnhealthy, type PrimaryCheck, primaryCheckOf, usesReadiness } from "../../model/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
 import { execCheck } from "../health/exec-check.js";
-import { withoutOutput } from "../health/health-text.js";
 import { TaskHealth } from "../health/health-watch.js";
 import { PrimaryWatch } from "../health/primary-watch.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";

@@ -4,7 +4,7 @@ import { humanDuration } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../client/diagnosis/explanation.js";
 import { gapsOf } from "../../client/diagnosis/gaps.js";
-import type { Problem } from "../../client/diagnosis/problem.js";
+import { causeWithOutput, type Problem } from "../../client/diagnosis/problem.js";
 import { clusterRecords } from "../../client/diagnosis/refusal-findings.js";
 import { routesOf } from "../../client/diagnosis/routes.js";
 import { isLeaderless, seenFindings, viewerOf } from "../../client/diagnosis/without-leader.js";
@@ -66,10 +66,10 @@ function unansweredLines(unanswered: readonly Unanswered[]): readonly string[] {
 
 /** @param explanation the page that the problem is on, whose title need not be repeated */
 function problemLines(problem: Problem, explanation: Explanation | undefined, nowMs: number): readonly string[] {
-  const { severity, subject, summary, cause, sinceMs, command } = problem;
+  const { severity, subject, summary, sinceMs, command } = problem;
   const isOwn = subject.kind === "cluster" || explanation?.subject.id === subject.id;
   const label = `${capital(severity)}${sinceMs === undefined ? "" : ` for ${span(sinceMs, nowMs)}`}`;
-  const sentence = cause.endsWith("?") ? cause : `${cause}.`;
+  const sentence = causeWithOutput(problem).replace(/(?<!\?)$/, ".");
   const lines =
     summary === explanation?.summary
       ? wrapped(`${label}: ${sentence}`)
@@ -160,8 +160,9 @@ function span(timeMs: number, nowMs: number): string {
 
 /** Returns a problem with all of its keys, which are documented and must not change. */
 export function problemJson(problem: Problem): Record<string, unknown> {
-  const { sinceMs, affected = [], taskId = "", isPast: _, ...rest } = problem;
-  return { ...rest, affected, since: sinceMs === undefined ? "" : new Date(sinceMs).toISOString(), taskId };
+  const { kind, key, severity, subject, summary, command, sinceMs, affected = [], taskId = "" } = problem;
+  const since = sinceMs === undefined ? "" : new Date(sinceMs).toISOString();
+  return { kind, key, severity, subject, summary, cause: causeWithOutput(problem), command, affected, since, taskId };
 }
 
 export function explanationJson(explanation: Explanation): Record<string, unknown> {

@@ -1,4 +1,4 @@
-import { type ClusterSnapshot, takeSnapshot } from "../../client/cluster-snapshot.js";
+import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type { Connection } from "../../client/connection.js";
 import { explain } from "../../client/diagnosis/explain.js";
 import type { Target } from "../../client/diagnosis/explanation.js";
@@ -7,6 +7,7 @@ import { gapsOf } from "../../client/diagnosis/gaps.js";
 import { findProblems } from "../../client/diagnosis/problems.js";
 import { NotFoundError } from "../../client/failure.js";
 import { findNode, SELF } from "../../client/objects.js";
+import { takeSnapshot } from "../../client/take-snapshot.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";

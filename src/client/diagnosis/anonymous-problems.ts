@@ -1,15 +1,14 @@
 /** Finds services that keep files in anonymous volumes, which the next update or restart discards. This module is pure. */
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { isJob } from "../../model/service-spec.js";
 import { anonymousData, anonymousText } from "../../model/unpinned-data.js";
 import { PER_NODE, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
-import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import type { ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
 import { readable, serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
 /** Returns at most one problem. The files of a job's task are meant to end with it. */
-export function anonymousProblems(snapshot: ClusterSnapshot, service: Service): readonly Problem[] {
+export function anonymousProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
   if (isJob(service.spec)) return [];
   for (const task of snapshot.tasksByService.get(service.id) ?? []) {
     const targets = anonymousData(task, snapshot.nodes.get(task.nodeId), service);
@@ -18,6 +17,7 @@ export function anonymousProblems(snapshot: ClusterSnapshot, service: Service): 
     const remedy = `copy them out, then mount a named volume there; if they are only a cache, give the mount the label ${VOLUME_SCOPE_LABEL}=${PER_NODE}`;
     return [
       {
+        kind: "anonymous-data",
         key: `service/${service.id}/anonymous`,
         severity: "warning",
         subject: serviceSubject(service),

@@ -1,16 +1,18 @@
 /** Finds backups that fail, are overdue or keep services stopped, and says what a backup can bring back. This module is pure. */
+
 import { type BackupStatus, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import { compareTimes, humanDuration, timestampMs, utcText } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { backupState, isFinalPass } from "../../model/backups/health.js";
 import { BACKUP_LABEL, NO_SCHEDULE } from "../../model/backups/labels.js";
+import { splitOutput } from "../../model/program-output.js";
 import { restorableVolume } from "../backups/restores.js";
 import { type BackupFault, backupCommand, backupFault, restoreCommand, runWarnings } from "../backups/wording.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import type { Finding } from "./explanation.js";
-import type { ServiceCase } from "./facts.js";
+import { nodesNamedIn, type ServiceCase } from "./facts.js";
 import type { Problem } from "./problem.js";
 import { CLUSTER, MAX_ALIKE, readable, serviceSubject, tsctl } from "./wording.js";
 
@@ -25,18 +27,14 @@ const OF_CLUSTER: Readonly<Partial<Record<BackupFault["kind"], string>>> = {
   unpruned: "old backups of the cluster's state were not removed",
 };
 
-/** Tells whether a problem is one of backups from which no task suffers. */
-export function isBackupWarning({ key, severity }: Problem): boolean {
-  return severity === "warning" && /^(volume\/[^/]+\/)?backup\//.test(key);
-}
-
 /** Returns the cluster's problems with backups. The same fault of many volumes on one target is one problem. */
 export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   const alike = new Map<string, Problem[]>();
   for (const status of snapshot.backups?.statuses ?? []) {
     const problem = problemOf(snapshot, status, nowMs);
     if (!problem) continue;
-    const key = status.volume === "" ? problem.key : `backup/${status.target}/${problem.summary}`;
+    const key =
+      status.volume === "" ? problem.key : `backup/${status.target}/${backupFault(status)?.kind ?? problem.kind}`;
     getOrAdd(alike, key, () => []).push(problem);
   }
   const ofStatuses = [...alike].flatMap(([key, problems]): Problem | readonly Problem[] => {
@@ -47,6 +45,8 @@ export function backupProblems(snapshot: ClusterSnapshot, nowMs: number): readon
     return {
       ...first,
       key,
+      parts: problems,
+      dependsOn: [],
       subject: CLUSTER,
       affected: [...volumes, ...services.values()],
       summary: `${volumes.length} volumes have problems with their backups: ${nameList(volumes.map(({ name }) => name))}`,
@@ -63,19 +63,12 @@ function missingBackups(snapshot: ClusterSnapshot): readonly Problem[] {
   const label = `--label-add '${BACKUP_LABEL.schedule}=0 3 * * *'`;
   return [
     {
-      ...{ key: "backup/missing", severity: "warning", subject: CLUSTER, sinceMs: undefined },
+      ...{ kind: "backup-missing", key: "backup/missing", severity: "warning", subject: CLUSTER, sinceMs: undefined },
       summary: `${names.length === 1 ? "a pinned volume has" : `${names.length} pinned volumes have`} no backup: ${nameList(names)}`,
       cause: `no schedule is set; for data that needs no backup, set ${BACKUP_LABEL.schedule}=${NO_SCHEDULE}`,
       command: service ? tsctl(`service update ${label}`, service) : tsctl("backup create", names[0]!),
     },
   ];
-}
-
-/** Returns the problems with the backups of a service's volumes, each of which names its volume. */
-export function serviceBackupProblems(the: ServiceCase): readonly Problem[] {
-  return statusesOf(the)
-    .flatMap((status) => problemOf(the.snapshot, status, the.nowMs) ?? [])
-    .slice(0, MAX_ALIKE);
 }
 
 function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: number): Problem | undefined {
@@ -89,6 +82,7 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
   if (run && isFinalPass(run) && nowMs - timestampMs(run.since) >= MAX_PAUSE_MS) {
     return {
       ...about,
+      kind: "backup-stuck",
       severity: "error",
       summary: "its backup keeps its services stopped",
       cause:
@@ -97,11 +91,24 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
       sinceMs: timestampMs(run.since),
     };
   }
-  const fault = backupFault(status);
+  const { text, output } = splitOutput(run?.error ?? "");
+  const fault = backupFault({ ...status, run: run && { ...run, error: text } });
   if (!fault) return undefined;
-  const { kind, cause, command, sinceMs } = fault;
+  const { kind, command, sinceMs } = fault;
   const summary = volume === "" ? `${OF_CLUSTER[kind] ?? fault.summary} (target ${target})` : fault.summary;
-  return { ...about, severity: "warning", summary, cause: readable(snapshot, cause), command, sinceMs };
+  const cause = readable(snapshot, fault.cause);
+  const dependsOn = volume === "" ? [] : nodesNamedIn(snapshot, cause);
+  return {
+    ...about,
+    kind: "backup-fault",
+    severity: "warning",
+    summary,
+    cause,
+    output: kind === "failed" ? output : undefined,
+    command,
+    sinceMs,
+    dependsOn,
+  };
 }
 
 /** Says of each volume of a service when it was backed up. */

@@ -16,6 +16,7 @@ export function budgetProblems({ snapshot, service }: ServiceCase): readonly Pro
     const host = hostOf(snapshot, id);
     return [
       {
+        kind: "budget-wait",
         key: `service/${service.id}/budget/${id}`,
         subject: serviceSubject(service),
         severity: "warning",

@@ -43,6 +43,7 @@ export function certificateFault(
   return {
     likeness: `${state === "valid" ? "due" : "missing"}/${problem?.cause ?? secret ?? ""}`,
     problem: {
+      kind: "certificate",
       key: `ingress/certificate/${host}`,
       severity: state === "valid" ? "warning" : "error",
       subject: hostSubject(host),
@@ -95,6 +96,7 @@ export function certificateProblems(
     return {
       ...first,
       key: `ingress/certificates/${likeness}`,
+      parts: problems,
       subject: CLUSTER,
       affected: [...services.values(), ...hosts],
       summary: `${hosts.length} hosts ${what}: ${nameList(hosts.map(({ name }) => name))}`,

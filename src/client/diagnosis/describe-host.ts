@@ -1,4 +1,5 @@
 /** Follows a request for a host name through the ingress: to its route, its certificate, the proxies, and the tasks. This module is pure. */
+
 import { certificateState } from "../../model/host-certificate.js";
 import { HTTP_HOST_LABEL, HTTP_PATH_LABEL } from "../../model/http-routes.js";
 import { counted } from "../../model/text/format.js";
@@ -10,8 +11,8 @@ import type { Description } from "./description.js";
 import { limited } from "./findings.js";
 import { routeFindings } from "./ingress-findings.js";
 import { ingressProblems } from "./ingress-problems.js";
-import { type NodeFault, nodeDiagnosis } from "./node-problems.js";
-import type { Problem } from "./problem.js";
+import { nodeDiagnosis } from "./node-problems.js";
+import type { Problem, ProblemKind } from "./problem.js";
 import { routeProblems } from "./route-problems.js";
 import {
   claimsOf,
@@ -65,7 +66,7 @@ export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: num
       ...routeWayProblems(snapshot, routes, nowMs),
       ...diagnoses.flat(),
       ...rivalClaims(snapshot, routes, nowMs),
-      ...proxyNodeProblems(snapshot, "path", nowMs),
+      ...proxyNodeProblems(snapshot, "node-path", nowMs),
       ...deadProxies(snapshot, nowMs),
     ],
     findings: limited(routeFindings(snapshot, routes, nowMs)),
@@ -82,20 +83,20 @@ export function routeWayProblems(
   nowMs: number,
 ): readonly Problem[] {
   if (routes.length === 0) return [];
-  return [...proxyNodeProblems(snapshot, "proxy", nowMs), ...ingressProblems(snapshot, routes, nowMs)];
+  return [...proxyNodeProblems(snapshot, "node-proxy", nowMs), ...ingressProblems(snapshot, routes, nowMs)];
 }
 
-function proxyNodeProblems(snapshot: ClusterSnapshot, wanted: NodeFault, nowMs: number): readonly Problem[] {
+function proxyNodeProblems(snapshot: ClusterSnapshot, wanted: ProblemKind, nowMs: number): readonly Problem[] {
   return [...routesOf(snapshot).proxies.keys()]
     .flatMap((id) => snapshot.nodes.get(id) ?? [])
     .flatMap(nodeDiagnosis(snapshot, nowMs))
-    .flatMap(({ fault, problem }) => (fault === wanted ? problem : []))
+    .flatMap((problem) => (problem.kind === wanted ? problem : []))
     .slice(0, MAX_ALIKE);
 }
 
 /** Whether clients still go to a node that is down depends on DNS or a load balancer in front, of which the cluster knows nothing. */
 function deadProxies(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
-  return proxyNodeProblems(snapshot, "down", nowMs).map((problem) => ({
+  return proxyNodeProblems(snapshot, "node-down", nowMs).map((problem) => ({
     ...problem,
     severity: "warning",
     summary: `${problem.summary}, so requests that are sent to it may fail`,
@@ -149,5 +150,5 @@ function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: reado
           cause: `no service has this name in its label ${HTTP_HOST_LABEL}; in a Compose file that belongs below deploy.labels${off}`,
           command: tsctl("service update --http-port PORT --http-host-add", host, "SERVICE"),
         };
-  return { ...about, severity: "error", summary: "no service routes it", ...why };
+  return { ...about, kind: "route-missing", severity: "error", summary: "no service routes it", ...why };
 }

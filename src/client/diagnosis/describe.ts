@@ -13,35 +13,25 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { isUpdating } from "../convergence/assess.js";
 import { NotFoundError } from "../failure.js";
 import { createdMs } from "../objects.js";
-import { anonymousProblems } from "./anonymous-problems.js";
-import { serviceBackupProblems } from "./backup-problems.js";
-import { budgetProblems } from "./budget-problems.js";
 import { describeHost, routeWayProblems } from "./describe-host.js";
 import type { Description } from "./description.js";
-import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import type { Target } from "./explanation.js";
 import { changedMs, isDown } from "./facts.js";
 import { failureCause } from "./failure-causes.js";
 import { nodeFindings, serviceFindings, taskFindings, taskSummary } from "./findings.js";
-import { imageProblems } from "./image-problems.js";
-import { nodeLabelProblems, serviceLabelProblems } from "./label-problems.js";
-import { moveProblems } from "./move-problems.js";
+import { rulesOf } from "./kinds.js";
 import { nodeDiagnosis } from "./node-problems.js";
-import { isOutage } from "./outage-effects.js";
-import type { Problem } from "./problem.js";
-import { findProblems, problemsOf } from "./problems.js";
-import { quorumProblems } from "./quorum-problems.js";
-import { reportedProblems } from "./reports/checks.js";
+import { isNodeDown } from "./outage-effects.js";
+import { type Problem, problemsOf } from "./problem.js";
+import { findProblems } from "./problems.js";
 import { foldEffects } from "./reports/fold.js";
 import { missedServices } from "./reports/missed-names.js";
-import { routeProblems } from "./route-problems.js";
 import { parseSite, routesOf, routesOfSite, servicesOf } from "./routes.js";
-import { restoredScheduleProblems } from "./schedule-problems.js";
+import { RuleRunner } from "./run-rules.js";
 import { diagnoseService } from "./service-problems.js";
 import { isFailure } from "./slots.js";
-import { spreadProblems } from "./spread-problems.js";
 import { describeLeaderless, isLeaderless } from "./without-leader.js";
-import { nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+import { MAX_ALIKE, nodeSubject, serviceSubject, shownTaskName, tsctl } from "./wording.js";
 
 /** @throws NotFoundError */
 export function describe(snapshot: ClusterSnapshot, { kind, id }: Target, nowMs: number): Description {
@@ -49,18 +39,19 @@ export function describe(snapshot: ClusterSnapshot, { kind, id }: Target, nowMs:
     if (object === undefined) throw new NotFoundError(`no such ${kind}: ${id}`);
     return object;
   };
+  const rules = new RuleRunner(snapshot, nowMs);
   const description = {
-    service: () => describeService(snapshot, found(snapshot.services.get(id)), nowMs),
+    service: () => describeService(rules, found(snapshot.services.get(id))),
     task: () => describeTask(snapshot, found(snapshot.tasks.get(id)), nowMs),
-    node: () => describeNode(snapshot, found(snapshot.nodes.get(id)), nowMs),
+    node: () => describeNode(rules, found(snapshot.nodes.get(id))),
     host: () => describeHost(snapshot, id, nowMs),
   }[kind]();
   if (isLeaderless(snapshot)) return describeLeaderless(snapshot, description);
-  const reported = reportedProblems(snapshot, nowMs).filter(concerns(snapshot, { kind, id }));
+  const reported = rules.inReports().filter(concerns(snapshot, { kind, id }));
   const own = foldEffects(reported, description.problems);
-  const missesOthers = own.length > 0 && missedServices(snapshot).has(id);
-  const outages = missesOthers ? problemsOf(findProblems(snapshot, nowMs).filter(isOutage), id) : [];
-  return { ...description, problems: [...outages, ...own, ...problemsOf(quorumProblems(snapshot), id)] };
+  const missesOthers = own.length > 0 && rules.attempt("outages", () => missedServices(snapshot).has(id));
+  const outages = missesOthers ? problemsOf(findProblems(snapshot, nowMs).filter(isNodeDown), id) : [];
+  return { ...description, problems: [...outages, ...own, ...rules.failures] };
 }
 
 /** Returns whether a problem that a node has reported belongs on the page of an object. */
@@ -77,7 +68,14 @@ function concerns(snapshot: ClusterSnapshot, { kind, id }: Target): (problem: Pr
     isOf(problem, task.serviceId) && (problem.subject.kind !== "node" || problem.subject.id === task.nodeId);
 }
 
-function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: number): Description {
+/** Those of the ingress are left out, because they concern a service only through its own routes. */
+function clusterProblemsOf(rules: RuleRunner, id: string): readonly Problem[] {
+  const found = rules.inCluster().filter((problem) => rulesOf(problem).area !== "ingress");
+  return found.flatMap((problem) => problemsOf(problem.parts ?? [problem], id).slice(0, MAX_ALIKE));
+}
+
+function describeService(rules: RuleRunner, service: Service): Description {
+  const { snapshot, nowMs } = rules;
   const { id } = service;
   const the = { snapshot, service, nowMs };
   const diagnosis = diagnoseService(the);
@@ -97,17 +95,9 @@ function describeService(snapshot: ClusterSnapshot, service: Service, nowMs: num
     summary,
     problems: [
       ...problems.map(({ problem }) => problem),
-      ...routeProblems(the, diagnosis),
+      ...rules.inService(the, diagnosis),
       ...routeWayProblems(snapshot, routes, nowMs),
-      ...problemsOf(moveProblems(snapshot, nowMs), id),
-      ...serviceBackupProblems(the),
-      ...problemsOf(restoredScheduleProblems(snapshot), id),
-      ...problemsOf(imageProblems(snapshot), id),
-      ...emptyVolumeProblems(snapshot, id),
-      ...serviceLabelProblems(service),
-      ...anonymousProblems(snapshot, service),
-      ...spreadProblems(the),
-      ...budgetProblems(the),
+      ...clusterProblemsOf(rules, id),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
     findings: serviceFindings(the, slots),
@@ -134,17 +124,19 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
     const ofSlot = diagnoseService(the, task).problems.map(({ problem }) => problem);
     if (isWanted(task) || slot[0] === task) problems.push(...ofSlot);
     else if (isFailure(task)) {
-      const { text: cause, command } = failureCause(the, task);
+      const { text: cause, output, command } = failureCause(the, task);
       // A failure from which the slot has recovered calls for no change.
       const help =
         ofSlot.length > 0
           ? ({ severity: "error", command } as const)
           : ({ severity: "warning", command: tsctl("task logs", id) } as const);
       problems.push({
+        kind: "tasks-failing",
         key: `task/${id}`,
         subject: serviceSubject(service),
         summary,
         cause,
+        output,
         ...help,
         sinceMs: changedMs(task),
         taskId: id,
@@ -153,7 +145,7 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
   }
   if (node && isNetworked(task)) problems.push(...pathProblems(snapshot, [node], nowMs));
   if (node && isDown(node) && stateOf(task) <= TaskState.RUNNING && problems.length === 0) {
-    problems.push(...nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => problem));
+    problems.push(...nodeDiagnosis(snapshot, nowMs)(node));
   }
   return {
     subject: { kind: "task", id, name: shownTaskName(snapshot, task) },
@@ -168,18 +160,19 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
   };
 }
 
-function describeNode(snapshot: ClusterSnapshot, node: Node, nowMs: number): Description {
+function describeNode(rules: RuleRunner, node: Node): Description {
+  const { snapshot, nowMs } = rules;
   const { id } = node;
   const state = node.status?.state ?? NodeState.UNKNOWN;
   const running = (snapshot.tasksByNode.get(id) ?? []).filter((task) => stateOf(task) === TaskState.RUNNING).length;
   // The cluster's list knows what a problem does to services, but joins those that many nodes have.
   const withEffects = new Map(findProblems(snapshot, nowMs).map((problem) => [problem.key, problem]));
-  const own = nodeDiagnosis(snapshot, nowMs)(node).map(({ problem }) => withEffects.get(problem.key) ?? problem);
+  const own = nodeDiagnosis(snapshot, nowMs)(node).map((problem) => withEffects.get(problem.key) ?? problem);
   return {
     subject: { ...nodeSubject(node), kind: "node" },
     summary:
       state === NodeState.READY ? `ready, with ${counted(running, "running task")}` : formatEnum(NodeState, state),
-    problems: [...own, ...nodeLabelProblems(node)],
+    problems: [...own, ...clusterProblemsOf(rules, id)],
     findings: nodeFindings(snapshot, node, nowMs),
     isChanging: state !== NodeState.READY,
     driftScope: state === NodeState.READY ? { nodeId: id } : undefined,
@@ -188,9 +181,7 @@ function describeNode(snapshot: ClusterSnapshot, node: Node, nowMs: number): Des
 }
 
 function pathProblems(snapshot: ClusterSnapshot, nodes: readonly Node[], nowMs: number): readonly Problem[] {
-  return nodes
-    .flatMap(nodeDiagnosis(snapshot, nowMs))
-    .flatMap(({ fault, problem }) => (fault === "path" ? problem : []));
+  return nodes.flatMap(nodeDiagnosis(snapshot, nowMs)).filter(({ kind }) => kind === "node-path");
 }
 
 function isNetworked(task: Task): boolean {

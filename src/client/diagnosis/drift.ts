@@ -35,7 +35,7 @@ const LOOK_SHARE = 0.4;
 const MAX_LOOK_MS = 600_000;
 /** Matches a remedy that is one command for the node's firewall, and not advice in words. */
 const FIREWALL_COMMAND = /^(?:ip6?tables[\w-]*|nft|ufw|firewall-cmd) [\w ./=&:,"{}-]+$/;
-const TUNNEL_PATH = /^(?:tunnels|IPsec|WireGuard):/;
+const TUNNEL_PATHS: readonly string[] = ["tunnels", "IPsec", "WireGuard"];
 
 /** Reports only what two looks in a row show, since objects come and go with every task. @throws ClientError when the leader does not answer */
 export async function surveyDrift(
@@ -86,6 +86,7 @@ export function driftProblems(
       const isCommand = FIREWALL_COMMAND.test(remedy);
       return {
         ...about,
+        kind: TUNNEL_PATHS.includes(key) ? "tunnel-firewall" : "node-firewall",
         key: `node/${nodeId}/firewall`,
         summary: "its firewall blocks traffic of the cluster",
         cause: readable(snapshot, `${key}: ${found}${remedy && !isCommand ? `; ${remedy}` : ""}`),
@@ -98,6 +99,7 @@ export function driftProblems(
     const target = service ? serviceName(service) : network && networkName(network);
     return {
       ...about,
+      kind: "node-drift",
       key: `node/${nodeId}/drift`,
       summary: `${counted(items.length, "kernel object")} drifted`,
       cause: readable(snapshot, itemText(item)),
@@ -108,15 +110,16 @@ export function driftProblems(
 
 /** Adds the problems that nodes have reported. A firewall's rule against tunnels is the cause of the node's broken paths, and no problem beside them. */
 export function withDrift(problems: readonly Problem[], drift: readonly Problem[]): readonly Problem[] {
-  const firewallOf = ({ key, subject }: Problem) =>
-    key === `node/${subject.id}/path`
-      ? drift.find((one) => one.key === `node/${subject.id}/firewall` && TUNNEL_PATH.test(one.cause))
-      : undefined;
+  const firewallOf = ({ kind, subject }: Problem) =>
+    drift.find((one) => kind === "node-path" && one.kind === "tunnel-firewall" && one.subject.id === subject.id);
   const joined = problems.map((problem) => {
     const firewall = firewallOf(problem);
     if (!firewall) return problem;
-    const cause = `${problem.cause.replace(/: [^:]*$/, "")}; on that node it is ${firewall.cause.replace(TUNNEL_PATH, "").trim()}`;
-    return { ...problem, cause, command: firewall.command };
+    return {
+      ...problem,
+      cause: `${problem.cause}; that node finds this for ${firewall.cause}`,
+      command: firewall.command,
+    };
   });
   const rest = drift.filter((one) => !problems.some((problem) => firewallOf(problem) === one));
   // A node's report may name the same firewall, but without the command that opens it.

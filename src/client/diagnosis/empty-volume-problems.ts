@@ -3,13 +3,14 @@ import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Problem } from "./problem.js";
 import { serviceSubject } from "./wording.js";
 
-/** Each volume has a command of its own, so they are not joined into one problem. @param serviceId limits them to those of one service */
-export function emptyVolumeProblems(snapshot: ClusterSnapshot, serviceId?: string): readonly Problem[] {
+/** Each volume has a command of its own, so they are not joined into one problem. */
+export function emptyVolumeProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   return (snapshot.backups?.restorable?.volumes ?? []).flatMap(({ volume, target, command, hasStartedEmpty }) => {
     const uses = hasStartedEmpty ? (snapshot.pins?.uses ?? []).filter((use) => use.volume === volume) : [];
     const services = [...new Set(uses.flatMap((use) => snapshot.services.get(use.serviceId) ?? []))];
-    if (!services.some(({ id }) => serviceId === undefined || id === serviceId)) return [];
+    if (services.length === 0) return [];
     return {
+      kind: "volume-started-empty",
       key: `volume/${volume}/started-empty`,
       severity: "warning",
       subject: { kind: "volume", id: volume, name: volume },

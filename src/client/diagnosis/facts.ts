@@ -1,13 +1,15 @@
 /** Small questions about tasks and nodes that all diagnoses ask. This module is pure. */
+
 import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../../api/time.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
+import { type Quoting, splitOutput } from "../../model/program-output.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
-import { readable } from "./wording.js";
+import { hostOf, readable } from "./wording.js";
 
 /** A service at one moment. */
 export interface ServiceCase {
@@ -17,8 +19,7 @@ export interface ServiceCase {
 }
 
 /** Why tasks of a service do not serve. */
-export interface Cause {
-  readonly text: string;
+export interface Cause extends Quoting {
   readonly command: string;
   /** The node or the network whose own fault this follows from, with what the service lacks: "waits for its volume data". */
   readonly blames?: { readonly kind: "node" | "network"; readonly id: string; readonly effect: string };
@@ -40,6 +41,18 @@ export function errorText(snapshot: ClusterSnapshot, { status, spec, serviceAnno
   const err = status?.err ?? "";
   const own = err.startsWith(`${name}.`) ? err.replace(/^\S+: /, "") : err.replace(/^task: /, "");
   return readable(snapshot, withoutValues(own, spec, name));
+}
+
+/** As {@link errorText}, with the output of a check or a hook apart. */
+export function taskError(snapshot: ClusterSnapshot, task: Task): Quoting {
+  return splitOutput(errorText(snapshot, task));
+}
+
+/** Returns the nodes that a sentence of the leader names: the ids of those that are down, and the names of the others. */
+export function nodesNamedIn(snapshot: ClusterSnapshot, sentence: string): readonly string[] {
+  const ids = [...snapshot.nodes.values()].filter(isDown).map(({ id }) => id);
+  const names = [...sentence.matchAll(/\bnode ([^\s,]+)/g)].map(([, name]) => name!);
+  return names.map((name) => ids.find((id) => hostOf(snapshot, id) === name) ?? name);
 }
 
 export function isDown(node: Node | undefined): boolean {

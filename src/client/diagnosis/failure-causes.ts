@@ -17,6 +17,8 @@ import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { IPV6_MARK, portNoteOf } from "../../model/port-notes.js";
+import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { splitOutput } from "../../model/program-output.js";
 import { restrictsPorts } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
@@ -70,7 +72,7 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
     return healthCause(the, task, "fails", err.replace(/^unhealthy: /, ""));
   }
   const [, status, detail] = /^non-zero exit \((\d+)\)(?:: (.*))?$/.exec(err) ?? [];
-  if (status === undefined) return startCause(the, task, err);
+  if (status === undefined) return quotingStartCause(the, task, err);
   if (detail?.includes("out of memory")) return memoryCause(the, task, detail.includes("probably"));
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
@@ -85,8 +87,10 @@ function healthCause(the: ServiceCase, task: Task, verb: string, result: string)
   if (program === undefined && !/exited with status 127$/.test(result)) {
     // The specification shows the check's command and times, unless they are the image's.
     const isOwn = readWorkload(task.spec).settings.healthcheck?.test.length;
+    const { text, output } = splitOutput(result);
     return {
-      text: `its health check ${verb}: ${result}`,
+      text: `its health check ${verb}: ${text}`,
+      output,
       command: advise(isOwn ? "service inspect --pretty" : "service ps --no-trunc"),
     };
   }
@@ -119,6 +123,12 @@ function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: bo
     text: `${killed} at its limit of ${formatBytes(limitBytes)}`,
     command: tsctl("service update --limit-memory", `${Math.ceil((2 * limitBytes) / MIB)}M`, serviceName(service)),
   };
+}
+
+/** The error of a hook that fails quotes its output. */
+function quotingStartCause(the: ServiceCase, task: Task, err: string): Cause {
+  const { text, output } = splitOutput(err);
+  return { ...startCause(the, task, text), output };
 }
 
 /** Explains why a node cannot prepare or start a task. */
@@ -168,9 +178,11 @@ export function givenUpCause(the: ServiceCase, task: Task): Cause {
   const restart = tsctl("service update --force", serviceName(the.service));
   const state = stateOf(task);
   const isOwn = state >= TaskState.COMPLETE && state <= TaskState.REJECTED && state !== TaskState.SHUTDOWN;
-  const end = isOwn ? failureCause(the, task) : { text: `${shownTaskName(the.snapshot, task)} was stopped` };
-  const command = "command" in end && !endedFromOutside(task) ? end.command : restart;
-  return { text: `${end.text}; it is not restarted: ${why}`, command };
+  const stopped: Cause = { text: `${shownTaskName(the.snapshot, task)} was stopped`, command: restart };
+  const { text, output, command } = isOwn ? failureCause(the, task) : stopped;
+  // A pre-start step has no restart policy of the user's.
+  const policy = the.service.spec?.annotations?.labels[PRE_START_OF_LABEL] ? "" : `; it is not restarted: ${why}`;
+  return { text: text + policy, output, command: endedFromOutside(task) ? restart : command };
 }
 
 /** Explains a task that makes no progress towards running. */
@@ -180,7 +192,7 @@ export function stuckCause(the: ServiceCase, task: Task): Cause {
   if (err.startsWith("not healthy yet: ")) {
     return healthCause(the, task, "has not passed yet", err.slice("not healthy yet: ".length));
   }
-  if (err) return startCause(the, task, err);
+  if (err) return quotingStartCause(the, task, err);
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));
   const said = readable(snapshot, task.status?.message ?? "");

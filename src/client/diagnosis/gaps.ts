@@ -4,8 +4,8 @@ import { isWanted } from "../../model/task-states.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { byName } from "../objects.js";
+import { leaderGaps } from "../sources/sources.js";
 import type { Target, Unanswered } from "./explanation.js";
-import { leaderGaps } from "./leader-gaps.js";
 import { hostOf, readable } from "./wording.js";
 
 /** The limit on the different reasons for which hosts are not checked. */

@@ -10,12 +10,8 @@ import type { Problem } from "./problem.js";
 import { type HttpRoute, routesOf, servicesOf, siteName } from "./routes.js";
 import { CLUSTER, ENABLE_INGRESS, LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
-/** Routes may be prepared while another proxy still serves them, so this problem says nothing about the health of their services. */
-export const INGRESS_OFF_KEY = "ingress/off";
-
-/** Whether a problem is one of the ingress: of its routes, certificates or proxies. */
-export function isOfIngress({ key }: Problem): boolean {
-  return /^ingress\/|^(cluster|node\/\w+)\/proxy$/.test(key);
+export function allIngressProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
+  return ingressProblems(snapshot, routesOf(snapshot).all, nowMs);
 }
 
 /** Lists what is wrong between the clients and the services of some routes. Single proxies have their problems as nodes. */
@@ -29,7 +25,7 @@ export function ingressProblems(
   if (state === "off" && routes.length > 0) {
     const summary = `nothing serves ${nameList(routes.map(siteName))}`;
     const texts = { summary, cause: "the ingress is not enabled", command: ENABLE_INGRESS };
-    return [{ ...about, key: INGRESS_OFF_KEY, severity: "warning", ...texts }];
+    return [{ ...about, kind: "ingress-off", key: "ingress/off", severity: "warning", ...texts }];
   }
   if (state !== "on") return [];
   const isServed = servingProxies(snapshot) > 0;
@@ -49,5 +45,16 @@ export function ingressProblems(
       ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
       : { cause: "each node that is chosen for it is down", command: LIST_INGRESS };
   const summary = "the ingress is enabled, but no node runs a proxy";
-  return [{ ...about, key: "ingress/unserved", severity: "error", summary, ...why }, ...ofCertificates];
+  return [
+    {
+      ...about,
+      kind: "ingress-unserved",
+      key: "ingress/unserved",
+      severity: "error",
+      summary,
+      dependsOn: [...proxies.keys()],
+      ...why,
+    },
+    ...ofCertificates,
+  ];
 }

@@ -32,7 +32,7 @@ function faultOf(
   name: string,
   move: VolumeMove,
   nowMs: number,
-): Pick<Problem, "severity" | "summary" | "cause" | "command"> | undefined {
+): Pick<Problem, "kind" | "severity" | "summary" | "cause" | "command"> | undefined {
   const { phase, error, toNodeName } = move;
   const ageMs = nowMs - timestampMs(move.since);
   const inspect = tsctl("volume inspect", name);
@@ -41,14 +41,15 @@ function faultOf(
     const target = snapshot.nodes.get(move.toNodeId);
     const command = target ? tsctl("volume move --to", nodeArgument(snapshot, target), name) : inspect;
     const summary = `its move to ${toNodeName} has failed, and it stays on ${move.fromNodeName}`;
-    return { severity: "warning", summary, cause: error, command };
+    return { kind: "move-failed", severity: "warning", summary, cause: error, command };
   }
   if (phase === Phase.SWITCHED && error !== "") {
     const summary = `it has moved to ${toNodeName}, but its old copy still has its name`;
-    return { severity: "warning", summary, cause: error, command: inspect };
+    return { kind: "move-stuck", severity: "warning", summary, cause: error, command: inspect };
   }
   if ((phase !== Phase.STOPPING && phase !== Phase.FINISHING) || ageMs < MAX_PAUSE_MS) return undefined;
   return {
+    kind: "move-stuck",
     severity: "error",
     summary: `its move to ${toNodeName} keeps its services stopped`,
     cause: phase === Phase.STOPPING ? "a task that uses it does not stop" : "the last changes are still being copied",

@@ -24,7 +24,7 @@ import { cutOffCause } from "./reports/cut-off.js";
 import { routesOf, servicesOf } from "./routes.js";
 import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "./wording.js";
 
-export type NodeFault =
+type NodeFault =
   | "down"
   | "silent"
   | "engine"
@@ -37,11 +37,6 @@ export type NodeFault =
   | "clone"
   | "proxy";
 
-export interface NodeProblem {
-  readonly fault: NodeFault;
-  readonly problem: Problem;
-}
-
 /** How long a node may look for a manager, as it does when it joins and after an election. */
 const SILENCE_GRACE_MS = 15_000;
 
@@ -51,7 +46,7 @@ export function agentCommand(node: Node): string {
 }
 
 /** Returns a function that lists the problems of a node. */
-export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: Node) => readonly NodeProblem[] {
+export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: Node) => readonly Problem[] {
   const clashes = networkProblems([...snapshot.networks.values()]);
   const runsContainers = [...snapshot.services.values()].some(({ spec }) => containerOf(spec?.task));
   const quorum = quorumOf(snapshot);
@@ -59,11 +54,11 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
   const hasProxy = servingProxies(snapshot) > 0;
   const clusterFamily = usualFamily([...snapshot.nodes.values()]);
   return (node) => {
-    const found: NodeProblem[] = [];
+    const found: Problem[] = [];
     const add = (fault: NodeFault, summary: string, cause: string, command: string, more?: Partial<Problem>) => {
       const about = { key: `node/${node.id}/${fault}`, subject: nodeSubject(node), sinceMs: undefined };
       const texts = { summary, cause: readable(snapshot, cause), command };
-      found.push({ fault, problem: { ...about, severity: "warning", ...texts, ...more } });
+      found.push({ ...about, kind: `node-${fault}`, severity: "warning", ...texts, ...more });
     };
     const { state = NodeState.UNKNOWN, message = "" } = node.status ?? {};
     const sinceMs = timestampMs(node.meta?.updatedAt) || undefined;

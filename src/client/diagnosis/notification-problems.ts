@@ -10,6 +10,7 @@ export function notificationProblems({ notifications = [] }: ClusterSnapshot): r
   return notifications
     .filter(({ error }) => error !== "")
     .map(({ name, kind, error, waiting, failingSince }) => ({
+      kind: "notification-failed",
       key: `notify/${name}`,
       severity: "warning",
       subject: CLUSTER,

@@ -1,13 +1,22 @@
+/** The table in kinds.ts gives it a member for each row. That table imports the rules, so they cannot import it. */
+// biome-ignore lint/suspicious/noEmptyInterface: it is extended
+export interface ProblemKinds {}
+
+export type ProblemKind = keyof ProblemKinds;
+
 export interface Subject {
   readonly kind: "cluster" | "service" | "node" | "network" | "volume" | "host";
   readonly id: string;
   readonly name: string;
 }
 
-/** Something that is wrong in the cluster, with its cause. All texts are single lines with names instead of ids. */
+/** Something that is wrong in the cluster, with its cause. All texts are single lines with names instead of ids, and only people read them. */
 export interface Problem {
-  /** It stays the same for as long as the problem lasts. */
+  readonly kind: ProblemKind;
+  /** It stays the same for as long as the problem lasts. Webhooks get it, and code only compares it. */
   readonly key: string;
+  /** The key under which an earlier release may have sent it. */
+  readonly formerKey?: string;
   /** An error means that something does not serve. */
   readonly severity: "error" | "warning";
   readonly subject: Subject;
@@ -15,15 +24,30 @@ export interface Problem {
   readonly affected?: readonly Subject[];
   /** The ids of the services whose failing tasks it explains. Only the checks of reports set this. */
   readonly explains?: readonly string[];
+  /** The ids of the nodes or services whose outage explains it, if all of them are out. */
+  readonly dependsOn?: readonly string[];
+  /** The problems that it joins. Each begins and ends by itself. */
+  readonly parts?: readonly Problem[];
   /** What a user notices: "0 of 3 replicas run". */
   readonly summary: string;
   /** Why: "its tasks exit with status 1 right after the start". */
   readonly cause: string;
+  /** What the program that the cause is about has printed. It may hold anything, so it never leaves the cluster in a message. */
+  readonly output?: string | undefined;
   /** The command that helps, ready to be pasted into a shell. */
   readonly command: string;
   readonly sinceMs: number | undefined;
   /** Whether the fault has stopped. One that comes in bursts is shown for up to a minute longer. */
   readonly isPast?: boolean;
-  /** The task whose output may say more. */
+  /** The task whose log may say more. */
   readonly taskId?: string | undefined;
+}
+
+export function causeWithOutput({ cause, output }: Pick<Problem, "cause" | "output">): string {
+  return output ? `${cause}; output: ${output}` : cause;
+}
+
+/** Returns the problems that an object has or suffers from. */
+export function problemsOf(problems: readonly Problem[], id: string): readonly Problem[] {
+  return problems.filter(({ subject, affected }) => subject.id === id || affected?.some((one) => one.id === id));
 }

@@ -1,71 +1,59 @@
 /** Finds what is wrong in a cluster. A cause that many objects suffer from is one problem. This module is pure. */
 
-import { getOrAdd } from "../../async/get-or-add.js";
-import { labelsAt } from "../../model/labels/label-faults.js";
+import { getOrAdd, groupBy } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
-import { byName, networkName } from "../objects.js";
-import { anonymousProblems } from "./anonymous-problems.js";
-import { backupProblems } from "./backup-problems.js";
-import { budgetProblems } from "./budget-problems.js";
-import { emptyVolumeProblems } from "./empty-volume-problems.js";
-import { imageProblems } from "./image-problems.js";
-import { ingressProblems } from "./ingress-problems.js";
-import { labelProblems, nodeLabelProblems, serviceLabelProblems } from "./label-problems.js";
-import { moveProblems } from "./move-problems.js";
-import { type NodeFault, type NodeProblem, nodeDiagnosis } from "./node-problems.js";
-import { notificationProblems } from "./notification-problems.js";
+import { byName } from "../objects.js";
+import { rulesOf } from "./kinds.js";
+import { nodeDiagnosis } from "./node-problems.js";
 import { foldIntoOutages } from "./outage-effects.js";
 import type { Problem, Subject } from "./problem.js";
-import { quorumProblems } from "./quorum-problems.js";
-import { rehearsalProblems } from "./rehearsal-problems.js";
-import { reportedProblems } from "./reports/checks.js";
 import { foldEffects } from "./reports/fold.js";
-import { routeProblems } from "./route-problems.js";
-import { routesOf } from "./routes.js";
-import { restoredScheduleProblems } from "./schedule-problems.js";
+import { RuleRunner } from "./run-rules.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
-import { spreadProblems } from "./spread-problems.js";
 import { isLeaderless, leaderlessProblems } from "./without-leader.js";
-import { CLUSTER, MAX_ALIKE } from "./wording.js";
+import { CLUSTER, MAX_ALIKE, networkSubject, nodeSubject, serviceSubject } from "./wording.js";
 
 /** The limit on the services whose fault a problem spells out. */
 const MAX_EFFECTS = 3;
-/** The faults of a node that keep its tasks from running. */
-const OUTAGES: readonly NodeFault[] = ["down", "silent", "engine"];
-const OF_MANY_NODES: Readonly<Record<NodeFault, string>> = {
-  down: "are down",
-  silent: "are not responding",
-  engine: "run no containers",
-  manager: "have unreachable managers",
-  path: "have blocked tunnels",
-  family: "have tunnels of another address family",
-  disk: "have full disks",
-  balancer: "do not use the cluster's load balancer",
-  subnet: "have routes into a subnet of the cluster",
-  clone: "are each claimed by two hosts",
-  proxy: "have problems with their proxies",
-};
 
 /** Returns the problems, the worst first. Some appear and end with the passing of time alone. */
 export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
   if (isLeaderless(snapshot)) return leaderlessProblems(snapshot);
-  const ofNodes = [...snapshot.nodes.values()].flatMap(nodeDiagnosis(snapshot, nowMs));
-  const outages = new Set(ofNodes.flatMap(({ fault, problem }) => (OUTAGES.includes(fault) ? problem.subject.id : [])));
+  const rules = new RuleRunner(snapshot, nowMs);
+  const diagnoseNode = rules.attempt("nodes", () => nodeDiagnosis(snapshot, nowMs));
+  const ofNodes = [...snapshot.nodes.values()].flatMap(
+    (node) => rules.attempt("node", () => diagnoseNode?.(node), nodeSubject(node)) ?? [],
+  );
+  const isOutage = (problem: Problem) => rulesOf(problem).isOutage === true;
+  const { own, victims } = serviceProblems(rules, new Set(ofNodes.filter(isOutage).map(({ subject }) => subject.id)));
+  const hasVictims = (problem: Problem) => isOutage(problem) && victims.has(problem.subject.id);
+  const reported = rules.inReports();
+  const problems = [
+    ...ofNodes.filter(hasVictims).map((problem) => withVictims(problem, victims.get(problem.subject.id)!)),
+    ...joinAlike(ofNodes.filter((problem) => !hasVictims(problem))),
+    ...[...snapshot.networks.values()].flatMap((network) =>
+      victims.has(network.id) ? networkProblem(networkSubject(network), victims.get(network.id)!) : [],
+    ),
+    ...rules.inCluster(),
+    ...foldEffects(reported, own),
+  ];
+  const folded = rules.attempt("outages", () => foldIntoOutages(snapshot, problems)) ?? problems;
+  return worstFirst([...folded, ...rules.failures]);
+}
+
+/** @param outages the ids of the nodes that run no tasks @returns the services' own problems, and the others by the id of the node or network to blame */
+function serviceProblems(rules: RuleRunner, outages: ReadonlySet<string>) {
+  const { snapshot, nowMs } = rules;
   const own: Problem[] = [];
   const victims = new Map<string, ServiceProblem[]>();
   for (const service of snapshot.services.values()) {
     // The fault of a pre-start step is that of its service.
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
     const the = { snapshot, service, nowMs };
-    const diagnosis = diagnoseService(the);
-    own.push(
-      ...routeProblems(the, diagnosis),
-      ...serviceLabelProblems(service),
-      ...anonymousProblems(snapshot, service),
-      ...spreadProblems(the),
-      ...budgetProblems(the),
-    );
+    const diagnosis = rules.attempt("service", () => diagnoseService(the), serviceSubject(service));
+    if (!diagnosis) continue;
+    own.push(...rules.inService(the, diagnosis));
     for (const found of diagnosis.problems) {
       const { blames } = found;
       if (blames && (blames.kind === "network" || outages.has(blames.id)))
@@ -73,37 +61,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
       else own.push(found.problem);
     }
   }
-  const withEffects = ofNodes.map(({ fault, problem }) => {
-    const hurt = OUTAGES.includes(fault) ? victims.get(problem.subject.id) : undefined;
-    return { fault, problem: hurt ? withVictims(problem, hurt) : problem, hasVictims: hurt !== undefined };
-  });
-  const problems = [
-    ...quorumProblems(snapshot),
-    ...withEffects.flatMap(({ problem, hasVictims }) => (hasVictims ? problem : [])),
-    ...joinAlike(withEffects.filter(({ hasVictims }) => !hasVictims)),
-    ...[...snapshot.networks.values()].flatMap((network) => {
-      const hurt = victims.get(network.id);
-      const subject: Subject = { kind: "network", id: network.id, name: networkName(network) };
-      const ofLabels = labelProblems(subject, labelsAt("network", network.spec?.annotations?.labels));
-      return hurt ? [networkProblem(subject, hurt), ...ofLabels] : ofLabels;
-    }),
-    ...[...snapshot.nodes.values()].flatMap(nodeLabelProblems),
-    ...moveProblems(snapshot, nowMs),
-    ...backupProblems(snapshot, nowMs),
-    ...emptyVolumeProblems(snapshot),
-    ...restoredScheduleProblems(snapshot),
-    ...imageProblems(snapshot),
-    ...notificationProblems(snapshot),
-    ...rehearsalProblems(snapshot),
-    ...ingressProblems(snapshot, routesOf(snapshot).all, nowMs),
-    ...foldEffects(reportedProblems(snapshot, nowMs), own),
-  ];
-  return worstFirst(foldIntoOutages(snapshot, problems));
-}
-
-/** Returns the problems that an object has or suffers from. */
-export function problemsOf(problems: readonly Problem[], id: string): readonly Problem[] {
-  return problems.filter(({ subject, affected }) => subject.id === id || affected?.some((one) => one.id === id));
+  return { own, victims };
 }
 
 const KIND_ORDER: readonly Subject["kind"][] = ["cluster", "node", "network", "volume", "service", "host"];
@@ -139,26 +97,34 @@ function networkProblem(subject: Subject, victims: readonly ServiceProblem[]): P
   const { cause, command, severity, sinceMs } = victims[0]!.problem;
   const summary = "the network has no free addresses";
   return withVictims(
-    { key: `network/${subject.id}/addresses`, severity, subject, summary, cause, command, sinceMs },
+    {
+      kind: "network-full",
+      key: `network/${subject.id}/addresses`,
+      severity,
+      subject,
+      summary,
+      cause,
+      command,
+      sinceMs,
+    },
     victims,
   );
 }
 
 /** Makes one problem of the same fault on many nodes, with the cause and the command of the worst. */
-function joinAlike(ofNodes: readonly NodeProblem[]): readonly Problem[] {
-  const byFault = new Map<NodeFault, Problem[]>();
-  for (const { fault, problem } of ofNodes) getOrAdd(byFault, fault, () => []).push(problem);
-  return [...byFault].flatMap(([fault, problems]) => {
+function joinAlike(ofNodes: readonly Problem[]): readonly Problem[] {
+  return [...groupBy(ofNodes, ({ kind }) => kind)].flatMap(([kind, problems]) => {
     if (problems.length <= MAX_ALIKE) return problems;
     const first = worstFirst(problems)[0]!;
     const nodes = problems.map(({ subject }) => subject);
     const affected = new Map([...nodes, ...problems.flatMap((one) => one.affected ?? [])].map((one) => [one.id, one]));
     return {
       ...first,
-      key: `cluster/${fault}`,
+      key: `cluster/${kind.slice("node-".length)}`,
+      parts: problems,
       subject: CLUSTER,
       affected: [...affected.values()],
-      summary: `${nodes.length} nodes ${OF_MANY_NODES[fault]}: ${nameList(nodes.map(({ name }) => name))}`,
+      summary: `${nodes.length} nodes ${rulesOf(first).ofManyNodes}: ${nameList(nodes.map(({ name }) => name))}`,
       cause: `${first.subject.name}: ${first.cause}`,
     };
   });

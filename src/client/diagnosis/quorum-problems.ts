@@ -27,7 +27,7 @@ export function quorumOf({ nodes }: ClusterSnapshot): Quorum {
 export function quorumProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const { managers, unreachable, spare } = quorumOf(snapshot);
   const about = { key: "cluster/quorum", subject: CLUSTER, affected: managers.map(nodeSubject), sinceMs: undefined };
-  const atRisk = { ...about, severity: "warning", summary: AT_RISK } as const;
+  const atRisk = { ...about, kind: "quorum", severity: "warning", summary: AT_RISK } as const;
   if (spare <= 0 && unreachable.length > 1) {
     const names = nameList(unreachable.map(({ id }) => hostOf(snapshot, id)));
     const cause = `${unreachable.length} of ${managers.length} managers are unreachable: ${names}`;

@@ -3,7 +3,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
-import { type Cause, errorText, isDown, notedMs, type ServiceCase } from "./facts.js";
+import { type Cause, isDown, notedMs, type ServiceCase, taskError } from "./facts.js";
 import type { Problem } from "./problem.js";
 import type { Slot } from "./slots.js";
 import { hostOf, serviceSubject, shownTaskName, tsctl } from "./wording.js";
@@ -17,9 +17,10 @@ export function takesTraffic({ state, tasks }: Slot): boolean {
 
 export function unhealthyCause(the: ServiceCase, task: Task): Cause {
   const { snapshot } = the;
-  const result = errorText(snapshot, task).replace(/^unhealthy: /, "");
+  const { text, output } = taskError(snapshot, task);
   return {
-    text: `${placed(the, task)} gets no traffic while its health check fails: ${result}`,
+    text: `${placed(the, task)} gets no traffic while its health check fails: ${text.replace(/^unhealthy: /, "")}`,
+    output,
     command: tsctl("task logs --tail 50", task.id),
   };
 }
@@ -37,15 +38,18 @@ export function primaryProblems(the: ServiceCase, slots: readonly Slot[], summar
   if (nowMs - sinceMs < ELECTION_GRACE_MS) return [];
   const faulty = standbys.find((task) => task.status?.err);
   const name = serviceName(service);
+  const error = faulty && taskError(snapshot, faulty);
   return [
     {
+      kind: "no-primary",
       key: `service/${service.id}/primary`,
       severity: "error",
       subject: serviceSubject(service),
       summary: `${summary}, but none is the primary`,
       cause: faulty
-        ? `no task gets its traffic: in ${placed(the, faulty)}, ${errorText(snapshot, faulty)}`
+        ? `no task gets its traffic: in ${placed(the, faulty)}, ${error?.text}`
         : "no task gets its traffic, because no healthy one passes its primary check",
+      output: error?.output,
       command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),
       sinceMs,
     },

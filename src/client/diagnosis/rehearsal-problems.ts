@@ -16,7 +16,16 @@ export function rehearsalProblems({ tasks }: ClusterSnapshot): readonly Problem[
       "it sends no notifications and orders no certificates, and tasks reach the outside only if their service is allowed to";
     const command = allowCommand(id, "SERVICE");
     return [
-      { key: "cluster/rehearsal", severity: "warning", subject: CLUSTER, summary, cause, command, sinceMs: undefined },
+      {
+        kind: "rehearsal",
+        key: "cluster/rehearsal",
+        severity: "warning",
+        subject: CLUSTER,
+        summary,
+        cause,
+        command,
+        sinceMs: undefined,
+      },
     ];
   }
   return [];

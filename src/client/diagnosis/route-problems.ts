@@ -1,4 +1,5 @@
 /** Finds what keeps HTTP requests from a service, or makes them fail. This module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
@@ -16,12 +17,14 @@ import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import type { ServiceCase } from "./facts.js";
 import { rollBackCommand } from "./failure-causes.js";
+import { matchingNodes } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
 import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
 import { closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
+const FAULTS = ["labels", "closed", "login", "claim", "traffic", "middlewares"] as const;
 /** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
 const MANY_ERRORS = { part: 0.05, perMinute: 6 };
 /** How long after a change of a service its update may begin. */
@@ -35,20 +38,28 @@ export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): re
   const routes = routesOf(snapshot);
   const own = routes.byService.get(service.id) ?? [];
   const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
-  const whileOn = (): Record<string, RouteFault | undefined> => {
+  const whileOn = () => {
     const [closed, login] = [closedRoutes(the, own), withoutLogin(the, own)];
     const traffic = isExplained
       ? undefined
       : (withoutTasks(the, own, diagnosis) ?? (closed || login ? undefined : serverErrors(the, own)));
     return { closed, login, claim: unmetClaims(the, own), traffic };
   };
-  const faults = routing
+  const faults: Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>> = routing
     ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(the) }
     : { labels: unreadableLabels(the) };
-  return Object.entries(faults).flatMap(([kind, fault]) => {
-    const about = { key: `ingress/${kind}/${service.id}`, subject: serviceSubject(service), sinceMs: undefined };
-    return fault ? { ...about, ...fault } : [];
+  return FAULTS.flatMap((what): Problem | [] => {
+    const fault = faults[what];
+    if (!fault) return [];
+    const about = { key: `ingress/${what}/${service.id}`, subject: serviceSubject(service), sinceMs: undefined };
+    return { ...about, kind: `route-${what}`, ...(what === "traffic" && { dependsOn: globalNodes(the) }), ...fault };
   });
+}
+
+/** A global service has no task to miss on a node that is down, so only its routes show that. */
+function globalNodes({ snapshot, service: { spec } }: ServiceCase): readonly string[] {
+  if (spec?.mode?.$case !== "global") return [];
+  return matchingNodes(snapshot.nodes.values(), spec.task?.placement?.constraints ?? []).map(({ id }) => id);
 }
 
 /** The leader refuses such labels, but one of Docker or of an earlier release stores them. */

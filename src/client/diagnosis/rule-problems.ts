@@ -9,7 +9,7 @@ import type { Problem } from "./problem.js";
 import { type HttpRoute, routesOf, type Share, siteName } from "./routes.js";
 import { readable, tsctl } from "./wording.js";
 
-export type RouteFault = Pick<Problem, "severity" | "summary" | "cause" | "command" | "isPast">;
+export type RouteFault = Pick<Problem, "severity" | "summary" | "cause" | "command" | "isPast" | "dependsOn">;
 
 export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
   const closed = own.flatMap((route) => {
@@ -17,8 +17,8 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
     return cause ? { name: siteName(route), cause } : [];
   });
   if (closed.length === 0) return undefined;
-  const { cause } = closed[0]!;
-  const [, missing = cause, command] = /^(.*): create it with "(.*)"$/.exec(cause) ?? [];
+  const said = closed[0]!.cause;
+  const [, missing = said, command] = /^(.*): create it with "(.*)"$/.exec(said) ?? [];
   return {
     severity: "error",
     summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,
@@ -40,15 +40,16 @@ export function withoutLogin({ snapshot, service }: ServiceCase, own: readonly H
   const refused = own.flatMap((route) => {
     const share = route.shares.find((one) => one.service === service);
     const login = share && deadLogin(snapshot, share);
-    return login && login !== service ? { name: siteName(route), login: serviceName(login) } : [];
+    return login && login !== service ? { name: siteName(route), login } : [];
   });
   if (refused.length === 0) return undefined;
-  const { login } = refused[0]!;
+  const login = serviceName(refused[0]!.login);
   return {
     severity: "error",
     summary: `nobody is let in to ${nameList(refused.map(({ name }) => name))}`,
     cause: `its login service ${login} has no active task`,
     command: tsctl("why", login),
+    dependsOn: refused.map((one) => one.login.id),
   };
 }
 

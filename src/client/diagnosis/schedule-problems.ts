@@ -33,6 +33,7 @@ export function restoredScheduleProblems({ schedules, services }: ClusterSnapsho
   if (affected.length === 0) return [];
   return [
     {
+      kind: "jobs-paused",
       key: "cluster/restored-schedules",
       severity: "warning",
       subject: CLUSTER,
@@ -51,8 +52,9 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
   if (!status) return [];
   const { last, problem, skipped, active, overlap } = status;
   const name = serviceName(service);
-  const about = (key: string, since?: JobRun["ended"]) => ({
-    key: `service/${service.id}/${key}`,
+  const about = (what: "schedule" | "run" | "skipped", since?: JobRun["ended"]) => ({
+    kind: `job-${what}` as const,
+    key: `service/${service.id}/${what}`,
     subject: serviceSubject(service),
     severity: "warning" as const,
     sinceMs: timestampMs(since) || undefined,
@@ -99,13 +101,13 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
 function failureOf(
   the: ServiceCase,
   { number, exceededMs }: JobRun,
-): Pick<Problem, "cause" | "taskId"> & { command?: string } {
+): Pick<Problem, "cause" | "output" | "taskId"> & { command?: string } {
   const logs = tsctl("job logs", serviceName(the.service), String(number));
   if (exceededMs) return { cause: `run ${number} ${timeoutText(exceededMs)}`, command: logs };
   const [task] = (the.snapshot.tasksByService.get(the.service.id) ?? [])
     .filter((one) => one.jobIteration?.index === number && isFailure(one))
     .sort((a, b) => createdMs(b) - createdMs(a));
   if (!task) return { cause: `the tasks of run ${number} did not complete` };
-  const { text, command } = failureCause(the, task);
-  return { cause: text, command: command.startsWith("tsctl service logs") ? logs : command, taskId: task.id };
+  const { text, output, command } = failureCause(the, task);
+  return { cause: text, output, command: command.startsWith("tsctl service logs") ? logs : command, taskId: task.id };
 }

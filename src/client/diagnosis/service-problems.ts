@@ -6,6 +6,7 @@ import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { splitOutput } from "../../model/program-output.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
 import { waitsForRoute } from "../../model/silent-routes.js";
@@ -101,7 +102,7 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
   return [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
     const slot = group.reduce((a, b) => (changedMs(b.symptom!.task) > changedMs(a.symptom!.task) ? b : a));
     const { kind, task } = slot.symptom!;
-    const { text, command, blames, isTotal = true } = causeOf(the, slot);
+    const { text, output, command, blames, isTotal = true } = causeOf(the, slot);
     const isCovered = group.every(hasOlderTaskServing);
     const isServed = kind === "unhealthy" ? slots.some(takesTraffic) : kind === "silent" && !isTotal;
     const isOutage = !isCovered && !isServed;
@@ -117,11 +118,13 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
       unhealthy,
     };
     const problem: Problem = {
+      kind: `tasks-${kind}`,
       key: `service/${the.service.id}/${key}`,
       severity: isOutage ? "error" : "warning",
       subject: serviceSubject(the.service),
       summary: summary + (but[kind] ?? ""),
       cause: text,
+      output,
       command,
       sinceMs: group.reduce((first, { symptom }) => Math.min(first, symptom!.sinceMs), Number.POSITIVE_INFINITY),
       taskId: ["failing", "given-up", "stuck", "silent", "unhealthy"].includes(kind) ? task.id : undefined,
@@ -183,7 +186,7 @@ function emptyGlobalProblems(the: ServiceCase, summary: string): readonly Servic
   if (matchingNodes(snapshot.nodes.values(), constraints).length > 0) return [];
   const { text: cause, command } = constraintCause(the, constraints);
   const about = { key: `service/${service.id}/unplaced`, subject: serviceSubject(service), sinceMs: undefined };
-  return [{ problem: { ...about, severity: "warning", summary, cause, command } }];
+  return [{ problem: { ...about, kind: "tasks-unplaced", severity: "warning", summary, cause, command } }];
 }
 
 /** Joins an update that is paused, or that waits for a failing pre-start step or a routed port, with its cause. */
@@ -196,17 +199,19 @@ function withUpdate(
   const state = service.updateStatus?.state;
   const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
   const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(the) : undefined;
-  const isAwaited = ({ problem }: ServiceProblem) => waitsForRoute(service) && problem.key.endsWith("/silent");
+  const isAwaited = ({ problem }: ServiceProblem) => waitsForRoute(service) && problem.kind === "tasks-silent";
   if (!isPaused && !step && !ofSlots.some(isAwaited)) return ofSlots;
   const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(({ blames }) => !blames));
-  const { cause, command, taskId } = step ?? own?.problem ?? pausedCause(the);
+  const { cause, output, command, taskId } = step ?? own?.problem ?? pausedCause(the);
   const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
   const problem: Problem = {
+    kind: "update-stalled",
     key: `service/${service.id}/update`,
     severity: !isComplete || own?.problem.severity === "error" ? "error" : "warning",
     subject: serviceSubject(service),
     summary: `its ${what} ${isPaused ? "is paused" : "waits"}, and ${summary}`,
     cause: step ? `its pre-start step does not succeed: ${cause}` : cause,
+    output,
     command,
     sinceMs: timestampMs(service.updateStatus?.startedAt) || undefined,
     taskId,
@@ -222,21 +227,20 @@ function stepProblem(the: ServiceCase): Problem | undefined {
   const command = problem.command.startsWith("tsctl service update")
     ? tsctl("service inspect", serviceName(the.service))
     : problem.command;
-  return { ...problem, cause: problem.cause.replace(/; it is not restarted: .*/, ""), command };
+  return { ...problem, command };
 }
 
 /** Explains a paused update of a service whose slots show nothing wrong any more. */
-function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "command" | "taskId"> {
+function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "output" | "command" | "taskId"> {
   const { service, snapshot } = the;
   const name = serviceName(service);
   const message = service.updateStatus?.message ?? "";
   const task = snapshot.tasks.get(/termination of task (\S+)/.exec(message)?.[1]?.replace(";", "") ?? "");
   const command = rollBackCommand(the) ?? tsctl("service update --force", name);
   if (task && isFailure(task)) {
-    return { cause: `a new task failed: ${failureCause(the, task).text}`, command, taskId: task.id };
+    const { text, output } = failureCause(the, task);
+    return { cause: `a new task failed: ${text}`, output, command, taskId: task.id };
   }
-  return {
-    cause: readable(snapshot, withoutValues(message, service.spec?.task, name)) || "no reason is known",
-    command,
-  };
+  const { text, output } = splitOutput(readable(snapshot, withoutValues(message, service.spec?.task, name)));
+  return { cause: text || "no reason is known", output, command };
 }

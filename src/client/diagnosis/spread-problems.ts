@@ -44,7 +44,7 @@ export function spreadProblems(the: ServiceCase): readonly Problem[] {
   const crowding = local.length > 0 || group.length > 1 ? sharingMembers(the, tasks) : gatheredReplicas(the, tasks);
   if (!crowding) return [];
   const about = { key: `service/${service.id}/spread`, subject: serviceSubject(service), sinceMs: undefined };
-  return [{ ...about, severity: "warning", ...crowding }];
+  return [{ ...about, kind: "replicas-together", severity: "warning", ...crowding }];
 }
 
 /** Describes replicas with volumes of their own, two or more of which are on one node. */

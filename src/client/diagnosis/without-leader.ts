@@ -63,7 +63,14 @@ export function leaderlessProblems(snapshot: LeaderlessSnapshot, preferred: read
   const command = down[0] ? agentCommand(preferred.find(isDown) ?? down[0]) : noLeader.command;
   return [
     noLeader,
-    { ...noLeader, ...texts, key: "cluster/unreachable", command, affected: [...down.map(nodeSubject), ...hurt] },
+    {
+      ...noLeader,
+      ...texts,
+      kind: "unreachable-without-leader",
+      key: "cluster/unreachable",
+      command,
+      affected: [...down.map(nodeSubject), ...hurt],
+    },
   ];
 }
 
@@ -83,6 +90,7 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
       ? "Enough of them answer, so they should elect a leader soon; if not, look for a slow or full disk in their logs"
       : `Start, unlock or reconnect managers, and the cluster recovers by itself. If only ${viewer} is cut off, the others may still have a leader. Only if they are lost for good, run "tsctl init --force-new-cluster" on one remaining manager: changes that it has not received are lost, and the others must never start again with their old state`;
   return {
+    kind: "no-leader",
     key: "cluster/quorum",
     severity: "error",
     subject: CLUSTER,

@@ -1,6 +1,6 @@
 /** Names the cluster's objects in sentences and in commands. This module is pure. */
 import { isIP } from "node:net";
-import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { quote } from "../../model/text/shell-quote.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { networkName, nodeName, serviceName, taskName } from "../objects.js";
@@ -24,6 +24,10 @@ export function serviceSubject(service: Service): Subject {
 
 export function nodeSubject(node: Node): Subject {
   return { kind: "node", id: node.id, name: nodeName(node) || node.id };
+}
+
+export function networkSubject(network: Network): Subject {
+  return { kind: "network", id: network.id, name: networkName(network) };
 }
 
 export function hostSubject(name: string): Subject {

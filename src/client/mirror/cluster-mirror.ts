@@ -5,17 +5,15 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchRequest, WatchService } from "../../api/generated/docker/swarmkit/v1/watch.js";
 import { pause } from "../../async/timeout.js";
 import { Wakeup } from "../../async/wakeup.js";
-import { findBackups } from "../backups/calls.js";
-import { askForIngress, askForPins, askForStrategy, type ClusterSnapshot } from "../cluster-snapshot.js";
+import type { Answers, ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
-import { findUsedImages } from "../image/kept-images.js";
-import { findSchedules } from "../jobs/calls.js";
 import { askIfLeaderless } from "../leaderless.js";
-import { askForReports } from "../node-reports.js";
-import { findNotificationTargets } from "../notification-targets.js";
-import { listNetworks, listNodes, listServices, listTasks, nodesRequest } from "../objects.js";
+import { nodesRequest } from "../objects.js";
+import type { Source } from "../sources/source.js";
+import { ALL_SOURCES, type SourceName } from "../sources/sources.js";
+import { listCluster } from "../take-snapshot.js";
 import { MirroredObjects } from "./mirrored-objects.js";
-import { type Answer, outdatedBy, WATCHED_KINDS } from "./outdated.js";
+import { outdatedBy, WATCHED_KINDS } from "./outdated.js";
 
 const { WATCH_ACTION_CREATE, WATCH_ACTION_UPDATE, WATCH_ACTION_REMOVE } = WatchActionKind;
 const WATCH: WatchRequest = {
@@ -32,18 +30,6 @@ const MANAGERS = nodesRequest({ roles: [NodeRole.MANAGER] });
 /** The least time between two snapshots, and between two questions to the leader, however often the cluster changes. */
 const SNAPSHOT_PAUSE_MS = 200;
 const LEADER_PAUSE_MS = 500;
-/** Counts, proxies and orders change without a write, so the ingress is polled: rarely while it is off, which a write ends. */
-const INGRESS_INTERVAL_MS = { on: 2000, off: 30_000 };
-/** Backups become overdue without a write, so they are polled likewise. */
-const BACKUPS_INTERVAL_MS = { on: 2000, off: 30_000 };
-/** The problem of a schedule also depends on the managers and the time, which its record does not show. */
-const SCHEDULES_INTERVAL_MS = { on: 2000, off: 30_000 };
-/** The queues of notification targets are not watched, nor is the cluster's placement strategy, which is read with them. */
-const NOTIFICATIONS_INTERVAL_MS = 30_000;
-/** Copies of images come and go without a write. The leader is asked only while a service has such an image. */
-const IMAGES_INTERVAL_MS = 5000;
-/** Each node is asked for its report, so a large cluster is asked less often. */
-const REPORTS_INTERVAL_MS = { least: 5000, perNode: 50 };
 /** The delay before the objects are listed again after an error. */
 const RETRY_MS = 1000;
 /** A watch is silent both when nothing changes and when its manager is frozen, so the manager is asked a small question. */
@@ -59,19 +45,12 @@ export class ClusterMirror {
   readonly #connection: Connection;
   readonly #objects = new MirroredObjects();
   readonly #objectsChanged = new Wakeup();
-  readonly #outdated: Readonly<Record<Answer, Wakeup>> = {
-    pins: new Wakeup(),
-    ingress: new Wakeup(),
-    backups: new Wakeup(),
-    schedules: new Wakeup(),
-    notifications: new Wakeup(),
-  };
+  readonly #outdated = new Map(ALL_SOURCES.map(([name]) => [name, new Wakeup()]));
   readonly #snapshotTaken = new Wakeup();
   #snapshot: ClusterSnapshot | undefined;
   #isListed = false;
-  /** What the last leader that answered has said. */
-  #isIngressOn = false;
-  #hasBackups = false;
+  /** What each source has answered last. */
+  readonly #last: Partial<Record<SourceName, unknown>> = {};
   #watchProblem = "";
   #probeProblem = "";
 
@@ -93,13 +72,8 @@ export class ClusterMirror {
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all([
       this.#follow(signal),
-      this.#followPins(signal),
-      this.#followIngress(signal),
-      this.#followBackups(signal),
-      this.#followSchedules(signal),
-      this.#followNotifications(signal),
-      this.#followImages(signal),
-      this.#followReports(signal),
+      // Node warns when one signal has more than ten listeners.
+      ...ALL_SOURCES.map(([name, source]) => this.#followSource(name, source, AbortSignal.any([signal]))),
       this.#probe(signal),
       this.#publish(signal),
     ]);
@@ -130,116 +104,51 @@ export class ClusterMirror {
       isFirst = false;
       for (const event of events) {
         this.#objects.apply(event);
-        for (const answer of outdatedBy(event, this.#isIngressOn)) this.#outdated[answer].wake();
+        for (const name of outdatedBy(event, this.#last as Answers)) this.#outdated.get(name)!.wake();
       }
       this.#objectsChanged.wake();
     }
   }
 
   async #list(): Promise<void> {
-    const connection = this.#connection;
-    const listedNodes = listNodes(connection);
-    const [nodes, services, tasks, networks, pins, ingress, backups, schedules, strategy, reports] = await Promise.all([
-      listedNodes,
-      listServices(connection),
-      listTasks(connection),
-      listNetworks(connection),
-      askForPins(connection),
-      askForIngress(connection),
-      findBackups(connection),
-      findSchedules(connection),
-      askForStrategy(connection),
-      listedNodes.then((all) => askForReports(connection, all)),
-    ]);
-    this.#objects.setLeaderless(await askIfLeaderless(connection));
-    this.#objects.replace({ nodes, services, tasks, networks });
-    this.#objects.setPins(pins);
-    this.#objects.setIngress(ingress);
-    this.#objects.setBackups(backups);
-    this.#objects.setSchedules(schedules);
-    this.#objects.setStrategy(strategy);
-    this.#objects.setReports(reports);
+    const listed = await listCluster(this.#connection);
+    this.#objects.setLeaderless(listed.leaderless);
+    this.#objects.replace(listed);
+    for (const [name, source] of ALL_SOURCES) {
+      const intervalMs = source.intervalMs?.(this.#last[name]);
+      this.#take(name, source, listed[name]);
+      // Its loop may be waiting for the longer interval of a source that was not in use.
+      const isDue = listed[name] === undefined || intervalMs !== source.intervalMs?.(listed[name]);
+      if (isDue) this.#outdated.get(name)!.wake();
+    }
     this.#isListed = true;
     this.#watchProblem = "";
-    if (schedules?.length !== 0) this.#outdated.schedules.wake();
-    this.#outdated.notifications.wake();
-    if (!pins) this.#outdated.pins.wake();
-    if (!ingress || ingress.settings?.isEnabled) this.#outdated.ingress.wake();
-    if (!backups || backups.targets.length > 0) this.#outdated.backups.wake();
   }
 
-  async #followPins(signal: AbortSignal): Promise<void> {
+  async #followSource(name: SourceName, source: Source<unknown>, signal: AbortSignal): Promise<void> {
+    const outdated = this.#outdated.get(name)!;
     for (let seen = 0; ; ) {
-      seen = await this.#outdated.pins.after(seen, signal);
+      seen = await outdated.after(seen, signal, source.intervalMs?.(this.#last[name]));
       if (signal.aborted) return;
-      const pins = await this.#ask(askForPins(this.#connection));
-      if (this.#objects.setPins(pins)) this.#objectsChanged.wake();
-      if (!pins) this.#outdated.pins.wake();
-      await pause(pins ? LEADER_PAUSE_MS : RETRY_MS, signal);
+      if (!this.#isListed) continue;
+      const { nodes, services } = this.#objects.lists();
+      const question = {
+        connection: this.#connection,
+        nodes: Promise.resolve(nodes),
+        services: Promise.resolve(services),
+      };
+      const answer = await this.#ask(source.ask(question));
+      if (this.#take(name, source, answer)) this.#objectsChanged.wake();
+      const isRepeated = answer === undefined && !source.intervalMs;
+      if (isRepeated) outdated.wake();
+      await pause(isRepeated ? RETRY_MS : LEADER_PAUSE_MS, signal);
     }
   }
 
-  async #followIngress(signal: AbortSignal): Promise<void> {
-    for (let seen = 0; ; ) {
-      seen = await this.#outdated.ingress.after(seen, signal, INGRESS_INTERVAL_MS[this.#isIngressOn ? "on" : "off"]);
-      if (signal.aborted) return;
-      const ingress = await this.#ask(askForIngress(this.#connection));
-      if (ingress) this.#isIngressOn = ingress.settings?.isEnabled ?? false;
-      if (this.#objects.setIngress(ingress)) this.#objectsChanged.wake();
-      await pause(LEADER_PAUSE_MS, signal);
-    }
-  }
-
-  async #followBackups(signal: AbortSignal): Promise<void> {
-    for (let seen = 0; ; ) {
-      seen = await this.#outdated.backups.after(seen, signal, BACKUPS_INTERVAL_MS[this.#hasBackups ? "on" : "off"]);
-      if (signal.aborted) return;
-      const backups = await this.#ask(findBackups(this.#connection));
-      if (backups) this.#hasBackups = backups.targets.length > 0;
-      if (this.#objects.setBackups(backups)) this.#objectsChanged.wake();
-      await pause(LEADER_PAUSE_MS, signal);
-    }
-  }
-
-  async #followSchedules(signal: AbortSignal): Promise<void> {
-    for (let seen = 0; ; ) {
-      const intervalMs = SCHEDULES_INTERVAL_MS[this.#objects.hasSchedules ? "on" : "off"];
-      seen = await this.#outdated.schedules.after(seen, signal, intervalMs);
-      if (signal.aborted) return;
-      const schedules = await this.#ask(findSchedules(this.#connection));
-      if (this.#objects.setSchedules(schedules)) this.#objectsChanged.wake();
-      await pause(LEADER_PAUSE_MS, signal);
-    }
-  }
-
-  async #followNotifications(signal: AbortSignal): Promise<void> {
-    for (let seen = 0; ; ) {
-      seen = await this.#outdated.notifications.after(seen, signal, NOTIFICATIONS_INTERVAL_MS);
-      if (signal.aborted) return;
-      const targets = await this.#ask(findNotificationTargets(this.#connection));
-      if (this.#objects.setNotifications(targets)) this.#objectsChanged.wake();
-      const strategy = await this.#ask(askForStrategy(this.#connection));
-      if (strategy && this.#objects.setStrategy(strategy)) this.#objectsChanged.wake();
-      await pause(LEADER_PAUSE_MS, signal);
-    }
-  }
-
-  async #followImages(signal: AbortSignal): Promise<void> {
-    for (; !signal.aborted; await pause(IMAGES_INTERVAL_MS, signal)) {
-      const services = this.#snapshot?.services.values() ?? [];
-      const images = await this.#ask(findUsedImages(this.#connection, services));
-      if (this.#objects.setImages(images)) this.#objectsChanged.wake();
-    }
-  }
-
-  async #followReports(signal: AbortSignal): Promise<void> {
-    const { least, perNode } = REPORTS_INTERVAL_MS;
-    for (;;) {
-      await pause(Math.max(least, perNode * (this.#snapshot?.nodes.size ?? 0)), signal);
-      if (signal.aborted) return;
-      const reports = this.#snapshot && (await askForReports(this.#connection, this.#snapshot.nodes.values()));
-      if (reports && this.#objects.setReports(reports)) this.#objectsChanged.wake();
-    }
+  /** @returns whether the snapshot changes */
+  #take(name: SourceName, { keepsLast }: Source<unknown>, answer: unknown): boolean {
+    this.#last[name] = answer ?? this.#last[name];
+    return this.#objects.setAnswer(name, keepsLast ? this.#last[name] : answer);
   }
 
   async #probe(signal: AbortSignal): Promise<void> {

@@ -4,15 +4,10 @@ import { isDeepStrictEqual } from "node:util";
 import type { Network, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { WatchActionKind, type WatchMessage_Event } from "../../api/generated/docker/swarmkit/v1/watch.js";
-import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
-import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
-import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
-import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
-import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
-import type { ListPinsResponse } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Answers } from "../cluster-snapshot.js";
 import { type ClusterSnapshot, snapshotOf } from "../cluster-snapshot.js";
 import type { Leaderless } from "../leaderless.js";
-import type { NodeReports } from "../node-reports.js";
+import type { SourceName } from "../sources/sources.js";
 
 type Versioned = Pick<Task, "id" | "meta">;
 
@@ -28,14 +23,7 @@ export class MirroredObjects {
   readonly #services = new Map<string, Service>();
   readonly #tasks = new Map<string, Task>();
   readonly #networks = new Map<string, Network>();
-  #pins: ListPinsResponse | undefined;
-  #ingress: IngressStatus | undefined;
-  #backups: BackupOverview | undefined;
-  #schedules: readonly ScheduleStatus[] = [];
-  #notifications: readonly NotificationTarget[] = [];
-  #images: readonly ClusterImage[] | undefined = [];
-  #strategy: string | undefined;
-  #reports: NodeReports = new Map();
+  readonly #answers: Partial<Record<SourceName, unknown>> = {};
   #leaderless: Leaderless | undefined;
 
   snapshot(): ClusterSnapshot {
@@ -45,15 +33,12 @@ export class MirroredObjects {
       tasks: this.#tasks.values(),
       networks: this.#networks.values(),
       leaderless: this.#leaderless,
-      pins: this.#pins,
-      ingress: this.#ingress,
-      backups: this.#backups,
-      schedules: this.#schedules,
-      notifications: this.#notifications,
-      images: this.#images,
-      strategy: this.#strategy,
-      reports: this.#reports,
+      ...(this.#answers as Answers),
     });
+  }
+
+  lists(): Pick<ObjectLists, "nodes" | "services"> {
+    return { nodes: [...this.#nodes.values()], services: [...this.#services.values()] };
   }
 
   replace({ nodes, services, tasks, networks }: ObjectLists): void {
@@ -71,52 +56,10 @@ export class MirroredObjects {
     else if (watched?.$case === "network") change(this.#networks, action, watched.value);
   }
 
-  /** @returns whether they differ from the known ones */
-  setPins(pins: ListPinsResponse | undefined): boolean {
-    if (isDeepStrictEqual(pins, this.#pins)) return false;
-    this.#pins = pins;
-    return true;
-  }
-
   /** @returns whether it differs from the known one */
-  setStrategy(strategy: string | undefined): boolean {
-    if (strategy === this.#strategy) return false;
-    this.#strategy = strategy;
-    return true;
-  }
-
-  /** @returns whether it differs from the known one */
-  setIngress(ingress: IngressStatus | undefined): boolean {
-    if (isDeepStrictEqual(ingress, this.#ingress)) return false;
-    this.#ingress = ingress;
-    return true;
-  }
-
-  /** @returns whether they differ from the known ones */
-  setBackups(backups: BackupOverview | undefined): boolean {
-    if (isDeepStrictEqual(backups, this.#backups)) return false;
-    this.#backups = backups;
-    return true;
-  }
-
-  /** @returns whether they differ from the known ones */
-  setImages(images: readonly ClusterImage[] | undefined): boolean {
-    if (isDeepStrictEqual(images, this.#images)) return false;
-    this.#images = images;
-    return true;
-  }
-
-  /** @returns whether they differ from the known ones */
-  setReports(reports: NodeReports): boolean {
-    if (isDeepStrictEqual(reports, this.#reports)) return false;
-    this.#reports = reports;
-    return true;
-  }
-
-  /** Without an answer the known ones stay. @returns whether they differ from those */
-  setNotifications(targets: readonly NotificationTarget[] | undefined): boolean {
-    if (!targets || isDeepStrictEqual(targets, this.#notifications)) return false;
-    this.#notifications = targets;
+  setAnswer(name: SourceName, answer: unknown): boolean {
+    if (isDeepStrictEqual(answer, this.#answers[name])) return false;
+    this.#answers[name] = answer;
     return true;
   }
 
@@ -124,17 +67,6 @@ export class MirroredObjects {
   setLeaderless(leaderless: Leaderless | undefined): boolean {
     if (leaderless === this.#leaderless) return false;
     this.#leaderless = leaderless;
-    return true;
-  }
-
-  get hasSchedules(): boolean {
-    return this.#schedules.length > 0;
-  }
-
-  /** Without an answer the known ones stay. @returns whether they differ from those */
-  setSchedules(schedules: readonly ScheduleStatus[] | undefined): boolean {
-    if (!schedules || isDeepStrictEqual(schedules, this.#schedules)) return false;
-    this.#schedules = schedules;
     return true;
   }
 

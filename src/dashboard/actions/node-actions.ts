@@ -2,12 +2,13 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { askForPins, snapshotOf } from "../../client/cluster-snapshot.js";
+import { snapshotOf } from "../../client/cluster-snapshot.js";
 import type { Connection } from "../../client/connection.js";
 import { NotFoundError } from "../../client/failure.js";
 import { changeNode } from "../../client/nodes/change-node.js";
 import { strandedByUpdate } from "../../client/nodes/stranded.js";
 import { listNodes, listServices, listTasks, nodeName } from "../../client/objects.js";
+import { askForPins } from "../../client/sources/pins.js";
 import { formatEnum } from "../../model/text/format.js";
 import type { Action } from "../protocol.js";
 import { activationEffects, drainEffects, type Effects } from "./effects.js";

@@ -15,13 +15,13 @@ import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../
 import { scaledMode, withImage } from "../../client/service-edits.js";
 import { networksToCheck, volumeWarnings } from "../../client/volumes/check-service.js";
 import { unlessOutdated } from "../../client/volumes/pins.js";
+import { HIDDEN } from "../../model/hidden-values.js";
 import { familiarText } from "../../model/image-reference.js";
 import { hasChosenPlatforms, PULL_LABEL } from "../../model/labels/spec-labels.js";
 import { specChanges } from "../../model/spec-changes.js";
 import { specWarnings } from "../../model/spec-warnings.js";
 import { containerOf } from "../../model/workload.js";
 import type { Action, ActionPlan } from "../protocol.js";
-import { HIDDEN } from "../server/hidden-values.js";
 import { updateEffects } from "./effects.js";
 import { checkOptions, findImage, readImage } from "./images.js";
 import { type ActionContext, basisOf, OutdatedPlanError, type PreparedAction } from "./prepared-action.js";

@@ -1,39 +1,31 @@
 /** Removes from the cluster's objects what a viewer must not see. Names stay, so that views can say that there is a value. This module is pure. */
+
 import type { Config, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations, Driver, Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
-import type { BackupOverview } from "../../api/generated/tswarm/v1/backups.js";
 import type { FieldChange, HistoryEvent, Revision } from "../../api/generated/tswarm/v1/history.js";
-import type { Damage } from "../../api/generated/tswarm/v1/restic.js";
-import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import type { NodeVolume } from "../../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type ClusterSnapshot, snapshotOf } from "../../client/cluster-snapshot.js";
+import { viewerBackupError } from "../../client/sources/backups.js";
+import { viewerAnswers } from "../../client/sources/sources.js";
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
-import { stepValues, withoutValues } from "../../model/hidden-values.js";
+import { HIDDEN, stepValues, withoutValues } from "../../model/hidden-values.js";
 import { isHookLabel, readableHooks, writeHooks } from "../../model/lifecycle-hooks.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "../../model/pre-start.js";
 import { volumeKind } from "../../model/volume-use.js";
 import { processRuntime, readWorkload } from "../../model/workload.js";
 
-export const HIDDEN = "(hidden)";
-
 type Values = Readonly<Record<string, string>>;
 
 /** The history keeps these for operators: where backups are, and the URLs of a CA and a DNS provider, which may hold a token. */
 const PRIVATE_FIELD = /^(repository|acme-directory|dns-endpoint)$/;
-/** Matches a location in restic's syntax, a path or a URL. That of a REST server has the user's name from a secret. */
-const LOCATION =
-  /(?<=^|[\s"(])(?:\/|(?:local|sftp|rest|s3|swift|b2|azure|gs|rclone|https?):)[^\s"]+?(?=:?(?:[\s"]|$))/g;
-/** Matches the last words of a dump command, which may repeat its arguments. */
-const DUMP_OUTPUT = /(?<=the dump command (?:exited with status \S+|wrote nothing to its standard output): ).*/s;
 
 const snapshots = new WeakMap<ClusterSnapshot, ClusterSnapshot>();
 const services = new WeakMap<Service, Service>();
 const tasks = new WeakMap<Task, Task>();
 
 export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
-  const { ingress } = snapshot;
   return getOrAdd(snapshots, snapshot, () =>
     snapshotOf({
       nodes: snapshot.nodes.values(),
@@ -41,15 +33,7 @@ export function viewerSnapshot(snapshot: ClusterSnapshot): ClusterSnapshot {
       tasks: [...snapshot.tasks.values()].map(viewerTask),
       networks: snapshot.networks.values(),
       leaderless: snapshot.leaderless,
-      pins: snapshot.pins,
-      ingress: ingress && {
-        ...ingress,
-        settings: ingress.settings && { ...ingress.settings, acmeDirectory: "", dns: undefined },
-      },
-      schedules: [...snapshot.schedules.values()].map(viewerSchedule),
-      backups: snapshot.backups && viewerBackups(snapshot.backups),
-      images: snapshot.images,
-      strategy: snapshot.strategy,
+      ...viewerAnswers({ ...snapshot, schedules: [...snapshot.schedules.values()] }),
     }),
   );
 }
@@ -109,32 +93,6 @@ export function viewerEvent(event: HistoryEvent): HistoryEvent {
 function viewerChange(change: FieldChange): FieldChange {
   const { field, before, after } = change;
   return PRIVATE_FIELD.test(field) ? { ...change, before: before && HIDDEN, after: after && HIDDEN } : change;
-}
-
-/** No view shows the settings of targets. */
-function viewerBackups({ statuses, ...overview }: BackupOverview): BackupOverview {
-  return {
-    ...overview,
-    targets: [],
-    statuses: statuses.map(({ run, checks, ...status }) => ({
-      ...status,
-      run: run && { ...run, error: viewerBackupError(run.error), warnings: run.warnings.map(viewerBackupError) },
-      checks: checks && { ...checks, damage: checks.damage && viewerDamage(checks.damage) },
-    })),
-  };
-}
-
-function viewerDamage({ snapshotIds, cause, remedy }: Damage): Damage {
-  return { snapshotIds, cause: viewerBackupError(cause), remedy: viewerBackupError(remedy) };
-}
-
-function viewerBackupError(text: string): string {
-  return text.replace(DUMP_OUTPUT, HIDDEN).replace(LOCATION, HIDDEN);
-}
-
-/** The reason of a run under way is its task's error, as the node has sent it. */
-function viewerSchedule(status: ScheduleStatus): ScheduleStatus {
-  return { ...status, active: status.active.map((run) => ({ ...run, reason: "" })) };
 }
 
 /** An engine quotes the options of a mount or a log driver that fails, and a health check may print a variable. */

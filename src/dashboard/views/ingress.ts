@@ -1,10 +1,11 @@
 /** The view of the ingress. Only the list of the route's `tab` is sent. These functions are pure. */
+
 import { CertificateCause, type CertificateStatus, type RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
 import { timestampMs } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { certificateFault } from "../../client/diagnosis/certificate-problems.js";
 import { isDown } from "../../client/diagnosis/facts.js";
-import { INGRESS_OFF_KEY, isOfIngress } from "../../client/diagnosis/ingress-problems.js";
+import { rulesOf } from "../../client/diagnosis/kinds.js";
 import { hasManyErrors } from "../../client/diagnosis/route-problems.js";
 import {
   type HttpRoute,
@@ -99,7 +100,7 @@ const CAUSES: Readonly<Partial<Record<CertificateCause, string>>> = {
 
 export function ingressData({ snapshot, problems }: Assessment, nowMs: number): IngressData {
   const { state, all, byService, certificates, proxies } = routesOf(snapshot);
-  const own = problems.filter((problem) => isOfIngress(problem) && problem.key !== INGRESS_OFF_KEY);
+  const own = problems.filter((problem) => rulesOf(problem).area === "ingress" && problem.kind !== "ingress-off");
   const counts = [...byService].map(
     ([id, [route]]) => route?.shares.find(({ service }) => service.id === id)?.backend?.lastMinute ?? NO_COUNTS,
   );

@@ -1,7 +1,9 @@
 /** The cluster's problems, found once for all views of a snapshot. */
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
-import type { Problem, Subject } from "../../client/diagnosis/problem.js";
+import type { KindRules } from "../../client/diagnosis/kind-rules.js";
+import { rulesOf } from "../../client/diagnosis/kinds.js";
+import { causeWithOutput, type Problem, type Subject } from "../../client/diagnosis/problem.js";
 import { findProblems } from "../../client/diagnosis/problems.js";
 import { cut } from "./objects.js";
 import type { ComputedPart, ViewContext } from "./view.js";
@@ -41,17 +43,24 @@ export function assessmentOf(snapshot: ClusterSnapshot, problems: readonly Probl
   return { snapshot, problems, problemsById };
 }
 
-export interface ProblemRow extends Problem {
+export interface ProblemRow
+  extends Pick<
+      Problem,
+      "kind" | "key" | "severity" | "subject" | "summary" | "cause" | "command" | "sinceMs" | "taskId"
+    >,
+    Pick<KindRules, "area"> {
   readonly affected: readonly Subject[];
   /** The number of affected objects that are not listed. */
   readonly moreAffected: number;
 }
 
 export function problemRow(problem: Problem): ProblemRow {
-  const affected = (problem.affected ?? []).filter(({ id }) => id !== problem.subject.id);
+  const { kind, key, severity, subject, summary, command, sinceMs, taskId } = problem;
+  const affected = (problem.affected ?? []).filter(({ id }) => id !== subject.id);
   return {
-    ...problem,
-    cause: cut(problem.cause),
+    ...{ kind, key, severity, subject, summary, command, sinceMs, taskId },
+    area: rulesOf(problem).area,
+    cause: cut(causeWithOutput(problem)),
     affected: affected.slice(0, MAX_AFFECTED),
     moreAffected: Math.max(0, affected.length - MAX_AFFECTED),
   };

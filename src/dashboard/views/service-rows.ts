@@ -11,8 +11,8 @@ import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { slotKey } from "../../client/convergence/view.js";
-import { isBackupWarning, stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
-import { INGRESS_OFF_KEY } from "../../client/diagnosis/ingress-problems.js";
+import { stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
+import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { hasRuns } from "../../client/diagnosis/slots.js";
 import { isLeaderless, tasksAsSeen } from "../../client/diagnosis/without-leader.js";
@@ -88,7 +88,8 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   };
   if (isLeaderless(snapshot)) return { ...row, status: seenStatus([...tasksAsSeen(snapshot, tasks).keys()]) };
   const problems = (problemsById.get(service.id) ?? []).filter(
-    (one) => one.key !== INGRESS_OFF_KEY && !isBackupWarning(one),
+    // Routes may be prepared while another proxy still serves them, and no task suffers from a missing backup.
+    (one) => one.kind !== "ingress-off" && (rulesOf(one).area !== "backups" || one.severity === "error"),
   );
   if (problems.length === 0 && row.ready < row.wanted && stoppedForBackup({ snapshot, service }) !== undefined) {
     return { ...row, status: { tone: "busy", text: "Backing up" } };

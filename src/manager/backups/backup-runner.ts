@@ -1,6 +1,8 @@
 /** Takes one run from the phase in which it is recorded to its end. The node's steps can be asked again, so a new leader begins that phase again. */
+
 import { type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { type ResticProgress, ResticService, ResticStepRequest } from "../../api/generated/tswarm/v1/restic.js";
+import { withoutOutput } from "../../model/program-output.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
@@ -125,6 +127,6 @@ const MAX_ERROR_LENGTH = 800;
 export function errorText({ nodeName, taskId }: BackupRun, error: StatusError, read: StoreReader): string {
   const text = nodeError(nodeName, error);
   const task = read.get("task", taskId);
-  if (!task) return text.replace(/(the dump command [^:]*): .*/s, "$1");
+  if (!task) return withoutOutput(text);
   return scrubbed(text, task.spec, task.serviceAnnotations?.name ?? "", read, [], MAX_ERROR_LENGTH);
 }

@@ -1,6 +1,7 @@
 /** Runs the diagnosis while the cluster has a notification target, and queues the messages that follow from it. */
-import { takeSnapshot } from "../../client/cluster-snapshot.js";
+
 import { findProblems } from "../../client/diagnosis/problems.js";
+import { takeSnapshot } from "../../client/take-snapshot.js";
 import { isHeartbeat } from "../../model/notification-kinds.js";
 import type { StoreEvent } from "../../store/change.js";
 import { newObjectId } from "../../store/object-id.js";

@@ -7,6 +7,8 @@ import type { AlertPlan } from "./plan.js";
 
 /** Webhooks get these keys, which are documented and must not change. */
 export interface Entry extends Pick<Problem, "severity" | "subject" | "summary" | "cause" | "command"> {
+  /** A problem that an earlier release has sent is resolved without it. */
+  readonly kind?: Problem["kind"] | undefined;
   readonly status: "firing" | "resolved";
   /** The conditions that it is about; each appears again when it is resolved. */
   readonly ids: readonly string[];
@@ -38,13 +40,16 @@ export function messageOf(
   for (const { problem, id } of begun) getOrAdd(idsOf, problem, () => []).push(id);
   const sinceOf = new Map([...alerts, ...ended].map(({ id, sinceMs }) => [id, sinceMs]));
   const entry = (status: Entry["status"], ids: string[], texts: Omit<Entry, "status" | "ids" | "since">): Entry => {
-    const { severity, subject, summary, cause, command } = texts;
+    const { kind, severity, subject, summary, cause, command } = texts;
     const since = new Date(sinceOf.get(ids[0]!)!).toISOString();
-    return { status, ids, severity, subject, summary, cause, command, since };
+    return { status, ids, kind, severity, subject, summary, cause, command, since };
   };
   const entries = [
     ...[...idsOf].map(([problem, ids]) => entry("firing", ids, problem)),
-    ...ended.map((alert) => entry("resolved", [alert.id], { ...alert, cause: "", command: "" })),
+    ...ended.map((alert) => ({
+      ...entry("resolved", [alert.id], { ...alert, cause: "", command: "" }),
+      ids: [alert.sentAs ?? alert.id],
+    })),
   ].filter(({ ids }) => ids[0] !== `notify/${target}`);
   if (entries.length === 0) return undefined;
   return { ...about, entries: entries.slice(0, MAX_ENTRIES), omitted: Math.max(0, entries.length - MAX_ENTRIES) };

@@ -1,9 +1,12 @@
 /** Decides which problems have lasted long enough to be sent, and which have ended. This module is pure. */
+import { groupBy } from "../../async/get-or-add.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
 
 /** One thing that can be wrong with one object. The problems that show it may come and go under different keys while it lasts. */
 export interface Condition {
   readonly id: string;
+  /** The id under which an earlier release may have sent it. */
+  readonly formerId?: string | undefined;
   readonly subject: Subject;
   /** A lasting change of the state is worth another message. */
   readonly state: string;
@@ -23,6 +26,10 @@ export interface Alert
   extends Pick<Condition, "id" | "subject" | "state" | "isEvent" | "unchecked">,
     Pick<Problem, "severity" | "summary"> {
   readonly sinceMs: number;
+  /** Earlier releases have not stored it. */
+  readonly kind?: Problem["kind"];
+  /** The id in the message of an earlier release, if that was another. */
+  readonly sentAs?: string | undefined;
 }
 
 export interface Observation {
@@ -58,7 +65,8 @@ const BATCH_MS = 10_000;
 const MAX_ALERTS = { warning: 400, error: 800 };
 
 /** @param elapsedMs since the last observation @returns the same array of alerts if nothing has to be stored */
-export function planAlerts(before: AlertState, observation: Observation, nowMs: number, elapsedMs: number): AlertPlan {
+export function planAlerts(stored: AlertState, observation: Observation, nowMs: number, elapsedMs: number): AlertPlan {
+  const before = { ...stored, alerts: underPresentIds(stored.alerts, observation.conditions) };
   const seen = new Map<string, Condition>();
   for (const condition of observation.conditions) if (!seen.has(condition.id)) seen.set(condition.id, condition);
   const alerts = new Map(before.alerts.map((alert) => [alert.id, alert]));
@@ -87,6 +95,13 @@ export function planAlerts(before: AlertState, observation: Observation, nowMs: 
   };
 }
 
+/** Keeps an upgrade from sending a problem again. @returns the same array if no alert has a former id */
+function underPresentIds(alerts: readonly Alert[], conditions: readonly Condition[]): readonly Alert[] {
+  const heirs = groupBy(conditions, ({ formerId }) => formerId);
+  if (!alerts.some(({ id }) => heirs.has(id))) return alerts;
+  return alerts.flatMap((alert) => heirs.get(alert.id)?.map(({ id }) => ({ ...alert, id, sentAs: alert.id })) ?? alert);
+}
+
 /** The times for which a new condition is seen add up, so that one that flickers is sent too. Any other change has to last without a break. */
 function nextChange(
   last: Change | undefined,
@@ -112,5 +127,5 @@ function dueChanges(changes: ReadonlyMap<string, Change>): ReadonlyMap<string, C
 
 function alertOf({ id, subject, state, isEvent, unchecked, problem }: Condition, sinceMs: number): Alert {
   const summary = subject.id === problem.subject.id ? problem.summary : `it was part of "${problem.summary}"`;
-  return { id, subject, state, isEvent, unchecked, severity: problem.severity, summary, sinceMs };
+  return { id, subject, state, isEvent, unchecked, kind: problem.kind, severity: problem.severity, summary, sinceMs };
 }

@@ -25,7 +25,11 @@ for (const [what, report, mounts, state, isNamed] of [
       annotations: { name: "", indices: [], labels: { [VOLUMES_FROM_LABEL]: "donor" } },
     };
     const host = node("h1", {}, { [ANONYMOUS_DATA_LABEL]: report.replace("ID", one.id) });
-    const problems = anonymousProblems(snapshotOf({ nodes: [host], services: [db], tasks: [one] }), db);
+    const problems = anonymousProblems({
+      snapshot: snapshotOf({ nodes: [host], services: [db], tasks: [one] }),
+      service: db,
+      nowMs: 0,
+    });
     t.deepEqual(
       problems.map(({ severity, cause }) => `${severity}: ${cause.split(",")[0]}`),
       isNamed ? ["warning: task db.1 has files in an anonymous volume at /data"] : [],

@@ -15,7 +15,7 @@ import { driftProblems } from "../../../src/client/diagnosis/drift.js";
 import { explain, tellingEvents } from "../../../src/client/diagnosis/explain.js";
 import type { Explanation, Target } from "../../../src/client/diagnosis/explanation.js";
 import { findTarget } from "../../../src/client/diagnosis/find-target.js";
-import { leaderGaps } from "../../../src/client/diagnosis/leader-gaps.js";
+import { leaderGaps } from "../../../src/client/sources/sources.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
 import { idOf, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
@@ -178,7 +178,18 @@ test("a page fits 80 columns, controls no terminal, and ends with a command that
     subject,
     verdict: "error",
     summary: "0 of 1 replicas run",
-    problems: [{ key: "k", severity: "error", subject, summary: long, cause: long, command, sinceMs: NOW_MS }],
+    problems: [
+      {
+        kind: "tasks-failing",
+        key: "k",
+        severity: "error",
+        subject,
+        summary: long,
+        cause: long,
+        command,
+        sinceMs: NOW_MS,
+      },
+    ],
     findings: [{ source: "data plane", isWrong: true, text: long }],
     history: [{ timeMs: NOW_MS, message: long, author: "root on h1", warning: false }],
     logs: { taskId: "t", task: "web.1", node: "h1", lines: [long] },

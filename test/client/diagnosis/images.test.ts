@@ -1,4 +1,5 @@
 /** Tests what `why` says about the images that the cluster keeps. */
+
 import test from "ava";
 import {
   TaskState,
@@ -6,8 +7,9 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
-import { leaderGaps } from "../../../src/client/diagnosis/leader-gaps.js";
-import { findProblems, problemsOf } from "../../../src/client/diagnosis/problems.js";
+import { problemsOf } from "../../../src/client/diagnosis/problem.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { leaderGaps } from "../../../src/client/sources/sources.js";
 import { viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { ago, NOW_MS, node, restarting, service, task } from "./sample-cluster.js";
 

@@ -1,4 +1,5 @@
 /** Tests which problems a snapshot has. */
+
 import test from "ava";
 import { Network, type Service, type Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -11,7 +12,8 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ListPinsResponse, VolumeMove_Phase as Phase } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
-import { findProblems, problemsOf } from "../../../src/client/diagnosis/problems.js";
+import { problemsOf } from "../../../src/client/diagnosis/problem.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { FILTERS, explain as schedulerText } from "../../../src/manager/scheduler/filters.js";
 import { frozenReason, strandedReason } from "../../../src/manager/volumes/reasons.js";
 import * as labels from "../../../src/model/labels/node-labels.js";

@@ -42,7 +42,7 @@ test("an unhealthy task is named with its check's output, which is not sent", (t
   const cause =
     "db.2 on h2 gets no traffic while its health check fails: 3 checks in a row failed, the last exited with status 1";
   t.like(problems, [
-    { severity: "warning", summary: "2 of 2 replicas run, but 1 is unhealthy", cause: `${cause}: no quorum` },
+    { severity: "warning", summary: "2 of 2 replicas run, but 1 is unhealthy", cause, output: "no quorum" },
   ]);
   t.deepEqual(sent, [cause]);
 });
@@ -68,7 +68,7 @@ for (const how of ["exited with status 127", "took longer than 3s"]) {
   test(`a primary check that ${how} is quoted, but its output is not sent`, (t) => {
     const { problems, sent } = examine({ ...STANDBY, err: `task: the primary check ${how}: sh: curl: not found` });
     const cause = `no task gets its traffic: in db.1 on h1, the primary check ${how}`;
-    t.like(problems, [{ cause: `${cause}: sh: curl: not found` }]);
+    t.like(problems, [{ cause, output: "sh: curl: not found" }]);
     t.deepEqual(sent, [cause]);
   });
 }

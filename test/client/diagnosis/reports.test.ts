@@ -40,7 +40,7 @@ for (const [title, target, expected] of GAPS) {
 
 function problem(kind: Subject["kind"], name: string, cause: string, more: Partial<Problem> = {}): Problem {
   const about = { key: `${name}/${cause}`, subject: { kind, id: name, name }, sinceMs: undefined };
-  return { ...about, severity: "error", summary: "", cause, command: "", ...more };
+  return { ...about, kind: "tasks-failing", severity: "error", summary: "", cause, command: "", ...more };
 }
 
 test("a reported cause takes in only the failing tasks of the services that it explains", (t) => {

@@ -1,12 +1,14 @@
 import test from "ava";
 import { WatchMessage_Event } from "../../../src/api/generated/docker/swarmkit/v1/watch.js";
-import { type Answer, outdatedBy, WATCHED_KINDS } from "../../../src/client/mirror/outdated.js";
+import { IngressStatus } from "../../../src/api/generated/tswarm/v1/ingress.js";
+import { outdatedBy, WATCHED_KINDS } from "../../../src/client/mirror/outdated.js";
+import type { SourceName } from "../../../src/client/sources/sources.js";
 import { BACKUPS, RUNS, TARGETS } from "../../../src/manager/backups/records.js";
 import { SETTINGS } from "../../../src/manager/ingress/settings.js";
 import { SCHEDULE_SETTINGS, SCHEDULES } from "../../../src/manager/schedules/records.js";
 import { MOVES, PINS } from "../../../src/manager/volumes/records.js";
 
-const RECORDS: readonly [{ readonly kind: string }, Answer][] = [
+const RECORDS: readonly [{ readonly kind: string }, SourceName][] = [
   [PINS, "pins"],
   [MOVES, "pins"],
   [SETTINGS, "ingress"],
@@ -21,11 +23,12 @@ test("each kind of record that the leader answers from is watched, and outdates 
   for (const [{ kind }, answer] of RECORDS) {
     const event = WatchMessage_Event.fromPartial({ object: { Object: { $case: "resource", value: { kind } } } });
     t.true(WATCHED_KINDS.includes(kind), kind);
-    t.true(outdatedBy(event, false).includes(answer), kind);
+    t.true(outdatedBy(event, {}).includes(answer), kind);
   }
 });
 
 test("a task outdates the routes only while the ingress is on", (t) => {
   const event = WatchMessage_Event.fromPartial({ object: { Object: { $case: "task", value: {} } } });
-  t.deepEqual([outdatedBy(event, true), outdatedBy(event, false)], [["ingress"], []]);
+  const ingress = IngressStatus.fromPartial({ settings: { isEnabled: true } });
+  t.deepEqual([outdatedBy(event, { ingress }), outdatedBy(event, {})], [["ingress"], []]);
 });

@@ -39,7 +39,7 @@ const snapshot = (service: Service, tasks: readonly Task[], nodes = [HOST1, HOST
 const changed = (more: object) => Service.fromPartial({ ...WEB, ...more });
 const withMode = (mode: object) => changed({ spec: { ...WEB.spec, mode } });
 const problem = (severity: Problem["severity"]): Problem => ({
-  ...{ key: "k", severity, summary: "", cause: "", command: "", sinceMs: undefined },
+  ...{ kind: "node-down", key: "k", severity, summary: "", cause: "", command: "", sinceMs: undefined },
   subject: { kind: "node", id: HOST2.id, name: "host2" },
   affected: [{ kind: "service", id: WEB.id, name: "web" }],
 });

@@ -1,4 +1,5 @@
 /** Plays what the diagnosis finds over time, and checks which messages follow. */
+
 import test from "ava";
 import { notYetText, unhealthyText } from "../../../src/agent/health/health-text.js";
 import {
@@ -6,15 +7,19 @@ import {
   TaskState,
   UpdateStatus_UpdateState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { BackupOverview } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { BackupOverview, BackupRun_Phase as RunPhase } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_images.js";
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import { type ClusterObjects, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { CLUSTER } from "../../../src/client/diagnosis/wording.js";
 import { NO_PINS } from "../../../src/client/volumes/pins.js";
 import { observe } from "../../../src/manager/notifications/conditions.js";
+import { messageOf } from "../../../src/manager/notifications/message.js";
 import { type AlertState, planAlerts } from "../../../src/manager/notifications/plan.js";
 import { waitMs } from "../../../src/manager/notifications/sender.js";
+import { overview, run, status } from "../../client/diagnosis/sample-backups.js";
 import { DOWN, idOf, NOW_MS, node, restarting, service, task } from "../../client/diagnosis/sample-cluster.js";
 import { routed, serving } from "../../client/diagnosis/sample-ingress.js";
 
@@ -46,10 +51,18 @@ function play(phases: readonly Phase[]): readonly string[] {
   return lines;
 }
 
+/** The kinds by the last word of a key. */
+const KINDS: Readonly<Record<string, Problem["kind"]>> = {
+  ...{ failing: "tasks-failing", unplaced: "tasks-unplaced", "given-up": "tasks-given-up", update: "update-stalled" },
+  ...{ disk: "node-disk", path: "node-path", down: "node-down", "limit-memory": "task-limit" },
+  ...{ s3: "backup-fault", move: "move-failed", labels: "ignored-label" },
+};
+
 function problem(path: string, more: Partial<Problem> = {}): Problem {
   const [kind, name, ...rest] = path.split("/") as ["node" | "service", string];
   const about = { key: [kind, idOf(name), ...rest].join("/"), subject: { kind, id: idOf(name), name } };
-  return { ...about, severity: "error", summary: "s", cause: "c", command: "tsctl why", sinceMs: undefined, ...more };
+  const texts = { summary: "s", cause: "c", command: "tsctl why" };
+  return { ...about, ...texts, kind: KINDS[rest.at(-1)!]!, severity: "error", sinceMs: undefined, ...more };
 }
 
 const web = problem("service/web/failing");
@@ -89,6 +102,9 @@ const starting = (seconds: number): Phase => {
   const waits = problem("service/web/update", { taskId: slow.id, sinceMs: 0 });
   return [seconds, [waits], { nodes: [node("h1")], services: [updating], tasks: [slow] }];
 };
+const lacking = (problem: string): ClusterObjects => ({
+  images: [ClusterImage.fromPartial({ digest: "sha256:1", problem, services: ["web"] })],
+});
 const times = (count: number, ...phases: Phase[]) => Array.from({ length: count }, () => phases).flat();
 
 // biome-ignore format: a table
@@ -98,7 +114,7 @@ const CASES: readonly (readonly [string, readonly Phase[], readonly string[]])[]
   ["short problems that are far apart do not add up", times(5, [40, [web]], [60]), []],
   ["a crash loop that flickers is one problem", times(10, [20, [web]], [10]), ["90 +web", "350 -web"]],
   ["a problem's own age counts", [[100, [{ ...web, sinceMs: NOW_MS - 10_000 }]]], ["50 +web", "160 -web"]],
-  ["the time that a node needs to find a fault counts", [[100, [{ ...disk, key: "cluster/gossip" }]]], ["30 +h1", "160 -h1"]],
+  ["the time that a node needs to find a fault counts", [[100, [{ ...disk, kind: "gossip", key: "cluster/gossip" }]]], ["30 +h1", "160 -h1"]],
   ["an old time alone sends nothing", [[25, [{ ...web, sinceMs: 0 }]]], []],
   ["tasks that fail in one way after another are one problem", [[30, [web]], [100, [problem("service/web/update")]], [100, [problem("service/web/given-up")]]], ["60 +web", "290 -web"]],
   ["a warning that becomes an error is sent again", [[100, [{ ...web, severity: "warning" }]], [100, [web]]], ["60 +web", "160 +web", "260 -web"]],
@@ -123,10 +139,36 @@ const CASES: readonly (readonly [string, readonly Phase[], readonly string[]])[]
   ["a table that fills again and again is sent", times(4, [20, [], fullTable(false)], [20, [], fullTable(true)]), ["120 +h1", "200 -h1"]],
   ["requests that go on failing are sent", [[100, [], failing(100)]], ["60 +web", "160 -web"]],
   ["a rollout of tasks that start slowly is not sent", [starting(50), starting(50), starting(50)], []],
+  ["a problem whose cause is reworded goes on", [[100, [], lacking("node h2 is slow")], [100, [], lacking("node h3 is slow")]], ["60 +cluster", "260 -cluster"]],
+  ["a rule that fails resolves nothing that it might have found", [[100, [web]], [200, [{ ...web, kind: "rule-failed", key: "cluster/rule/x", subject: CLUSTER }]]], ["60 +web", "160 +cluster", "360 -web -cluster"]],
   ["a rollout that hangs is sent", [starting(50), starting(100)], ["110 +web", "210 -web"]],
 ];
 
 for (const [title, phases, expected] of CASES) test(title, (t) => void t.deepEqual(play(phases), expected));
+
+test("an upgrade sends no problem again, and resolves it under the id that was sent", (t) => {
+  const ids = ["images/node h2 is slow", `node/${idOf("h1")}/reachability`];
+  const stored = { subject: CLUSTER, isEvent: false, unchecked: 0, summary: "s", sinceMs: 0 };
+  let state: AlertState = {
+    alerts: [
+      { ...stored, id: ids[0]!, state: "warning", severity: "warning" },
+      { ...stored, id: ids[1]!, state: "down", severity: "error" },
+    ],
+    changes: new Map(),
+  };
+  const entries = [{ ...lacking("node h2 is slow"), ...down(1) }, {}].flatMap((objects) =>
+    Array.from({ length: 30 }, () => {
+      const snapshot = snapshotOf({ ...ANSWERED, ...objects });
+      const plan = planAlerts(state, observe(snapshot, findProblems(snapshot, NOW_MS), NOW_MS), NOW_MS, 5000);
+      state = plan;
+      return messageOf(plan, "team", { id: "", timeMs: 0 })?.entries ?? [];
+    }).flat(),
+  );
+  t.deepEqual(
+    entries.map((one) => [one.status, ...one.ids]),
+    ids.map((id) => ["resolved", id]),
+  );
+});
 
 test("a thousand warnings leave room for an error", (t) => {
   const many = Array.from({ length: 1000 }, (_, at) => problem(`service/s${at}/labels`, { severity: "warning" }));
@@ -147,8 +189,13 @@ test("the output of health checks and dump commands is not sent", (t) => {
   ]);
   const problems = [
     ...checks.flatMap((tasks) => findProblems(snapshotOf({ nodes: [node("h1")], services: [app], tasks }), NOW_MS)),
-    { ...backup, cause: `node h1: the dump command exited with status 1: ${output}; there is no backup yet` },
-    { ...backup, cause: `the dump command wrote nothing to its standard output: ${output}` },
+    ...[
+      "node h1: the dump command exited with status 1",
+      "the dump command wrote nothing to its standard output",
+    ].flatMap((error) => {
+      const backups = overview(status({ run: run(RunPhase.FAILED, { error: `${error}: ${output}` }) }));
+      return findProblems(snapshotOf({ backups }), NOW_MS);
+    }),
   ];
   const causes = observe(snapshotOf({}), problems, NOW_MS).conditions.map((one) => one.problem.cause);
   t.is(causes.length, 8);

@@ -19,6 +19,7 @@ export function ambiguousNameProblems(snapshot: ClusterSnapshot, nowMs: number):
     const rivals = rivalsFor(name.replace(/^tasks\./, ""), service.spec, specs);
     if (rivals.length === 0) continue;
     problems.set(serviceId, {
+      kind: "ambiguous-name",
       key: `service/${serviceId}/ambiguous-name`,
       severity: "warning",
       subject: serviceSubject(service),

@@ -22,6 +22,7 @@ export function discardedSettingProblems(snapshot: ClusterSnapshot): readonly Pr
     const hosts = [...new Set(alike.map(({ nodeId }) => hostOf(snapshot, nodeId)))].sort();
     const node = snapshot.nodes.get(first.nodeId);
     return {
+      kind: "engine-warning",
       key: `service/${service.id}/engine-warning`,
       severity: "warning",
       subject: serviceSubject(service),

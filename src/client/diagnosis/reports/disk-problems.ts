@@ -27,6 +27,7 @@ export function diskProblems(snapshot: ClusterSnapshot): readonly Problem[] {
         ...(faulty.onlyVolumes || snapshot.nodes.size === 1 ? [] : ["new tasks prefer other nodes"]),
       ];
       return {
+        kind: "node-disk",
         key: `node/${node.id}/disk${faulty.path}`,
         severity: stopsWrites(faulty) ? "error" : "warning",
         subject: nodeSubject(node),

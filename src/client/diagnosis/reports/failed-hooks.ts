@@ -3,7 +3,7 @@ import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { stateOf } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { serviceName } from "../../objects.js";
-import { changedMs, errorText } from "../facts.js";
+import { changedMs, taskError } from "../facts.js";
 import type { Problem } from "../problem.js";
 import { hostOf, serviceSubject, shownTaskName, tsctl } from "../wording.js";
 
@@ -21,12 +21,15 @@ export function failedHookProblems(snapshot: ClusterSnapshot, nowMs: number): re
         task === stopped.find(({ slot, nodeId }) => slot === task.slot && (slot > 0 || nodeId === task.nodeId)),
     );
     if (!failed) return [];
+    const { text, output } = taskError(snapshot, failed);
     return {
+      kind: "pre-stop-failed",
       key: `service/${service.id}/pre-stop`,
       severity: "warning",
       subject: serviceSubject(service),
       summary: "a task was stopped although its pre_stop had failed",
-      cause: `${shownTaskName(snapshot, failed)} on ${hostOf(snapshot, failed.nodeId)}: ${errorText(snapshot, failed)}`,
+      cause: `${shownTaskName(snapshot, failed)} on ${hostOf(snapshot, failed.nodeId)}: ${text}`,
+      output,
       command: tsctl("service ps --no-trunc", serviceName(service)),
       sinceMs: changedMs(failed),
     };

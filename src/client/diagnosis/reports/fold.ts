@@ -30,6 +30,7 @@ function withEffects({ explains: _, ...problem }: Problem, effects: readonly Pro
     affected: [...new Map(subjects.map((subject) => [subject.id, subject])).values()],
     summary: effects.find(isOwn)?.summary ?? problem.summary,
     cause: [problem.cause, ...texts].join("; "),
+    output: effects.length === 1 ? effects[0]!.output : undefined,
     taskId: effects[0]!.taskId,
   };
 }

@@ -73,6 +73,7 @@ function memoryProblems({ snapshot, node, host, shares, nowMs }: HostCase): read
   );
   return [
     {
+      kind: "node-memory",
       key: `node/${node.id}/memory`,
       severity: "warning",
       subject: nodeSubject(node),
@@ -107,6 +108,7 @@ function neighbourProblems({ snapshot, node, host, shares, nowMs }: HostCase): r
   const ages = starved.flatMap((one) => one.tasks.map((task) => task.starved?.ageMs ?? 0));
   return [
     {
+      kind: "node-cpu",
       key: `node/${node.id}/cpu`,
       severity: "warning",
       subject: nodeSubject(node),

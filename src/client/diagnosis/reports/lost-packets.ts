@@ -47,6 +47,7 @@ function blackHoles(snapshot: ClusterSnapshot): readonly Problem[] {
   const services = networkedServices(snapshot, node);
   const problem: Problem = {
     ...about,
+    kind: "mtu",
     key: "cluster/mtu",
     severity: services.length > 0 ? "error" : "warning",
     affected: [...about.affected, ...services],
@@ -68,7 +69,7 @@ function closedGossip(snapshot: ClusterSnapshot): readonly Problem[] {
   const { between, about } = commonEnd(snapshot, pairs);
   const summary = `gossip does not pass ${between}`;
   const cause = `the tunnel works, so a firewall probably blocks port ${GOSSIP_PORT}; while no manager is reachable, these nodes do not learn of each other's failed tasks`;
-  return [{ ...about, key: "cluster/gossip", severity: "warning", summary, cause, command: CHECK }];
+  return [{ ...about, kind: "gossip", key: "cluster/gossip", severity: "warning", summary, cause, command: CHECK }];
 }
 
 /** Blames the reporting node that most of the broken paths begin or end at. */
@@ -88,10 +89,13 @@ function commonEnd<Reported extends Pair>(snapshot: ClusterSnapshot, pairs: read
 function droppingHosts(snapshot: ClusterSnapshot): readonly Problem[] {
   const found: Problem[] = [];
   for (const [node, { network }] of reportsOf(snapshot)) {
-    const add = (kind: string, fault: Omit<Problem, "key" | "subject" | "sinceMs">) => {
-      const about = { key: `node/${node.id}/${kind}`, subject: nodeSubject(node), sinceMs: undefined };
+    const add = (
+      what: "conntrack" | "neighbours" | "firewall",
+      fault: Omit<Problem, "kind" | "key" | "subject" | "sinceMs">,
+    ) => {
+      const about = { key: `node/${node.id}/${what}`, subject: nodeSubject(node), sinceMs: undefined };
       const affected = networkedServices(snapshot, node);
-      found.push({ ...about, ...fault, affected, command: onHost(node, fault.command) });
+      found.push({ ...about, ...fault, kind: `node-${what}`, affected, command: onHost(node, fault.command) });
     };
     const { conntrack, neighbours, forwardingBlockedBy } = network ?? {};
     if (conntrack) {

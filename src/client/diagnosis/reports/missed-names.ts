@@ -78,6 +78,7 @@ function problemOf(the: ServiceCase, miss: MissedName, candidates: readonly Hold
   const mayBeOptional = least === UNRELATED || (least === 0 && !isOwn && miss.name.startsWith("tasks."));
   if (!advice || !((!mayBeOptional && isRetried(snapshot, miss)) || precedesFailure(the, miss))) return undefined;
   return {
+    kind: "missed-name",
     key: `service/${service.id}/missed-name`,
     severity: "warning",
     subject: serviceSubject(service),

@@ -51,7 +51,8 @@ function problemOf({ services }: ClusterSnapshot, all: readonly Reported[], nowM
   const others = [...new Set(servers.map((one) => one.address))].slice(1);
   const also = others.length > 0 ? `, and so have those to ${nameList(others)}` : "";
   const effect = isOutage ? "cannot resolve" : "are slow to resolve";
-  return {
+  const problem: Problem = {
+    kind: "name-server",
     key: owner ? `service/${ownerId}/name-server` : "cluster/name-server",
     severity: isOutage ? "error" : "warning",
     subject: owner ? serviceSubject(owner) : nodes.length === 1 ? nodes[0]! : CLUSTER,
@@ -63,5 +64,10 @@ function problemOf({ services }: ClusterSnapshot, all: readonly Reported[], nowM
       ? tsctl("service update --dns-rm", address, serviceName(owner))
       : onHost(node, address === SYSTEMD_RESOLVED ? "resolvectl status" : "cat /etc/resolv.conf"),
     sinceMs: nowMs - ageMs,
+  };
+  if (owner) return problem;
+  return {
+    ...problem,
+    parts: nodes.map((subject) => ({ ...problem, subject, key: `node/${subject.id}/name-server` })),
   };
 }

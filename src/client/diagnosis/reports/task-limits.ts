@@ -99,6 +99,7 @@ function limitProblem(
   const more =
     others.length > 0 ? `; it also happens to ${nameList(others.map((one) => shownTaskName(snapshot, one.task)))}` : "";
   return {
+    kind: "task-limit",
     key: `service/${service.id}/${flag}`,
     severity: "warning",
     subject: serviceSubject(service),

@@ -25,12 +25,17 @@ export function Problems({ problems }: { readonly problems: readonly ProblemRow[
   );
 }
 
+/** A name keeps its case. */
+function asSentence(text: string, name: string): string {
+  return text.startsWith(name) ? text : capital(text);
+}
+
 function Problem({ problem }: { readonly problem: ProblemRow }) {
-  const { severity, subject, summary, cause, command, sinceMs, affected, moreAffected, taskId } = problem;
+  const { severity, subject, summary, cause, command, sinceMs, affected, moreAffected, taskId, area } = problem;
   const { id } = useRoute();
   const isHere = subject.id === id;
-  const isOfIngress = subject.kind === "cluster" && problem.key.startsWith("ingress/");
-  const subjectTarget = problem.key.startsWith("backup/") ? { view: "volumes" } : targetOf(subject);
+  const isOfIngress = subject.kind === "cluster" && area === "ingress";
+  const subjectTarget = subject.kind === "cluster" && area === "backups" ? { view: "volumes" } : targetOf(subject);
   const others = affected.filter((one) => one.id !== id);
   return (
     <li class={severity}>
@@ -54,7 +59,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
             </span>
           )}
         </div>
-        <p>{cause.startsWith(subject.name) ? cause : capital(cause)}</p>
+        <p>{asSentence(cause, subject.name)}</p>
         {others.length > 0 && (
           <p class="affected">
             {others.length < affected.length ? "Also affects " : "Affects "}
@@ -69,7 +74,7 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
         )}
         <div class="remedy">
           {command && <Command text={command} />}
-          {problem.key.endsWith("/path") && <Link to={{ view: "networks" }}>Networks</Link>}
+          {area === "networks" && <Link to={{ view: "networks" }}>Networks</Link>}
           {taskId && <Link to={{ view: "task", id: taskId }}>Task log</Link>}
           {(subject.kind === "service" || subject.kind === "node") && !isHere && (
             <Link to={{ ...targetOf(subject), tab: "why" }}>Diagnosis</Link>

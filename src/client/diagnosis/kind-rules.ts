@@ -1,0 +1,35 @@
+/** What the table of kinds can say about one kind of problem. */
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import type { ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import type { ServiceDiagnosis } from "./service-problems.js";
+
+export type ClusterRule = (snapshot: ClusterSnapshot, nowMs: number) => readonly Problem[];
+export type ServiceRule = (the: ServiceCase, diagnosis: ServiceDiagnosis) => readonly Problem[];
+
+export interface KindRules {
+  /** A rule that looks at the whole cluster. One that finds several kinds is named by the first of them, as are the next two. */
+  readonly inCluster?: ClusterRule;
+  /** A rule that looks at each service. */
+  readonly inService?: ServiceRule;
+  /** A rule that reads the nodes' reports. Its problems take the place of the failing tasks that they explain. */
+  readonly inReports?: ClusterRule;
+
+  /** The part of the product that it belongs to, where that has a page of its own. */
+  readonly area?: "ingress" | "backups" | "networks";
+  /** With these words, the same problem of many nodes becomes one: "are down". */
+  readonly ofManyNodes?: string;
+  /** Whether it takes the place of the problems of the objects that it affects. */
+  readonly isOutage?: boolean;
+  /** Whether the outage of a service that its subject looks up explains it. */
+  readonly followsCallee?: boolean;
+
+  /** The kinds of one group follow each other while one thing is wrong with an object, so they are sent as one. */
+  readonly group?: "reachability" | "tasks";
+  /** A change of the state within a group is worth another message. By default it is the severity. */
+  readonly state?: string;
+  /** An event is sent once, and its end is not. */
+  readonly isEvent?: boolean;
+  /** For how long it has lasted at least when it is first seen. */
+  readonly leastAgeMs?: number;
+}

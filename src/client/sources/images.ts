@@ -1,0 +1,25 @@
+import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
+import { clusterImagesOf } from "../../model/cluster-images.js";
+import { findUsedImages } from "../image/kept-images.js";
+import { concernedServices, type Source, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly images?: readonly ClusterImage[] | undefined;
+  }
+}
+
+/** Those of the cluster's own images that services or their previous specifications name. The leader is asked only while there is one. */
+export const IMAGES: Source<readonly ClusterImage[]> = {
+  ask: async ({ connection, services, timeoutMs }) => findUsedImages(connection, await services, timeoutMs),
+  forViewer: whole,
+  gap: (snapshot, target) =>
+    !snapshot.images &&
+    concernedServices(snapshot, target).some(({ spec }) => clusterImagesOf(spec).length > 0) && {
+      source: "images",
+      reason: "no leader that keeps images has answered",
+    },
+  outdatedBy: () => [],
+  // Copies come and go without a write.
+  intervalMs: () => 5000,
+};

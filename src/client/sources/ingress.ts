@@ -1,0 +1,29 @@
+import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { INGRESS_UNKNOWN, routesOf } from "../diagnosis/routes.js";
+import { unlessFailed } from "../failure.js";
+import { getIngress } from "../ingress/status.js";
+import { IN_USE_MS, LEADER_TIMEOUT_MS, type Source, UNUSED_MS } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly ingress?: IngressStatus | undefined;
+  }
+}
+
+export const INGRESS: Source<IngressStatus> = {
+  ask: ({ connection, timeoutMs = LEADER_TIMEOUT_MS }) => unlessFailed(getIngress(connection, timeoutMs)),
+  // The URLs of a CA and of a DNS provider may hold a token.
+  forViewer: ({ settings, ...status }) => ({
+    ...status,
+    settings: settings && { ...settings, acmeDirectory: "", dns: undefined },
+  }),
+  gap(snapshot, target) {
+    const { all, byService } = routesOf(snapshot);
+    const isRouted =
+      !target || target.kind === "node" ? all.length > 0 : target.kind === "host" || byService.has(target.id);
+    return !snapshot.ingress && isRouted && { source: "ingress", reason: INGRESS_UNKNOWN };
+  },
+  outdatedBy: (last) => ["tswarm.ingress-settings", ...(last?.settings?.isEnabled ? ["node", "service", "task"] : [])],
+  // Counts, proxies and orders change without a write.
+  intervalMs: (last) => (last?.settings?.isEnabled ? IN_USE_MS : UNUSED_MS),
+};

@@ -1,0 +1,19 @@
+import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
+import { findNotificationTargets } from "../notification-targets.js";
+import { type Source, UNUSED_MS, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly notifications?: readonly NotificationTarget[] | undefined;
+  }
+}
+
+export const NOTIFICATIONS: Source<readonly NotificationTarget[]> = {
+  ask: ({ connection, timeoutMs }) => findNotificationTargets(connection, timeoutMs),
+  // The URL is in a secret, and no error quotes it.
+  forViewer: whole,
+  outdatedBy: () => ["tswarm.notification-target"],
+  // The queues are not watched.
+  intervalMs: () => UNUSED_MS,
+  keepsLast: true,
+};

@@ -1,0 +1,28 @@
+import { type ListPinsResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { Connection } from "../connection.js";
+import { unlessFailed } from "../failure.js";
+import { NO_PINS, unlessOutdated } from "../volumes/pins.js";
+import { LEADER_TIMEOUT_MS, type Source, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly pins?: ListPinsResponse | undefined;
+  }
+}
+
+export const PINS: Source<ListPinsResponse> = {
+  ask: ({ connection, timeoutMs }) => askForPins(connection, timeoutMs),
+  forViewer: whole,
+  gap: ({ pins }) => !pins && { source: "volumes", reason: "no leader of tswarm has answered" },
+  // The list also names the services of each volume, and the managers that are too old.
+  outdatedBy: () => ["node", "service", "tswarm.volume-pin", "tswarm.volume-move"],
+};
+
+/** Lists the pins; undefined when no leader answers. */
+export async function askForPins(
+  connection: Connection,
+  timeoutMs = LEADER_TIMEOUT_MS,
+): Promise<ListPinsResponse | undefined> {
+  const call = unlessOutdated(connection.call(VolumePinsService.listPins, {}, timeoutMs));
+  return unlessFailed(call.then((pins) => pins ?? NO_PINS));
+}

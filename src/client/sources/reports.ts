@@ -1,0 +1,19 @@
+import { askForReports, type NodeReports } from "../node-reports.js";
+import { type Source, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly reports?: NodeReports | undefined;
+  }
+}
+
+const INTERVAL_MS = { least: 5000, perNode: 50 };
+
+/** What the nodes have noticed on their hosts. Each reply says itself why it is missing. */
+export const REPORTS: Source<NodeReports> = {
+  ask: async ({ connection, nodes, timeoutMs }) => askForReports(connection, await nodes, timeoutMs),
+  // A name that a task has looked up may come from its environment, but the diagnosis shows only the names of services.
+  forViewer: whole,
+  outdatedBy: () => [],
+  intervalMs: (last) => Math.max(INTERVAL_MS.least, INTERVAL_MS.perNode * (last?.size ?? 0)),
+};

@@ -1,0 +1,31 @@
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
+import { hasSchedule, ON_SCHEDULE } from "../../model/schedules/labels.js";
+import { findSchedules } from "../jobs/calls.js";
+import { concernedServices, IN_USE_MS, type Source, UNUSED_MS } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly schedules?: readonly ScheduleStatus[] | undefined;
+  }
+}
+
+export const SCHEDULES: Source<readonly ScheduleStatus[]> = {
+  ask: ({ connection, timeoutMs }) => findSchedules(connection, [], timeoutMs),
+  // The reason of a run under way is its task's error, as the node has sent it.
+  forViewer: (statuses) =>
+    statuses.map((status) => ({ ...status, active: status.active.map((run) => ({ ...run, reason: "" })) })),
+  gap: (snapshot, target) =>
+    concernedServices(snapshot, target).some((one) => asksForRuns(one) && !snapshot.schedules.has(one.id)) && {
+      source: "schedules",
+      reason: "no leader that knows schedules has answered",
+    },
+  outdatedBy: () => ["service", "tswarm.schedule", "tswarm.schedule-settings"],
+  // The problem of a schedule also depends on the managers and the time, which its record does not show.
+  intervalMs: (last) => (last?.length ? IN_USE_MS : UNUSED_MS),
+  keepsLast: true,
+};
+
+function asksForRuns({ spec, updateStatus }: Service): boolean {
+  return hasSchedule(spec) || updateStatus?.message === ON_SCHEDULE;
+}

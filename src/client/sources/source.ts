@@ -1,0 +1,44 @@
+/** A source is something beyond the cluster's objects that the diagnosis reads, such as the state of backups. */
+import type { Node, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import type { Connection } from "../connection.js";
+import type { Target, Unanswered } from "../diagnosis/explanation.js";
+
+export interface Question {
+  readonly connection: Connection;
+  /** These lists may still be on their way. */
+  readonly nodes: Promise<readonly Node[]>;
+  readonly services: Promise<readonly Service[]>;
+  /** Undefined for the source's own limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** @template Value is undefined in a snapshot where the source has not answered */
+export interface Source<Value> {
+  ask(question: Question): Promise<Value | undefined>;
+  /** Removes what a viewer of the dashboard must not see. The result has to show the same problems. */
+  forViewer(value: Value): Value;
+  /** Says what cannot be judged without an answer. @param target leaves out what cannot concern this object */
+  gap?(snapshot: ClusterSnapshot, target: Target | undefined): Unanswered | false;
+  /** Lists the kinds of objects and records after whose changes a mirror asks again. @param last the last answer; without one, all records are named */
+  outdatedBy(last: Value | undefined): readonly string[];
+  /** How often a mirror asks without such a change. If that is never, it repeats a question that got no answer. */
+  intervalMs?(last: Value | undefined): number;
+  /** Whether a mirror goes on showing the last answer while there is none. */
+  readonly keepsLast?: boolean;
+}
+
+/** The intervals for what changes without a write. A write begins its use. */
+export const IN_USE_MS = 2000;
+export const UNUSED_MS = 30_000;
+/** A cluster without a leader is described without what only that knows, and not after the whole timeout of a call. */
+export const LEADER_TIMEOUT_MS = 3000;
+
+/** The form for viewers of a value that has nothing private. */
+export function whole<Value>(value: Value): Value {
+  return value;
+}
+
+export function concernedServices({ services }: ClusterSnapshot, target: Target | undefined): readonly Service[] {
+  return [...services.values()].filter(({ id }) => !target || id === target.id);
+}

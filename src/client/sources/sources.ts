@@ -1,0 +1,44 @@
+/** The one table of sources. Snapshots, mirrors, the viewers' form and the list of what is unknown follow from it. */
+import type { Answers, ClusterSnapshot } from "../cluster-snapshot.js";
+import type { Target, Unanswered } from "../diagnosis/explanation.js";
+import { BACKUPS } from "./backups.js";
+import { IMAGES } from "./images.js";
+import { INGRESS } from "./ingress.js";
+import { NOTIFICATIONS } from "./notifications.js";
+import { PINS } from "./pins.js";
+import { REPORTS } from "./reports.js";
+import { SCHEDULES } from "./schedules.js";
+import type { Question, Source } from "./source.js";
+import { STRATEGY } from "./strategy.js";
+
+export type SourceName = keyof Answers;
+
+const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Name]>> } = {
+  ingress: INGRESS,
+  pins: PINS,
+  backups: BACKUPS,
+  schedules: SCHEDULES,
+  images: IMAGES,
+  notifications: NOTIFICATIONS,
+  strategy: STRATEGY,
+  reports: REPORTS,
+};
+
+export const ALL_SOURCES = Object.entries(SOURCES) as readonly (readonly [SourceName, Source<unknown>])[];
+
+export async function askSources(question: Question): Promise<Answers> {
+  return Object.fromEntries(
+    await Promise.all(ALL_SOURCES.map(async ([name, source]) => [name, await source.ask(question)])),
+  );
+}
+
+export function viewerAnswers(answers: Answers): Answers {
+  return Object.fromEntries(
+    ALL_SOURCES.map(([name, source]) => [name, answers[name] && source.forViewer(answers[name])]),
+  );
+}
+
+/** Names what a snapshot lacks because the leader has not answered. @param target undefined for the whole cluster */
+export function leaderGaps(snapshot: ClusterSnapshot, target?: Target): readonly Unanswered[] {
+  return ALL_SOURCES.flatMap(([, source]) => source.gap?.(snapshot, target) || []);
+}

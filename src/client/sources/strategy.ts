@@ -1,0 +1,22 @@
+import { STRATEGY_LABEL } from "../../model/labels/spec-labels.js";
+import { unlessFailed } from "../failure.js";
+import { listClusters } from "../objects.js";
+import { type Source, UNUSED_MS, whole } from "./source.js";
+
+declare module "../cluster-snapshot.js" {
+  interface Answers {
+    readonly strategy?: string | undefined;
+  }
+}
+
+/** The placement strategy of services that name none. */
+export const STRATEGY: Source<string> = {
+  async ask({ connection }) {
+    const clusters = await unlessFailed(listClusters(connection));
+    return clusters && (clusters[0]?.spec?.annotations?.labels[STRATEGY_LABEL] ?? "spread");
+  },
+  forViewer: whole,
+  outdatedBy: () => [],
+  intervalMs: () => UNUSED_MS,
+  keepsLast: true,
+};

@@ -1,0 +1,23 @@
+import { type ClusterSnapshot, snapshotOf } from "./cluster-snapshot.js";
+import type { Connection } from "./connection.js";
+import { askIfLeaderless } from "./leaderless.js";
+import { listNetworks, listNodes, listServices, listTasks } from "./objects.js";
+import { askSources } from "./sources/sources.js";
+
+/** Lists the cluster's objects once. @param leaderTimeoutMs for what only the leader knows @throws ClientError when the manager does not answer */
+export async function takeSnapshot(connection: Connection, leaderTimeoutMs?: number): Promise<ClusterSnapshot> {
+  return snapshotOf(await listCluster(connection, leaderTimeoutMs));
+}
+
+/** @throws ClientError when the manager does not answer */
+export async function listCluster(connection: Connection, timeoutMs?: number) {
+  const question = { connection, timeoutMs, nodes: listNodes(connection), services: listServices(connection) };
+  const [nodes, services, tasks, networks, answers] = await Promise.all([
+    question.nodes,
+    question.services,
+    listTasks(connection),
+    listNetworks(connection),
+    askSources(question),
+  ]);
+  return { nodes, services, tasks, networks, ...answers, leaderless: await askIfLeaderless(connection) };
+}

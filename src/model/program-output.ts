@@ -1,0 +1,19 @@
+/** Separates what a check, a hook or a dump command has printed from the sentence that quotes it. The output may hold a secret. This module is pure. */
+
+export interface Quoting {
+  readonly text: string;
+  readonly output?: string | undefined;
+}
+
+/** The words after which nodes of all releases quote a command: see `describeResult` and `writeDump`. */
+const BEFORE_OUTPUT =
+  /(?<= exited with status -?\d+| took longer than [\d.]+m?s| wrote nothing to its standard output): /;
+
+export function splitOutput(sentence: string): Quoting {
+  const at = sentence.search(BEFORE_OUTPUT);
+  return at < 0 ? { text: sentence } : { text: sentence.slice(0, at), output: sentence.slice(at + 2) };
+}
+
+export function withoutOutput(sentence: string): string {
+  return splitOutput(sentence).text;
+}
