@@ -84,8 +84,8 @@ function storedBytes(): number {
   return packsOf(share).reduce((sum, { size }) => sum + size, 0);
 }
 
-function restore(stateDir: string, target = share) {
-  const command = [DAEMON, "restore", "-d", stateDir, "--repository", target];
+function restore(stateDir: string, target = share, ...flags: readonly string[]) {
+  const command = [DAEMON, "restore", "-d", stateDir, "--repository", target, ...flags];
   const [program, ...args] = cluster.engines.command(cluster.host("host1"), command);
   const { status, stdout, stderr } = spawnSync(program!, args, { encoding: "utf8", input: `${KEY}\n` });
   return { status, stdout: stdout.replace(/\s+/g, " "), stderr };
@@ -169,5 +169,7 @@ slowTest("after the loss of both hosts, a service and its rollback start from th
   // Now the leader's node has the layers itself.
   tsctl("service rm lost");
   t.notRegex(backUp().stderr, /lacks|none of/);
-  t.regex(restore(join(cluster.directory, "again")).stdout, /Restored 2 images [^.]*\. $/);
+  const [newest] = JSON.parse(tsctl("backup-target backups --format json")) as { time: string }[];
+  const again = restore(join(cluster.directory, "again"), share, "--at", newest!.time);
+  t.regex(again.stdout, /Restored 2 images [^.]*\. $/, again.stderr);
 });
