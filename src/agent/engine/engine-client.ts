@@ -2,8 +2,10 @@
  * A client of the Docker Engine API on its Unix socket. It supports requests with JSON answers, answers that are read as a stream, and
  * connections that are taken over. Each request has a timeout, and each answer that is held in memory a maximum size.
  */
+
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
 import type { Duplex } from "node:stream";
+import { PHRASE } from "../../model/sentences.js";
 import { jsonOf } from "../../model/text/decode.js";
 import { ReadCoalescer } from "../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
@@ -211,7 +213,7 @@ export class EngineClient {
 }
 
 function timeoutError(timeoutMs: number): EngineError {
-  return new EngineError(`the Docker Engine has not responded for ${timeoutMs / 1000} seconds`, NO_ANSWER);
+  return new EngineError(`the Docker Engine ${PHRASE.engineHangs} for ${timeoutMs / 1000} seconds`, NO_ANSWER);
 }
 
 async function failure(answer: IncomingMessage, isReadOnly: boolean): Promise<EngineError> {

@@ -4,6 +4,7 @@ import type { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { oneLine } from "../../log/one-line.js";
 import { withoutOutput } from "../../model/program-output.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
+import { PHRASE } from "../../model/sentences.js";
 
 /** The result of one check. */
 export interface CheckResult {
@@ -19,12 +20,12 @@ const MAX_OUTPUT = 400;
 /** Explains why a task is unhealthy. @param last the failed check that reached the limit */
 export function unhealthyText(failures: number, last: CheckResult, timeoutMs: number): string {
   const which = failures === 1 ? "the check" : `${failures} checks in a row failed, the last`;
-  return `task: unhealthy: ${which} ${describeResult(last, timeoutMs)}`;
+  return `task: ${PHRASE.unhealthy}: ${which} ${describeResult(last, timeoutMs)}`;
 }
 
 /** Explains why a task that is still starting is not healthy yet. */
 export function notYetText(last: CheckResult, timeoutMs: number): string {
-  return `task: not healthy yet: the last check ${describeResult(last, timeoutMs)}`;
+  return `task: ${PHRASE.notHealthyYet}: the last check ${describeResult(last, timeoutMs)}`;
 }
 
 /** Returns a task's error for its status, which all clients read. A check may print the variables that the task has from secrets. */

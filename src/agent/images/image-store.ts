@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { Log } from "../../log/log.js";
 import { isClusterImage } from "../../model/cluster-images.js";
 import { familiarText, parseImage, withDigest } from "../../model/image-reference.js";
+import { PHRASE } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { Semaphore } from "../concurrency.js";
 import type { EngineClient } from "../engine/engine-client.js";
@@ -139,7 +140,7 @@ export class ImageStore {
     if (policy === "never" && !isClusterImage(image)) {
       if (spare) return spare;
       throw new EngineError(
-        `image ${image} is not on this node, and the pull policy is never: run "docker load" there, or update the service with --pull missing`,
+        `image ${image} is not on this node, and ${PHRASE.pullNever}: run "docker load" there, or update the service with --pull missing`,
         404,
       );
     }
@@ -201,7 +202,7 @@ export class ImageStore {
   /** Pulls through a registry that exists only for this pull, and replaces the name that the image has from there. */
   async #pullFromCluster(request: PullRequest, over: AbortController, report: (text: string) => void): Promise<void> {
     const { image } = request;
-    const failure = (reason: string) => new EngineError(`image ${image} cannot be pulled: ${reason}`, PULL_FAILED);
+    const failure = (reason: string) => new EngineError(`image ${image} ${PHRASE.pullFailed}: ${reason}`, PULL_FAILED);
     const digest = parseImage(image)?.digest;
     if (!digest)
       throw failure(

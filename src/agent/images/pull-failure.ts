@@ -1,4 +1,5 @@
 /** Explains why an image cannot be pulled, in one line that names the image and says what to do. This module is pure. */
+import { PHRASE } from "../../model/sentences.js";
 
 const LOG_IN = `run "docker login", then "tsctl service update --with-registry-auth"`;
 
@@ -17,10 +18,10 @@ const CAUSES: readonly (readonly [pattern: RegExp, explain: (cause: string) => s
     (cause) => `${cause}: registry rate limit reached: wait, or log in and use --with-registry-auth`,
   ],
   // Docker Hub answers so for a repository that does not exist, too.
-  [/pull access denied for [^,]*/, (cause) => `registry access denied: ${cause}: ${LOG_IN}, or check the image name`],
+  [/pull access denied for [^,]*/, (cause) => `${PHRASE.pullDenied}: ${cause}: ${LOG_IN}, or ${PHRASE.checkImageName}`],
   [
     /no basic auth credentials|(?:^|(?<=: ))(?:unauthorized|denied)(?=$|:? ).*|401 Unauthorized|403 Forbidden|authentication required|requested access to the resource is denied|insufficient_scope/i,
-    (cause) => `registry access denied: ${cause}: ${LOG_IN}`,
+    (cause) => `${PHRASE.pullDenied}: ${cause}: ${LOG_IN}`,
   ],
   [
     /manifest unknown|repository name not known|not found/i,
@@ -47,7 +48,7 @@ export function pullFailure(image: string, said: string): string {
   const message = said.replace(/\s+/g, " ").trim();
   for (const [pattern, explain] of CAUSES) {
     const [cause] = pattern.exec(message) ?? [];
-    if (cause !== undefined) return `image ${image} cannot be pulled: ${explain(cause)}`;
+    if (cause !== undefined) return `image ${image} ${PHRASE.pullFailed}: ${explain(cause)}`;
   }
-  return `image ${image} cannot be pulled: ${message}`;
+  return `image ${image} ${PHRASE.pullFailed}: ${message}`;
 }

@@ -2,6 +2,7 @@
 
 import { constants } from "node:os";
 import { OUTSIDE_ENDS } from "../../model/outside-ends.js";
+import { PHRASE } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import type { TaskExit } from "./contract.js";
 
@@ -37,7 +38,7 @@ export function describeExit(status: number, outOfMemoryKills: number, memoryLim
   if (outOfMemoryKills === 0 || status === 0) return exit;
   const limit = memoryLimitBytes > 0 ? ` at ${formatBytes(memoryLimitBytes)}` : "";
   const what = status === LOST_SUPERVISOR_STATUS ? "killed" : "one of its processes was killed";
-  return { ...exit, message: `out of memory: ${what}${limit}` };
+  return { ...exit, message: `${PHRASE.outOfMemory}: ${what}${limit}` };
 }
 
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */

@@ -1,9 +1,11 @@
 /** The volumes of a node: its Docker Engine, its own folder and the pinned directories of its host share one set of names. */
+
 import { existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { unlessMissing } from "../../host/missing-file.js";
+import { PHRASE } from "../../model/sentences.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
@@ -168,7 +170,7 @@ export class NodeVolumes {
       if (this.#folder.has(name)) continue;
       if (this.#hasEngine() && (await this.#withEngine((engine) => engine.has(name)))) continue;
       const advice = `restore it, or start empty with "tsctl volume release ${name}"`;
-      throw new VolumeError(`volume ${name} is missing on this node: ${advice}`, "missing");
+      throw new VolumeError(`volume ${name} ${PHRASE.volumeMissing}: ${advice}`, "missing");
     }
   }
 
@@ -284,7 +286,7 @@ export class NodeVolumes {
     if (typeof found === "object") return;
     const what = `${directoryOf(name)} ${found ? "is a new, empty directory" : "does not exist"}`;
     const advice = `mount its disk, restore it, or start empty with "tsctl volume release ${name}"`;
-    throw new VolumeError(`volume ${name} is missing on this node, where ${what}: ${advice}`, "missing");
+    throw new VolumeError(`volume ${name} ${PHRASE.volumeMissing}, where ${what}: ${advice}`, "missing");
   }
 
   async #reserved(): Promise<readonly string[]> {

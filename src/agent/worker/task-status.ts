@@ -1,7 +1,9 @@
 /** Builds the status message of a task. Pure. */
+
 import type { PortStatus, TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { withoutReadinessError } from "../../model/readiness.js";
+import { PHRASE } from "../../model/sentences.js";
 import type { StartedTask, TaskExit } from "../runtime/contract.js";
 import type { StepStatus } from "./task-step.js";
 
@@ -52,5 +54,5 @@ export function taskRuntimeStatus(status: TaskStatus | undefined): TaskRuntimeSt
 /** Returns SwarmKit's words for a task that failed, with the reason where there is one; undefined for exit code 0. */
 export function exitError(exit: TaskExit): string | undefined {
   if (exit.code === 0) return undefined;
-  return `task: non-zero exit (${exit.code})${exit.message ? `: ${exit.message}` : ""}`;
+  return `task: ${PHRASE.exit} (${exit.code})${exit.message ? `: ${exit.message}` : ""}`;
 }

@@ -7,6 +7,7 @@ import { timestampMs } from "../../api/time.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { ENGINE_PROBLEM_LABEL, ENGINE_UNPROVEN } from "../../model/labels/node-labels.js";
 import { type Quoting, splitOutput } from "../../model/program-output.js";
+import { readNodeNames, withoutTaskName } from "../../model/sentences.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { createdMs } from "../objects.js";
 import { hostOf, readable } from "./wording.js";
@@ -38,8 +39,7 @@ export function notedMs(task: Task): number {
 /** Returns a task's error as it may be shown, without the words that say only whose it is. */
 export function errorText(snapshot: ClusterSnapshot, { status, spec, serviceAnnotations }: Task): string {
   const name = serviceAnnotations?.name ?? "";
-  const err = status?.err ?? "";
-  const own = err.startsWith(`${name}.`) ? err.replace(/^\S+: /, "") : err.replace(/^task: /, "");
+  const own = withoutTaskName(status?.err ?? "", name);
   return readable(snapshot, withoutValues(own, spec, name));
 }
 
@@ -51,8 +51,7 @@ export function taskError(snapshot: ClusterSnapshot, task: Task): Quoting {
 /** Returns the nodes that a sentence of the leader names: the ids of those that are down, and the names of the others. */
 export function nodesNamedIn(snapshot: ClusterSnapshot, sentence: string): readonly string[] {
   const ids = [...snapshot.nodes.values()].filter(isDown).map(({ id }) => id);
-  const names = [...sentence.matchAll(/\bnode ([^\s,]+)/g)].map(([, name]) => name!);
-  return names.map((name) => ids.find((id) => hostOf(snapshot, id) === name) ?? name);
+  return readNodeNames(sentence).map((name) => ids.find((id) => hostOf(snapshot, id) === name) ?? name);
 }
 
 export function isDown(node: Node | undefined): boolean {

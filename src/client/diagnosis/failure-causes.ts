@@ -20,6 +20,17 @@ import { IPV6_MARK, portNoteOf } from "../../model/port-notes.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { splitOutput } from "../../model/program-output.js";
 import { restrictsPorts } from "../../model/publish-label.js";
+import {
+  lacksImage,
+  lacksRegistryLogin,
+  readExit,
+  readMissingProgram,
+  readMissingVolume,
+  readNotHealthyYet,
+  readNotRestarted,
+  readUnhealthy,
+  says,
+} from "../../model/sentences.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { stateOf } from "../../model/task-states.js";
@@ -46,13 +57,6 @@ const STATUS_MEANINGS: Readonly<Record<string, string>> = {
   139: "SIGSEGV, a segmentation fault",
   143: "SIGTERM",
 };
-/** How runc, crun and shells name a program that does not exist. The exit status does not tell, since most checks end in `|| exit 1`. */
-const MISSING_PROGRAM: readonly RegExp[] = [
-  /exec: "([^"]+)": (?:executable file not found|stat .*no such file)/,
-  /executable file `([^`]+)` not found/,
-  /(?:sh|: \d+|line \d+|exec): ([^\s:]+): (?:command )?not found/,
-  /status 127: .*?'?([^\s:']+)'?: No such file/,
-];
 
 /** Explains the end of a task that has failed, was rejected, or has completed although it should run. */
 export function failureCause(the: ServiceCase, task: Task): Cause {
@@ -68,12 +72,11 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
     return { text, command };
   }
   if (endedFromOutside(task)) return { text: `its task on ${host} was ended from outside: ${err}`, command };
-  if (/^unhealthy|unhealthy container$/.test(err)) {
-    return healthCause(the, task, "fails", err.replace(/^unhealthy: /, ""));
-  }
-  const [, status, detail] = /^non-zero exit \((\d+)\)(?:: (.*))?$/.exec(err) ?? [];
+  const checkResult = readUnhealthy(err);
+  if (checkResult !== undefined) return healthCause(the, task, "fails", checkResult);
+  const { status, detail, outOfMemory } = readExit(err) ?? {};
   if (status === undefined) return quotingStartCause(the, task, err);
-  if (detail?.includes("out of memory")) return memoryCause(the, task, detail.includes("probably"));
+  if (outOfMemory) return memoryCause(the, task, outOfMemory === "probably");
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
@@ -83,8 +86,8 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
 /** Explains a health check that does not pass. Its output is not in the task's log, which may well be empty. */
 function healthCause(the: ServiceCase, task: Task, verb: string, result: string): Cause {
   const advise = (words: string) => rollBackCommand(the) ?? tsctl(words, serviceName(the.service));
-  const [program] = MISSING_PROGRAM.flatMap((pattern) => pattern.exec(result)?.[1] ?? []);
-  if (program === undefined && !/exited with status 127$/.test(result)) {
+  const program = readMissingProgram(result);
+  if (program === undefined) {
     // The specification shows the check's command and times, unless they are the image's.
     const isOwn = readWorkload(task.spec).settings.healthcheck?.test.length;
     const { text, output } = splitOutput(result);
@@ -96,7 +99,7 @@ function healthCause(the: ServiceCase, task: Task, verb: string, result: string)
   }
   const image = containerOf(task.spec)?.image;
   const where = image ? `in image ${shortReference(image)}` : `on ${hostOf(the.snapshot, task.nodeId)}`;
-  const needsOtherForm = program === "/bin/sh" || program?.includes(" ");
+  const needsOtherForm = program === "/bin/sh" || program.includes(" ");
   const remedy = needsOtherForm
     ? 'write its test as ["CMD", "PROGRAM", "ARGUMENT"]'
     : "install it, set another check with --health-cmd";
@@ -142,16 +145,16 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
     const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
-  const restore = restoreAdvice(snapshot, /\bvolume (\S+) is missing\b/.exec(err)?.[1]);
+  const restore = restoreAdvice(snapshot, readMissingVolume(err));
   if (restore) return { text: `${text}; ${restore.backup} can be restored`, command: restore.command };
   const rollBack = rollBackCommand(the);
-  if (err.includes("registry access denied") && !err.includes("check the image name")) {
+  if (lacksRegistryLogin(err)) {
     return { text, command: tsctl("service update --with-registry-auth", name) };
   }
   if (rollBack) return { text, command: rollBack };
-  if (err.includes("the pull policy is never")) return { text, command: tsctl("service update --pull missing", name) };
-  if (err.includes("push the image again")) return { text, command: "tsctl image push IMAGE" };
-  if (node && !isClusterImage(image) && /cannot be pulled|No such image/.test(err) && parseImage(image)) {
+  if (says(err, "pullNever")) return { text, command: tsctl("service update --pull missing", name) };
+  if (says(err, "pushAgain")) return { text, command: "tsctl image push IMAGE" };
+  if (node && !isClusterImage(image) && lacksImage(err) && parseImage(image)) {
     return { text, command: onHost(node, `docker pull ${quote(image)}`) };
   }
   return { text, command: tsctl("service inspect", name) };
@@ -173,7 +176,7 @@ export function rollBackCommand({ snapshot, service, nowMs }: ServiceCase): stri
 
 /** Explains a slot whose last task is not replaced. */
 export function givenUpCause(the: ServiceCase, task: Task): Cause {
-  const said = /^not restarted: (.*)/.exec(task.status?.message ?? "")?.[1];
+  const said = readNotRestarted(task.status?.message);
   const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow that";
   const restart = tsctl("service update --force", serviceName(the.service));
   const state = stateOf(task);
@@ -189,9 +192,8 @@ export function givenUpCause(the: ServiceCase, task: Task): Cause {
 export function stuckCause(the: ServiceCase, task: Task): Cause {
   const { snapshot } = the;
   const err = errorText(snapshot, task);
-  if (err.startsWith("not healthy yet: ")) {
-    return healthCause(the, task, "has not passed yet", err.slice("not healthy yet: ".length));
-  }
+  const checkResult = readNotHealthyYet(err);
+  if (checkResult !== undefined) return healthCause(the, task, "has not passed yet", checkResult);
   if (err) return quotingStartCause(the, task, err);
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));

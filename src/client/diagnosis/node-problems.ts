@@ -13,6 +13,7 @@ import {
   TUNNEL_ADDRESS_LABEL,
 } from "../../model/labels/node-labels.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
+import { says } from "../../model/sentences.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -102,7 +103,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const engine = engineProblem(node);
     // A node without an engine may be meant for processes.
     if (engine && (runsContainers || nodeLabel(node, ENGINE_LABEL) !== undefined)) {
-      const summary = engine.includes("has not responded") ? "its Docker Engine hangs" : "the node runs no containers";
+      const summary = says(engine, "engineHangs") ? "its Docker Engine hangs" : "the node runs no containers";
       add("engine", summary, engine, onHost(node, "tsctl doctor"));
     }
     // An earlier release says only that the disk of its state is full. For the others, see reports/disk-problems.ts.
@@ -116,12 +117,12 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const proxy = proxies.get(node.id)?.problem;
     if (proxy) {
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
-      const remedy = proxy.includes("runs an earlier release") ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
+      const remedy = says(proxy, "earlierRelease") ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
       const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : LIST_INGRESS;
       add("proxy", "its proxy does not serve the current routes", proxy, command, outage);
     }
     const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
-    if (message.includes("has the identity of this node")) {
+    if (says(message, "clonedNode")) {
       add("clone", "two hosts claim to be this node", notes.join(NOTE_SEPARATOR), tsctl("node inspect", node.id));
     }
     return found;

@@ -1,4 +1,5 @@
 /** Explains why the scheduler finds no node. It says only how many nodes each filter has refused; the snapshot says which, and why. Pure. */
+
 import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { PortConfig_PublishMode as PublishMode, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
@@ -6,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
+import { readRefusal } from "../../model/sentences.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volume-use.js";
@@ -92,9 +94,9 @@ function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksE
 function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Cause {
   const { snapshot, service } = the;
   const name = serviceName(service);
-  const said = readable(snapshot, task.status?.err ?? "");
+  const { filters, advice, finding } = readRefusal(readable(snapshot, task.status?.err ?? ""));
   const inspect = usable[0] ? tsctl("node inspect", nodeArgument(snapshot, usable[0])) : "tsctl node ls";
-  if (said.includes("max replicas per node")) {
+  if (filters.has("replicasPerNode")) {
     const mode = service.spec?.mode;
     const limit = task.spec?.placement?.maxReplicas ?? 0;
     const needed = Math.ceil((mode?.$case === "replicated" ? mode.value.replicas : 0) / Math.max(1, usable.length));
@@ -103,23 +105,22 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
       command: tsctl("service update --replicas-max-per-node", String(Math.max(needed, limit + 1)), name),
     };
   }
-  if (said.includes("host-mode port already in use")) return hostPortCause(the, task, usable);
-  if (said.includes("used by the ingress proxy")) {
+  if (filters.has("hostPort")) return hostPortCause(the, task, usable);
+  if (filters.has("proxyPorts")) {
     const text = "it publishes port 80 or 443 in host mode, which the ingress proxy has on every node that may run it";
     return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
   }
-  if (said.includes("unsupported platform")) {
+  if (filters.has("platform")) {
     const wanted = (task.spec?.placement?.platforms ?? []).map(({ os, architecture }) => `${os}/${architecture}`);
     const had = usable.map(({ description }) => `${description?.platform?.os}/${description?.platform?.architecture}`);
     const text = `its image is built for ${nameList(wanted)}, and the nodes are ${nameList([...new Set(had)])}`;
     return { text: readable(snapshot, text), command: tsctl("service inspect", name) };
   }
-  const advice = /\): (.+)$/.exec(said)?.[1];
   if (advice) return { text: advice, command: inspect };
-  const plugin = said.includes("missing plugin") ? pluginCause(the, task, usable) : undefined;
+  const plugin = filters.has("plugin") ? pluginCause(the, task, usable) : undefined;
   if (plugin) return { text: readable(snapshot, plugin), command: inspect };
-  const short = said.includes("insufficient resources") ? resourceCause(the, task, usable) : undefined;
-  return short ?? { text: `the scheduler finds ${said.replace(/^(?!no )/, "no node: ")}`, command: inspect };
+  const short = filters.has("resources") ? resourceCause(the, task, usable) : undefined;
+  return short ?? { text: `the scheduler finds ${finding}`, command: inspect };
 }
 
 function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause {

@@ -1,6 +1,8 @@
 /** Explains tasks that run without getting traffic: unhealthy ones, and standbys without a primary. This module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
+import { readUnhealthy } from "../../model/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
 import { type Cause, isDown, notedMs, type ServiceCase, taskError } from "./facts.js";
@@ -19,7 +21,7 @@ export function unhealthyCause(the: ServiceCase, task: Task): Cause {
   const { snapshot } = the;
   const { text, output } = taskError(snapshot, task);
   return {
-    text: `${placed(the, task)} gets no traffic while its health check fails: ${text.replace(/^unhealthy: /, "")}`,
+    text: `${placed(the, task)} gets no traffic while its health check fails: ${readUnhealthy(text) ?? text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };

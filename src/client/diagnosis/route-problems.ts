@@ -12,6 +12,7 @@ import {
   routeLabel,
 } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
+import { readUnmetClaim } from "../../model/sentences.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
@@ -79,10 +80,10 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
   // A closed route is a problem of its own.
   const [first, ...more] =
     snapshot.ingress?.unmet.filter(
-      ({ serviceId, text }) => serviceId === service.id && !/^route \S+ is closed/.test(text),
+      ({ serviceId, text }) => serviceId === service.id && !readUnmetClaim(text).isClosed,
     ) ?? [];
   if (!first) return undefined;
-  const hasRemedy = first.text.includes(": give ");
+  const { hasRemedy } = readUnmetClaim(first.text);
   const remedy = hasRemedy
     ? ""
     : `; change the labels of one of the services; with ${HTTP_WEIGHT_LABEL} on both they share a route`;

@@ -1,5 +1,7 @@
 /** Finds what is wrong with the rules of a service's routes. This module is pure. */
+
 import { getOrAdd } from "../../async/get-or-add.js";
+import { readClosure } from "../../model/sentences.js";
 import { lackingMiddlewares, type Surroundings, surroundingsOf } from "../../model/traefik/counterparts.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
@@ -17,12 +19,11 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
     return cause ? { name: siteName(route), cause } : [];
   });
   if (closed.length === 0) return undefined;
-  const said = closed[0]!.cause;
-  const [, missing = said, command] = /^(.*): create it with "(.*)"$/.exec(said) ?? [];
+  const { text, command } = readClosure(closed[0]!.cause);
   return {
     severity: "error",
     summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,
-    cause: readable(snapshot, missing),
+    cause: readable(snapshot, text),
     command: command ?? tsctl("service inspect --pretty", serviceName(service)),
   };
 }

@@ -8,6 +8,7 @@ import { withoutValues } from "../../model/hidden-values.js";
 import { awaitedStep, isPausedByStep, PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { splitOutput } from "../../model/program-output.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { readFailedTask, readHold } from "../../model/sentences.js";
 import { isJob } from "../../model/service-spec.js";
 import { waitsForRoute } from "../../model/silent-routes.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
@@ -141,7 +142,7 @@ function hasOlderTaskServing({ state, symptom, tasks }: Slot): boolean {
 
 /** Tasks that wait for different nodes have different causes. */
 function groupKey({ kind, task }: Symptom): string {
-  if (kind === "held") return `${kind}/${/ on node ([^\s,:]+)/.exec(whyHeldBack(task))?.[1] ?? ""}`;
+  if (kind === "held") return `${kind}/${readHold(whyHeldBack(task)).hostname ?? ""}`;
   return kind === "lost" ? `${kind}/${task.nodeId}` : kind;
 }
 
@@ -235,7 +236,7 @@ function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "output" | "comm
   const { service, snapshot } = the;
   const name = serviceName(service);
   const message = service.updateStatus?.message ?? "";
-  const task = snapshot.tasks.get(/termination of task (\S+)/.exec(message)?.[1]?.replace(";", "") ?? "");
+  const task = snapshot.tasks.get(readFailedTask(message) ?? "");
   const command = rollBackCommand(the) ?? tsctl("service update --force", name);
   if (task && isFailure(task)) {
     const { text, output } = failureCause(the, task);

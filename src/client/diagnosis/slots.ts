@@ -10,6 +10,7 @@ import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
+import { readHold, readNotRestarted, says } from "../../model/sentences.js";
 import { isJob } from "../../model/service-spec.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
@@ -55,8 +56,6 @@ const MIN_RECOVERY_MS = 15_000;
 const MAX_RECOVERY_MS = 600_000;
 /** How long a task that listens nowhere is taken to be starting, after the time for which its node has waited. */
 const LISTEN_GRACE_MS = 10_000;
-/** Matches the reasons to hold a task back that end by themselves. */
-const PASSING = /^waits for task \S+ to stop$|^volume \S+ is (moving |being (backed up|restored):)/;
 
 /** Returns the slots that should have a task; those of a job are of its present run. */
 export function surveySlots(the: ServiceCase): readonly Slot[] {
@@ -112,7 +111,7 @@ function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, make
   const waiting = (kind: Symptom["kind"], graceMs: number) =>
     waitedMs >= graceMs ? { kind, task: current, sinceMs: createdMs(current) } : undefined;
   const held = whyHeldBack(current);
-  if (held) return PASSING.test(held) ? undefined : waiting("held", WAIT_GRACE_MS);
+  if (held) return readHold(held).isPassing ? undefined : waiting("held", WAIT_GRACE_MS);
   const err = state < TaskState.RUNNING ? current.status?.err : "";
   if (err === COLD_START_REASON) return undefined;
   if (err && state <= TaskState.PENDING) {
@@ -120,7 +119,7 @@ function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, make
   }
   const failures = failuresInRow(tasks, current);
   if (failures.length > 0) return failing(failures);
-  if (err?.includes("not healthy yet")) {
+  if (says(err, "notHealthyYet")) {
     const startMs = durationMs(readWorkload(current.spec).settings.healthcheck?.startPeriod, 0);
     return waiting("stuck", startMs + HEALTH_GRACE_MS);
   }
@@ -175,7 +174,7 @@ function hasEndedByItself(task: Task): boolean {
 
 /** Whether the last task of a slot gets no replacement. */
 function isGivenUp({ annotations, spec, status }: Task): boolean {
-  if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || status?.message.startsWith("not restarted"))
+  if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || readNotRestarted(status?.message) !== undefined)
     return true;
   return spec?.restart?.condition === Restart.NONE || (spec?.restart?.maxAttempts ?? 0) > 0;
 }

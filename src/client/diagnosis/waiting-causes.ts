@@ -1,6 +1,8 @@
 /** Explains why tasks wait for a volume, a predecessor or an address. This module is pure. */
+
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { readHold, readShortage, says } from "../../model/sentences.js";
 import { networkName, nodeName, serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { restoreAdvice } from "./backup-problems.js";
@@ -14,16 +16,15 @@ import { hostOf, nodeArgument, onHost, readable, tsctl } from "./wording.js";
  */
 export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause {
   const reason = whyHeldBack(task);
-  const volume = /^volume (\S+)/.exec(reason)?.[1];
+  const { volume, taskId = "", hostname, isNodeRemoved } = readHold(reason);
   const said = readable(snapshot, reason);
   const text = volume ? `it waits for a volume: ${said}` : `it ${said}`;
-  const awaited = snapshot.tasks.get(/waits for task (\S+)/.exec(reason)?.[1] ?? "");
+  const awaited = snapshot.tasks.get(taskId);
   const holderId = awaited?.nodeId ?? snapshot.pins?.pins.find(({ name }) => name === volume)?.nodeId;
-  const hostname = / on node ([^\s,:]+)/.exec(reason)?.[1];
   const node = snapshot.nodes.get(holderId ?? "") ?? [...snapshot.nodes.values()].find((n) => nodeName(n) === hostname);
   const inspect = volume ? tsctl("volume inspect", volume) : tsctl("service ps --no-trunc", serviceName(service));
   const restore = restoreAdvice(snapshot, volume);
-  if (restore && reason.includes(", which was removed")) {
+  if (restore && isNodeRemoved) {
     const lost = `its volume ${volume} was on node ${hostname}, which was removed; ${restore.backup} can be restored`;
     return { text: lost, command: restore.command };
   }
@@ -50,16 +51,16 @@ export function heldCause({ snapshot, service }: ServiceCase, task: Task): Cause
 /** Explains a task that gets no address, or whose service gets no port. */
 export function allocationCause({ snapshot, service }: ServiceCase, task: Task): Cause {
   const reason = readable(snapshot, task.status?.err ?? "");
-  const name = /^(?:no available IP addresses in )?network (\S+) (?:\(|has no subnet)/.exec(reason)?.[1];
+  const { network: name, isOfPort } = readShortage(reason);
   const network = [...snapshot.networks.values()].find((one) => networkName(one) === name);
   if (network && name) {
     const blames = { kind: "network", id: network.id, effect: "waits for an address" } as const;
     return { text: reason, command: tsctl("network inspect", name), blames };
   }
   const text = `its network or port cannot be allocated: ${reason}`;
-  if (reason.includes("no ingress network")) return { text, command: "tsctl network create --ingress ingress" };
+  if (says(reason, "noIngressNetwork")) return { text, command: "tsctl network create --ingress ingress" };
   return {
     text,
-    command: /\bport\b/.test(reason) ? "tsctl service ls" : tsctl("service inspect", serviceName(service)),
+    command: isOfPort ? "tsctl service ls" : tsctl("service inspect", serviceName(service)),
   };
 }

@@ -14,6 +14,7 @@ import type { Encryption } from "../../model/network-encryption.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { withPublishLabel } from "../../model/publish-rows.js";
 import { inRehearsal } from "../../model/rehearsal.js";
+import { PHRASE } from "../../model/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { isOver, isWanted, stateOf, statusAt } from "../task-life.js";
@@ -170,7 +171,7 @@ function networkIdsOf(task: Task, service: Service, { ingressId, localIds }: All
   if (!askedTarget(task) || ids.some((id) => id === ingress || localIds.has(id))) return ids;
   if (ingress !== undefined) return [ingress, ...ids];
   const remedy = 'run "tsctl network create --ingress ingress"';
-  throw new AllocationError(`the service has HTTP routes, but there is no ingress network: ${remedy}`, INGRESS);
+  throw new AllocationError(`the service has HTTP routes, but there is ${PHRASE.noIngressNetwork}: ${remedy}`, INGRESS);
 }
 
 /** Nobody has named the ingress network for a routed service, so its exhaustion needs an explanation. @throws AllocationError */
@@ -208,7 +209,10 @@ function allocatedNetwork(read: StoreReader, id: string): Network {
   const network = read.get("network", id);
   if (!network) throw new AllocationError(`network ${id} not found`, { kind: "subnet", id });
   if (!isNetworkAllocated(network)) {
-    throw new AllocationError(`network ${network.spec?.annotations?.name} has no subnet yet`, { kind: "subnet", id });
+    throw new AllocationError(`network ${network.spec?.annotations?.name} ${PHRASE.noSubnet} yet`, {
+      kind: "subnet",
+      id,
+    });
   }
   return network;
 }

@@ -1,4 +1,5 @@
 /** Allocates the subnets, VXLAN ids and addresses of all networks. */
+
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   IPAMConfig_AddressFamily as AddressFamily,
@@ -13,6 +14,7 @@ import {
   parseAddress,
   parseRange,
 } from "../../model/address.js";
+import { PHRASE } from "../../model/sentences.js";
 import { AddressPool } from "./address-pool.js";
 import { AllocationError } from "./allocation-error.js";
 import { readVni, readVnis, spareBySubnet, spareOf, VNI_OPTION, withSpare } from "./network-record.js";
@@ -236,7 +238,7 @@ export class NetworkPools {
   #network(networkId: string): NetworkPool {
     const network = this.#networks.get(networkId);
     if (!network)
-      throw new AllocationError(`network ${networkId} has no subnet yet`, { kind: "subnet", id: networkId });
+      throw new AllocationError(`network ${networkId} ${PHRASE.noSubnet} yet`, { kind: "subnet", id: networkId });
     return network;
   }
 
@@ -324,7 +326,7 @@ function takeNext(networkId: string, network: NetworkPool, family: IpFamily, now
   const isQuarantined = pools.some((pool) => pool.nextWakeMs(nowMs) !== undefined);
   const more = isQuarantined ? "; released addresses can be reused after a minute" : "";
   throw new AllocationError(
-    `no available IP addresses in network ${network.name} (${pools.map(({ text }) => text).join(", ")})${more}`,
+    `${PHRASE.noAddresses} network ${network.name} (${pools.map(({ text }) => text).join(", ")})${more}`,
     { kind: "address", id: networkId },
   );
 }

@@ -1,5 +1,7 @@
 /** Decides which nodes hold the blobs of the cluster's images, which blobs are copied, and which are removed. The module is pure. */
+
 import type { Blob } from "../../api/generated/tswarm/v1/cluster_images.js";
+import { PHRASE } from "../../model/sentences.js";
 
 export const MAX_HOLDERS = 3;
 /** How long a holder may be unfit before another node takes its place. A reboot or an upgrade takes less. */
@@ -137,7 +139,7 @@ export function describeCopies(
   );
   if (blobs.some(({ digest }) => sourcesOf(facts, digest).length === 0)) {
     const problem = away.length > 0 ? `no copy is available (${away.join(", ")})` : "a layer is on no node";
-    return { holderIds, problem: `${problem}: push the image again`, isLost: true };
+    return { holderIds, problem: `${problem}: ${PHRASE.pushAgain}`, isLost: true };
   }
   const failures = lacking.flatMap((place) => {
     const { id, name, stock } = place;

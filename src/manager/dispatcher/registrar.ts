@@ -10,6 +10,7 @@ import { DeadlineTimer } from "../../async/deadline-timer.js";
 import { DeadlineWheel } from "../../async/deadline-wheel.js";
 import { NOTE_SEPARATOR, pathNotesOf } from "../../model/path-notes.js";
 import { restartAnnouncement } from "../../model/restarts.js";
+import { PHRASE } from "../../model/sentences.js";
 import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
 import type { Dependencies } from "../dependencies.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
@@ -235,7 +236,7 @@ export class Registrar {
     );
     this.#cloneNotes.set(
       nodeId,
-      `a machine at ${address} has the identity of this node, which is at ${first.address}; run "tsctl leave --force" on that machine`,
+      `a machine at ${address} ${PHRASE.clonedNode}, which is at ${first.address}; run "tsctl leave --force" on that machine`,
     );
     this.#write([this.#ready(nodeId)]);
     return failedPrecondition(

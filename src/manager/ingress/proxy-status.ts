@@ -1,9 +1,11 @@
 /** Says whether each chosen node serves, and why not. The module is pure. */
+
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ProxyRoute, ProxyStatus, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { forReleasedProxy } from "../../model/released-proxy.js";
+import { PHRASE } from "../../model/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../names.js";
 import type { Progress } from "./feed-machine.js";
@@ -60,7 +62,7 @@ function unfitness(node: Node): string | undefined {
   if (isDown(node)) return "the node is down, and gets no changes: start it, or remove it";
   if (isDockerNode(node.description)) return `the node runs Docker: run "tsctl migrate host" there, ${EXCLUDE}`;
   if (hasFeature(node.description, "http-routes")) return undefined;
-  return `the node runs an earlier release of tswarm: upgrade it, ${EXCLUDE}`;
+  return `the node ${PHRASE.earlierRelease} of tswarm: upgrade it, ${EXCLUDE}`;
 }
 
 function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
@@ -71,7 +73,7 @@ function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
   const first = closed ?? hasShare(({ rules }) => rules);
   const effect = closed ? "answers 503 for" : "ignores the settings of";
   return first
-    ? `the node runs an earlier release of tswarm, which ${effect} ${first.host}${first.path}: upgrade it, ${EXCLUDE}`
+    ? `the node ${PHRASE.earlierRelease} of tswarm, which ${effect} ${first.host}${first.path}: upgrade it, ${EXCLUDE}`
     : "";
 }
 

@@ -1,4 +1,5 @@
 /** Computes what the proxies do with the requests of a service's routes, from its labels, the policies, and the secrets and services that those name. The module is pure. */
+
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { type ForwardAuth, type PasswordFile, RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { DEFAULT_POLICY } from "../../model/http-labels.js";
@@ -15,6 +16,7 @@ import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { algorithmOf } from "../../model/load-balancing.js";
 import { passwordFileProblem } from "../../model/password-file.js";
 import { allowedIn, rehearsalRefusal } from "../../model/rehearsal.js";
+import { PHRASE } from "../../model/sentences.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { POLICIES } from "./policy-records.js";
@@ -120,7 +122,7 @@ function layersOf(read: StoreReader, { layers }: HttpRoute, stack: string | unde
     if (typeof layer !== "string") return { settings: layer, stack };
     const policy = POLICIES.get(read, layer);
     if (policy) return { settings: policy.settings, stack: undefined };
-    throw new Closed(`there is no policy ${layer}: create it with "tsctl ingress policy set ${layer} KEY=VALUE"`);
+    throw new Closed(`there is no policy ${layer}: ${PHRASE.createWith} "tsctl ingress policy set ${layer} KEY=VALUE"`);
   });
 }
 
@@ -152,7 +154,9 @@ function rulesOf(
 function passwordFileOf(read: StoreReader, name: string, stack: string | undefined): PasswordFile {
   const secret = secretNamed(read, name, stack);
   if (!secret)
-    throw new Closed(`there is no secret ${name}: create it with "htpasswd -nB USER | tsctl secret create ${name} -"`);
+    throw new Closed(
+      `there is no secret ${name}: ${PHRASE.createWith} "htpasswd -nB USER | tsctl secret create ${name} -"`,
+    );
   const { annotations, data = new Uint8Array(), driver, templating } = secret.spec ?? {};
   const text = Buffer.from(data).toString();
   const problem =

@@ -3,6 +3,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
+import { PHRASE } from "../../model/sentences.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
 import {
   isRebalanced,
@@ -208,7 +209,9 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   if (stateOf(current) === TaskState.COMPLETE && !isUsedUp) return oneStep([stopped]);
   // The message is lost when the node reports the task's status again; the label stays.
   const marks = isUsedUp ? { ...failed, [NOT_RESTARTED_LABEL]: reason } : failed;
-  return oneStep([{ ...desire(current.id, TaskState.SHUTDOWN, marks), message: `not restarted: ${reason}` } as Action]);
+  return oneStep([
+    { ...desire(current.id, TaskState.SHUTDOWN, marks), message: `${PHRASE.notRestarted}: ${reason}` } as Action,
+  ]);
 }
 
 /** The labels of a replacement. When a task that the update created has lost its node or was ended from outside, its replacement counts as the update's task instead. */

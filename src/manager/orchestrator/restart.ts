@@ -14,6 +14,7 @@ import { durationMs, timestampMs } from "../../api/time.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
+import { PHRASE } from "../../model/sentences.js";
 import { drainAllowanceMs } from "../../model/service-traffic.js";
 import { ownerTaskId } from "../../model/sidecars.js";
 import { stopGraceMs } from "../../model/task-limits.js";
@@ -139,7 +140,7 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
   if (rival && isExclusive(slot, context)) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
   const lender = before.find((old) => holdsWhatItNeeds(old, task));
-  if (lender) return waits(task, undefined, context, `waits for task ${lender.id} to stop`);
+  if (lender) return waits(task, undefined, context, `${PHRASE.waitsForTask} ${lender.id} to stop`);
   const stopMs = (old: Task) => drainAllowanceMs(old, context.drainTimeoutMs) + stopGraceMs(old.spec);
   const timeoutMs = Math.max(OLD_TASK_TIMEOUT_MS, ...before.map((old) => stopMs(old) + STOP_REPORT_MS));
   // A successor may have been created long before the old task was told to stop, which was that task's last change.
@@ -147,7 +148,7 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
     startsAfter(task) === undefined ? [] : before.map(({ meta }) => Math.floor(timestampMs(meta?.updatedAt)));
   const latestMs = Math.max(earliestMs, ...toldMs) + timeoutMs;
   if (before.length > 0 && context.nowMs < latestMs) {
-    return waits(task, latestMs, context, `waits for task ${before[0]!.id} to stop`);
+    return waits(task, latestMs, context, `${PHRASE.waitsForTask} ${before[0]!.id} to stop`);
   }
   return { steps: [[desire(task.id, task.jobIteration ? TaskState.COMPLETE : TaskState.RUNNING)]] };
 }
@@ -204,7 +205,7 @@ function isAwaited(old: Task, context: ClusterContext): boolean {
 
 /** Explains a wait that has no time limit: only the old task's node, or the operator, can say that it has ended. */
 function waitsForEnd(old: Task, context: ClusterContext): string {
-  const text = `waits for task ${old.id} to stop`;
+  const text = `${PHRASE.waitsForTask} ${old.id} to stop`;
   const node = context.node(old.nodeId);
   if (!node) return text;
   const name = node.description?.hostname || node.id;

@@ -3,6 +3,7 @@
  * from the tasks (slot-progress.ts), and what is to be done next from their sum (update-tally.ts). States and texts are those of SwarmKit; the
  * progress deadline is our own.
  */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   UpdateConfig_FailureAction as FailureAction,
@@ -15,6 +16,7 @@ import { timestampMs, timestampOf } from "../../api/time.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { keptNoteIn } from "../../model/safe-rollback.js";
+import { PHRASE } from "../../model/sentences.js";
 import { silentRouteText, withRouteWait } from "../../model/silent-routes.js";
 import { volumeUses } from "../../model/volume-use.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
@@ -89,7 +91,7 @@ function continueUpdate(
   const isMonitored = failureAction !== FailureAction.CONTINUE;
   // The ratio is a single-precision float on the wire, so it is compared at that precision.
   if (isMonitored && tally.failed > 0 && Math.fround(tally.failed / tally.total) > maxFailureRatio) {
-    const reason = `due to failure or early termination of task ${tally.lastFailure}`;
+    const reason = `due to failure or early ${PHRASE.updateFailedAt} ${tally.lastFailure}`;
     return { start: 0, change: failUpdate(service, settings, reason, nowMs) };
   }
   const { awaited } = tally;

@@ -8,6 +8,7 @@ import { fitsPlatform, nodeMatches } from "../../model/constraint.js";
 import { deniesHostAccess } from "../../model/host-access.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
 import { canEncrypt } from "../../model/node-encryption.js";
+import { REFUSAL } from "../../model/sentences.js";
 import { portKey } from "../../store/tables.js";
 import type { NodeEntry } from "./node-entry.js";
 import { carriesIpv6, hasPlugins } from "./plugins.js";
@@ -56,7 +57,7 @@ export const FILTERS: readonly Filter[] = [
     concerns: ({ demand, generic }) => demand.nanoCpus > 0 || demand.memoryBytes > 0 || generic.size > 0,
     accepts: (entry, { demand, generic }) =>
       entry.hasRoomFor(demand) && (generic.size === 0 || entry.chooseGeneric(generic) !== undefined),
-    explain: (count) => `insufficient resources on ${nodes(count)}`,
+    explain: (count) => `${REFUSAL.resources} on ${nodes(count)}`,
   },
   {
     name: "host access",
@@ -77,7 +78,7 @@ export const FILTERS: readonly Filter[] = [
     looksAt: "facts",
     concerns: ({ plugins }) => plugins.length > 0,
     accepts: ({ node }, { plugins }) => hasPlugins(plugins, node!),
-    explain: (count) => `missing plugin on ${nodes(count)}`,
+    explain: (count) => `${REFUSAL.plugin} on ${nodes(count)}`,
   },
   {
     name: "IPv6",
@@ -106,28 +107,28 @@ export const FILTERS: readonly Filter[] = [
     concerns: ({ platforms }) => platforms.length > 0,
     accepts: ({ node }, { platforms }) =>
       platforms.some((platform) => fitsPlatform(platform, node!.description?.platform)),
-    explain: (count) => `unsupported platform on ${nodes(count)}`,
+    explain: (count) => `${REFUSAL.platform} on ${nodes(count)}`,
   },
   {
     name: "ingress proxy",
     looksAt: "facts",
     concerns: ({ demand }) => demand.hostPorts.some((port) => PROXY_PORT_KEYS.includes(port)),
     accepts: (entry) => !entry.runsProxy,
-    explain: (count) => `ports 80 and 443 used by the ingress proxy on ${nodes(count)}`,
+    explain: (count) => `ports 80 and 443 ${REFUSAL.proxyPorts} on ${nodes(count)}`,
   },
   {
     name: "host ports",
     looksAt: "load",
     concerns: ({ demand }) => demand.hostPorts.length > 0,
     accepts: (entry, { demand }) => entry.hasPortsFree(demand.hostPorts),
-    explain: (count) => `host-mode port already in use on ${nodes(count)}`,
+    explain: (count) => `${REFUSAL.hostPort} on ${nodes(count)}`,
   },
   {
     name: "maximum replicas",
     looksAt: "service",
     concerns: () => true,
     accepts: (_entry, _wanted, serviceTasks, maxReplicas) => mayTakeOneMore(serviceTasks, maxReplicas),
-    explain: (count) => `max replicas per node limit exceed on ${nodes(count)}`,
+    explain: (count) => `${REFUSAL.replicasPerNode} limit exceed on ${nodes(count)}`,
   },
 ];
 

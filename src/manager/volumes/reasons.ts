@@ -9,6 +9,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { PHRASE } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import { hostnameOf } from "../names.js";
@@ -39,7 +40,7 @@ export function strandedReason(
   const restoring = hasTarget ? `"tsctl backup restore ${name}" restores a backup; ` : "";
   const where = `volume ${name} is on node ${hostnameOf(node) || nodeName}`;
   if (!node) {
-    return `${where}, which was removed: if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;
+    return `${where}, ${PHRASE.nodeRemoved}: if its host has joined again, run ${choosing(name)}; ${restoring}${releasing(name)}`;
   }
   const otherwise = `${moving(name)} moves it; ${releasing(name)}`;
   if (node.status?.state !== NodeState.READY) {
@@ -104,9 +105,9 @@ export function lockedReason({ name, operation }: VolumePin): string | undefined
 }
 
 export function formerTaskReason(taskId: string, nodeName: string): string {
-  return `waits for task ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is permanently down, run "tsctl node rm --force ${nodeName}"`;
+  return `${PHRASE.waitsForTask} ${taskId} of the removed service of this name to stop on node ${nodeName}: if that host is permanently down, run "tsctl node rm --force ${nodeName}"`;
 }
 
 export function writerReason(name: string, taskId: string, nodeName: string): string {
-  return `volume ${name} is still in use on node ${nodeName}: waits for task ${taskId} to stop; if that node is lost, ${releasing(name)}`;
+  return `volume ${name} is still in use on node ${nodeName}: ${PHRASE.waitsForTask} ${taskId} to stop; if that node is lost, ${releasing(name)}`;
 }

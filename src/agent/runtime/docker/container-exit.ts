@@ -1,6 +1,7 @@
 /** Describes how a container ended, or why it could not be started. This module is pure. */
 
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import { PHRASE } from "../../../model/sentences.js";
 import { formatBytes } from "../../../model/text/format.js";
 import type { ContainerState } from "../../engine/engine-types.js";
 import type { TerminationCause } from "../../engine/termination-cause.js";
@@ -33,11 +34,11 @@ export function containerExit(
   const exit: TaskExit = signal ? { code, signal } : { code };
   if (state.OOMKilled && code !== 0) {
     const limit = memoryLimitBytes > 0 ? ` at ${formatBytes(memoryLimitBytes)}` : "";
-    return { ...exit, message: `out of memory: killed${limit}` };
+    return { ...exit, message: `${PHRASE.outOfMemory}: killed${limit}` };
   }
   // With the systemd cgroup driver, the cgroup may be gone before containerd has read that the OOM killer ran.
   if (signal === "SIGKILL" && memoryLimitBytes > 0 && state.Error === "" && !isStoppedByAgent) {
-    return { ...exit, message: `killed, probably out of memory at ${formatBytes(memoryLimitBytes)}` };
+    return { ...exit, message: `killed, probably ${PHRASE.outOfMemory} at ${formatBytes(memoryLimitBytes)}` };
   }
   return state.Error === "" ? exit : { ...exit, message: state.Error };
 }

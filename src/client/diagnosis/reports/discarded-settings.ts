@@ -1,14 +1,13 @@
 /** Finds the services whose tasks run although their engine has warned of their settings. This module is pure. */
+
 import { engineWarningOf } from "../../../model/engine-warnings.js";
+import { readEngineWarning } from "../../../model/sentences.js";
 import { isWanted } from "../../../model/task-states.js";
 import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { nameList } from "../../name-list.js";
 import { serviceName } from "../../objects.js";
 import type { Problem } from "../problem.js";
 import { hostOf, onHost, serviceSubject, tsctl } from "../wording.js";
-
-/** The warnings that another command line of the kernel ends. Swappiness is not among them, since version 2 of cgroups has none. */
-const LACKS_CONTROLLER = /(?:memory|memory soft|PIDs) limit capabilities/;
 
 export function discardedSettingProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   return [...snapshot.services.values()].flatMap((service): Problem | [] => {
@@ -21,15 +20,16 @@ export function discardedSettingProblems(snapshot: ClusterSnapshot): readonly Pr
     const alike = warned.filter((task) => engineWarningOf(task) === warning);
     const hosts = [...new Set(alike.map(({ nodeId }) => hostOf(snapshot, nodeId)))].sort();
     const node = snapshot.nodes.get(first.nodeId);
+    const { isDiscarded, lacksController } = readEngineWarning(warning);
     return {
       kind: "engine-warning",
       key: `service/${service.id}/engine-warning`,
       severity: "warning",
       subject: serviceSubject(service),
-      summary: warning.includes("discarded") ? "it runs without one of its settings" : "Docker warns of its settings",
+      summary: isDiscarded ? "it runs without one of its settings" : "Docker warns of its settings",
       cause: `on ${nameList(hosts)}, Docker warns: ${warning.replace(/\.$/, "")}`,
       command:
-        node && LACKS_CONTROLLER.test(warning)
+        node && lacksController
           ? onHost(node, "tsctl doctor")
           : tsctl("service inspect --pretty", serviceName(service)),
       sinceMs: undefined,

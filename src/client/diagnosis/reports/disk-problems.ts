@@ -1,8 +1,10 @@
 /** Finds full and read-only disks. A node's label names them, so a problem lasts while the report with its details is missing. This module is pure. */
+
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import type { FileSystem } from "../../../api/generated/tswarm/v1/host_report.js";
 import { faultText, faultyDisksOf, stopsWrites } from "../../../model/disk-faults.js";
+import { isWriteError } from "../../../model/sentences.js";
 import { isWanted, stateOf } from "../../../model/task-states.js";
 import { quote } from "../../../model/text/shell-quote.js";
 import { volumeUses } from "../../../model/volume-use.js";
@@ -12,8 +14,6 @@ import { isDown } from "../facts.js";
 import type { Problem } from "../problem.js";
 import { nodeSubject, onHost, readable, serviceSubject } from "../wording.js";
 import { reportsOf } from "./reports.js";
-
-const WRITE_ERROR = /no space left on device|read-only file system/i;
 
 export function diskProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const reports = new Map(reportsOf(snapshot));
@@ -48,7 +48,7 @@ export function diskProblems(snapshot: ClusterSnapshot): readonly Problem[] {
 
 /** Whether a task has a volume on the disk, or its node has failed to write for it. */
 function writesTo(task: Task, disk: FileSystem | undefined): boolean {
-  if (WRITE_ERROR.test(task.status?.err ?? "")) return true;
+  if (isWriteError(task.status?.err)) return true;
   const counts = isWanted(task) || stateOf(task) === TaskState.FAILED;
   return counts && volumeUses(task).some(({ name, isWritable }) => isWritable && disk?.volumes.includes(name));
 }

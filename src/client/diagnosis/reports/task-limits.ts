@@ -1,6 +1,8 @@
 /** Finds tasks that keep running while one of their limits harms them. This module is pure. */
+
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { groupBy } from "../../../async/get-or-add.js";
+import { says } from "../../../model/sentences.js";
 import { isJob } from "../../../model/service-spec.js";
 import { resourceLimits } from "../../../model/task-limits.js";
 import { isWanted } from "../../../model/task-states.js";
@@ -121,6 +123,6 @@ const RECENT_MS = 300_000;
 /** Returns the ids of the services of those tasks that have just ended for lack of memory. */
 export function killedServices(tasks: readonly Task[], nowMs: number): readonly string[] {
   return tasks.flatMap((task) =>
-    task.status?.err.includes("out of memory") && nowMs - changedMs(task) < RECENT_MS ? task.serviceId : [],
+    says(task.status?.err, "outOfMemory") && nowMs - changedMs(task) < RECENT_MS ? task.serviceId : [],
   );
 }

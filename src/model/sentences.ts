@@ -1,0 +1,200 @@
+/**
+ * Reads the sentences that nodes and managers store, such as the errors of tasks. Earlier releases and Docker write them too, so their words are fixed:
+ * the writers take them from here. New facts belong in fields. This module is pure.
+ */
+
+export const PHRASE = {
+  exit: "non-zero exit",
+  outOfMemory: "out of memory",
+  unhealthy: "unhealthy",
+  notHealthyYet: "not healthy yet",
+  notRestarted: "not restarted",
+  volumeMissing: "is missing on this node",
+  pullFailed: "cannot be pulled",
+  pullDenied: "registry access denied",
+  checkImageName: "check the image name",
+  pullNever: "the pull policy is never",
+  pushAgain: "push the image again",
+  waitsForTask: "waits for task",
+  nodeRemoved: "which was removed",
+  noAddresses: "no available IP addresses in",
+  noSubnet: "has no subnet",
+  noIngressNetwork: "no ingress network",
+  updateFailedAt: "termination of task",
+  engineHangs: "has not responded",
+  earlierRelease: "runs an earlier release",
+  clonedNode: "has the identity of this node",
+  createWith: "create it with",
+} as const;
+
+/** What the scheduler's filters say, the last filter first. */
+export const REFUSAL = {
+  replicasPerNode: "max replicas per node",
+  hostPort: "host-mode port already in use",
+  proxyPorts: "used by the ingress proxy",
+  platform: "unsupported platform",
+  plugin: "missing plugin",
+  resources: "insufficient resources",
+} as const;
+
+const EXIT = new RegExp(String.raw`^${PHRASE.exit} \((\d+)\)(?:: (.*))?$`);
+const UNHEALTHY = new RegExp(`^${PHRASE.unhealthy}(?:: )?|(?=${PHRASE.unhealthy} container$)`);
+const MISSING_VOLUME = new RegExp(String.raw`\bvolume (\S+) ${PHRASE.volumeMissing}`);
+const AWAITED_TASK = new RegExp(String.raw`${PHRASE.waitsForTask} (\S+)`);
+const PASSING_WAIT = new RegExp(
+  String.raw`^${PHRASE.waitsForTask} \S+ to stop$|^volume \S+ is (moving |being (backed up|restored):)`,
+);
+const FULL_NETWORK = new RegExp(String.raw`^(?:${PHRASE.noAddresses} )?network (\S+) (?:\(|${PHRASE.noSubnet})`);
+const FAILED_TASK = new RegExp(String.raw`${PHRASE.updateFailedAt} ([^\s;]+)`);
+const WITH_COMMAND = new RegExp(`^(.*): ${PHRASE.createWith} "(.*)"$`);
+/** How runc, crun and shells name a program that does not exist. The exit status does not tell, since most checks end in `|| exit 1`. */
+const MISSING_PROGRAM: readonly RegExp[] = [
+  /exec: "([^"]+)": (?:executable file not found|stat .*no such file)/,
+  /executable file `([^`]+)` not found/,
+  /(?:sh|: \d+|line \d+|exec): ([^\s:]+): (?:command )?not found/,
+  /status 127: .*?'?([^\s:']+)'?: No such file/,
+];
+
+export function says(sentence: string | undefined, phrase: keyof typeof PHRASE): boolean {
+  return sentence?.includes(PHRASE[phrase]) ?? false;
+}
+
+/** Returns a task's error without the words that say only whose it is. */
+export function withoutTaskName(err: string, serviceName: string): string {
+  return err.startsWith(`${serviceName}.`) ? err.replace(/^\S+: /, "") : err.replace(/^task: /, "");
+}
+
+export interface Exit {
+  readonly status: string;
+  readonly detail: string | undefined;
+  readonly outOfMemory: "surely" | "probably" | undefined;
+}
+
+/** @param err without the task's name, as for the next two */
+export function readExit(err: string): Exit | undefined {
+  const [, status, detail] = EXIT.exec(err) ?? [];
+  const certainty = detail?.includes("probably") ? "probably" : "surely";
+  return status === undefined
+    ? undefined
+    : { status, detail, outOfMemory: says(detail, "outOfMemory") ? certainty : undefined };
+}
+
+/** @returns what the health check has resulted in */
+export function readUnhealthy(err: string): string | undefined {
+  return UNHEALTHY.test(err) ? err.replace(UNHEALTHY, "") : undefined;
+}
+
+export function readNotHealthyYet(err: string): string | undefined {
+  return after(err, `${PHRASE.notHealthyYet}: `);
+}
+
+/** @param result that of a health check @returns the program's name; empty if it is not known, and undefined if none is missing */
+export function readMissingProgram(result: string): string | undefined {
+  const [program] = MISSING_PROGRAM.flatMap((pattern) => pattern.exec(result)?.[1] ?? []);
+  return program ?? (result.endsWith("exited with status 127") ? "" : undefined);
+}
+
+/** @param message that of a task's status @returns the reason */
+export function readNotRestarted(message: string | undefined): string | undefined {
+  return after(message ?? "", `${PHRASE.notRestarted}: `);
+}
+
+export function readMissingVolume(err: string): string | undefined {
+  return MISSING_VOLUME.exec(err)?.[1];
+}
+
+/** A registry gives the same answer for an image that does not exist. */
+export function lacksRegistryLogin(err: string): boolean {
+  return says(err, "pullDenied") && !says(err, "checkImageName");
+}
+
+export function lacksImage(err: string): boolean {
+  return says(err, "pullFailed") || err.includes("No such image");
+}
+
+export function isPreStopFailure(err: string | undefined): boolean {
+  return err?.startsWith("task: pre_stop hook ") ?? false;
+}
+
+export function isWriteError(err: string | undefined): boolean {
+  return /no space left on device|read-only file system/i.test(err ?? "");
+}
+
+export interface Hold {
+  readonly volume: string | undefined;
+  readonly taskId: string | undefined;
+  readonly hostname: string | undefined;
+  readonly isNodeRemoved: boolean;
+  /** Whether it ends by itself. */
+  readonly isPassing: boolean;
+}
+
+/** Reads why the cluster holds a task back. */
+export function readHold(reason: string): Hold {
+  return {
+    volume: /^volume (\S+)/.exec(reason)?.[1],
+    taskId: AWAITED_TASK.exec(reason)?.[1],
+    hostname: / on node ([^\s,:]+)/.exec(reason)?.[1],
+    isNodeRemoved: says(reason, "nodeRemoved"),
+    isPassing: PASSING_WAIT.test(reason),
+  };
+}
+
+/** Reads what the allocator lacks for a task. */
+export function readShortage(err: string): { readonly network: string | undefined; readonly isOfPort: boolean } {
+  return { network: FULL_NETWORK.exec(err)?.[1], isOfPort: /\bport\b/.test(err) };
+}
+
+export interface Refusal {
+  readonly filters: ReadonlySet<keyof typeof REFUSAL>;
+  /** What the scheduler has added to the refusals of its filters. */
+  readonly advice: string | undefined;
+  /** The whole sentence, beginning with "no". */
+  readonly finding: string;
+}
+
+/** Reads why the scheduler finds no node. */
+export function readRefusal(err: string): Refusal {
+  const filters = (Object.keys(REFUSAL) as (keyof typeof REFUSAL)[]).filter((name) => err.includes(REFUSAL[name]));
+  return {
+    filters: new Set(filters),
+    advice: /\): (.+)$/.exec(err)?.[1],
+    finding: err.replace(/^(?!no )/, "no node: "),
+  };
+}
+
+/** @param message that of a paused update @returns the id of the task whose failure has paused it */
+export function readFailedTask(message: string): string | undefined {
+  return FAILED_TASK.exec(message)?.[1];
+}
+
+/** Reads why a route is closed. */
+export function readClosure(reason: string): { readonly text: string; readonly command: string | undefined } {
+  const [, text = reason, command] = WITH_COMMAND.exec(reason) ?? [];
+  return { text, command };
+}
+
+/** Reads why the leader does not serve a service's claim to a route. */
+export function readUnmetClaim(text: string): { readonly isClosed: boolean; readonly hasRemedy: boolean } {
+  return { isClosed: /^route \S+ is closed/.test(text), hasRemedy: text.includes(": give ") };
+}
+
+/** Reads what a Docker Engine has warned of. Another command line of the kernel brings a controller, but no swappiness in version 2 of cgroups. */
+export function readEngineWarning(warning: string): {
+  readonly isDiscarded: boolean;
+  readonly lacksController: boolean;
+} {
+  return {
+    isDiscarded: warning.includes("discarded"),
+    lacksController: /(?:memory|memory soft|PIDs) limit capabilities/.test(warning),
+  };
+}
+
+/** Returns the host names in a sentence of the leader about images or backups. */
+export function readNodeNames(sentence: string): readonly string[] {
+  return [...sentence.matchAll(/\bnode ([^\s,]+)/g)].map(([, name]) => name!);
+}
+
+function after(sentence: string, start: string): string | undefined {
+  return sentence.startsWith(start) ? sentence.slice(start.length) : undefined;
+}
