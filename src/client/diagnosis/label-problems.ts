@@ -5,18 +5,23 @@ import { labelFaults, labelsAt, labelsOfService, type PlacedLabel } from "../../
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import type { ServiceCase } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
-import { MAX_ALIKE, networkSubject, nodeSubject, serviceSubject, tsctl } from "./wording.js";
+import { networkSubject, nodeSubject, serviceSubject, tsctl } from "./wording.js";
 
-/** The command only shows the labels: one that corrects them would need their values, which may be private. */
+/** The limit on the labels of one object that are named. */
+const MAX_LABELS = 20;
+
+/** Labels that restrict access come first. The command only shows the labels: one that corrects them would need their values, which may be private. */
 function labelProblems(subject: Subject, labels: readonly PlacedLabel[]): readonly Problem[] {
-  const causes = [...new Set(labelFaults(labels).map(({ text }) => text))];
-  return causes.slice(0, MAX_ALIKE).map((cause, at) => ({
+  const faults = [...new Map(labelFaults(labels).map((fault) => [fault.text, fault])).values()];
+  faults.sort((a, b) => Number(b.restrictsAccess ?? false) - Number(a.restrictsAccess ?? false));
+  const more = faults.length > MAX_LABELS ? `; ${faults.length - MAX_LABELS} more are ignored` : "";
+  return faults.slice(0, MAX_LABELS).map(({ text, restrictsAccess }, at) => ({
     kind: "ignored-label",
     key: `labels/${subject.id}/${at}`,
     severity: "warning",
     subject,
-    summary: "one of its labels is ignored",
-    cause,
+    summary: restrictsAccess ? "a label that restricts access is ignored" : "one of its labels is ignored",
+    cause: at === MAX_LABELS - 1 ? text + more : text,
     command: tsctl(`${subject.kind} inspect`, subject.name),
     sinceMs: undefined,
   }));

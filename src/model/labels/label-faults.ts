@@ -11,6 +11,8 @@ export interface LabelFault {
   readonly text: string;
   /** Whether the manager refuses the label when it is new. Otherwise it is accepted with a warning. */
   readonly isRefused: boolean;
+  /** Whether the label was meant to restrict access. */
+  readonly restrictsAccess?: boolean;
 }
 
 /** A message lists no more labels than these. */
@@ -63,13 +65,21 @@ function faultOf(given: PlacedLabel, all: readonly PlacedLabel[], known: readonl
   if (label.places.includes(place)) {
     const verdict = label.parse?.(value) ?? true;
     if (verdict === true) return undefined;
-    return { text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`, isRefused: true };
+    return {
+      text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`,
+      isRefused: true,
+      ...accessOf(label),
+    };
   }
   const isRefused = label.restrictsAccess === true;
   // Compose files often give one block of labels to both the container and the service.
   if (!isRefused && all.some((one) => label.places.includes(one[0]) && one[1] === name && one[2] === value))
     return undefined;
-  return { text: `label ${name} has no effect on a ${place}: set it on the ${whereOf(label)}`, isRefused };
+  return {
+    text: `label ${name} has no effect on a ${place}: set it on the ${whereOf(label)}`,
+    isRefused,
+    ...accessOf(label),
+  };
 }
 
 function unknownFault(place: LabelPlace, name: string, known: readonly Label[]): LabelFault | undefined {
@@ -88,7 +98,15 @@ function unknownFault(place: LabelPlace, name: string, known: readonly Label[]):
     relatives.length > 0 && relatives.length <= MAX_CHOICES ? relatives.join(", ") : "one of those in docs/labels.md";
   const advice = meant ? `did you mean ${meant.name}${where}?` : `use ${choice}`;
   const isRefused = family !== undefined || meant?.restrictsAccess === true;
-  return { text: `label ${quoted(name).slice(1, -1)} is unknown: ${advice}`, isRefused };
+  return {
+    text: `label ${quoted(name).slice(1, -1)} is unknown: ${advice}`,
+    isRefused,
+    ...accessOf(meant ?? family),
+  };
+}
+
+function accessOf(label: Label | undefined): Pick<LabelFault, "restrictsAccess"> {
+  return label?.restrictsAccess ? { restrictsAccess: true } : {};
 }
 
 function whereOf({ places: [place] }: Label): string | undefined {
