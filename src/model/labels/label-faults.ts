@@ -11,7 +11,7 @@ export interface LabelFault {
   readonly text: string;
   /** Whether the manager refuses the label when it is new. Otherwise it is accepted with a warning. */
   readonly isRefused: boolean;
-  /** Whether the label was meant to restrict access. */
+  /** Whether a label that is unknown or misplaced was meant to restrict access. */
   readonly restrictsAccess?: boolean;
 }
 
@@ -65,11 +65,7 @@ function faultOf(given: PlacedLabel, all: readonly PlacedLabel[], known: readonl
   if (label.places.includes(place)) {
     const verdict = label.parse?.(value) ?? true;
     if (verdict === true) return undefined;
-    return {
-      text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`,
-      isRefused: true,
-      ...accessOf(label),
-    };
+    return { text: `label ${name}: ${verdict || `${quoted(value)} is not ${label.form}`}`, isRefused: true };
   }
   const isRefused = label.restrictsAccess === true;
   // Compose files often give one block of labels to both the container and the service.
