@@ -22,7 +22,7 @@ const AGENT: readonly Folder[] = [
   { folder: "calls", imports: "", reason: "calls from managers are taken without knowing who answers them" },
   { folder: "runtime", imports: "", reason: "the contract of runtimes depends on none of them" },
   { folder: "health", imports: "runtime", reason: "health is watched in the same way for every runtime" },
-  { folder: "logs", imports: "runtime", reason: "logs are published in the same way for every runtime" },
+  { folder: "logs", imports: "calls runtime", reason: "logs are published in the same way for every runtime" },
   {
     folder: "worker",
     imports: "runtime health",
@@ -154,6 +154,7 @@ const MANAGER: readonly Folder[] = [
   },
   ...[
     "default-encryption",
+    "failure-logs",
     "history",
     "holds",
     "restarts",
@@ -189,7 +190,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars",
+      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars",
     reason: "one list names the features",
   },
   {

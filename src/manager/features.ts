@@ -5,6 +5,7 @@ import { DUMP_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
+import { FAILURE_LOGS } from "./failure-logs/feature.js";
 import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { HOLDS } from "./holds/feature.js";
@@ -36,6 +37,7 @@ export const FEATURES: Features = combineFeatures([
   HOLDS,
   LOCAL_VIEW,
   RESTARTS,
+  FAILURE_LOGS,
   LOAD_BALANCING,
   IPV6_EGRESS,
   DEFAULT_ENCRYPTION,

@@ -49,7 +49,11 @@ export const NO_LOGS: TaskLogs = { poll: async () => {}, knows: () => false, ope
 
 /** Returns the notice with which the source of one task ends when it fails. The logs of the node's other tasks go on. */
 export function unreadableNotice(task: Task, nodeId: string, reason: string): LogMessage {
-  const text = `task ${taskLabel(task)} (${task.id}): its log cannot be read: ${reason}`;
+  return taskNotice(task, nodeId, `its log cannot be read: ${reason}`);
+}
+
+export function taskNotice(task: Task, nodeId: string, what: string): LogMessage {
+  const text = `task ${taskLabel(task)} (${task.id}): ${what}`;
   // Managers refuse a node's whole stream for a message whose task is not of the given service.
   return notice({ serviceId: task.serviceId, nodeId, taskId: task.id }, text, Date.now());
 }

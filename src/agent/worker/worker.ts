@@ -34,6 +34,8 @@ export interface WorkerOptions {
   readonly network: TaskNetwork;
   /** Called when a task's status changed, so that managers hear of it. */
   readonly report: (taskId: string, status: TaskStatus) => void;
+  /** Is told of the same changes, and may delay the removal of a task while it reads its log. */
+  readonly failures?: { note(task: Task): void; saving(taskId: string): Promise<void> | undefined };
   readonly log: Log;
   readonly clock?: Clock;
   readonly random?: () => number;
@@ -226,7 +228,8 @@ export class Worker {
     const manager = this.#managers.get(id);
     if (!manager) return;
     this.#managers.delete(id);
-    const gone = manager.remove().then(() => {
+    const saving = this.#options.failures?.saving(id);
+    const gone = (saving ? saving.then(() => manager.remove()) : manager.remove()).then(() => {
       this.#removing.delete(id);
       if (!this.#stopped) this.#store.delete(id);
     });
@@ -236,7 +239,9 @@ export class Worker {
   #changed(task: Task, statusChanged: boolean): void {
     if (this.#stopped) return;
     this.#store.save(task);
-    if (statusChanged && task.status && !this.#removing.has(task.id)) this.#options.report(task.id, task.status);
+    if (!statusChanged || !task.status || this.#removing.has(task.id)) return;
+    this.#options.failures?.note(task);
+    this.#options.report(task.id, task.status);
   }
 
   #controllerFor(task: Task, specs = this.#payloadSpecs): TaskController {

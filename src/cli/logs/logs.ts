@@ -4,8 +4,10 @@ import type { Connection } from "../../client/connection.js";
 import { NotFoundError } from "../../client/failure.js";
 import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
 import { LogNames } from "../../client/logs/log-names.js";
-import { findService, findTask, listTasks } from "../../client/objects.js";
+import { findService, findTask, listTasks, serviceName } from "../../client/objects.js";
+import { earlierFailure } from "../../model/failure-series.js";
 import { linesOfTail, TAIL_ALL } from "../../model/logs/log-protocol.js";
+import { isWanted } from "../../model/task-states.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -29,8 +31,23 @@ export const serviceLogs: Action = async (invocation) => {
   const tasks = found.flatMap(({ task }) => task ?? []);
   const selector = { serviceIds, nodeIds: [], taskIds: tasks.map(({ id }) => id) };
   const ofServices = serviceIds.length > 0 ? await listTasks(connection, { serviceIds }) : [];
+  const { terminal } = invocation;
+  for (const { service } of flags.since ? [] : found) {
+    const own = ofServices.filter(({ serviceId }) => serviceId === service?.id);
+    if (!service || !lacksFirstFailure(own, terminal.now())) continue;
+    const text = `the log of the first failure is gone: see "tsctl why ${serviceName(service)}"`;
+    terminal.writeError(`tsctl: warning: ${visible(text)}\n`);
+  }
   return await showLogs(invocation, flags, connection, { selector, tasks: [...ofServices, ...tasks] });
 };
+
+/** Whether a service is in a series of failures whose first task has left the history. */
+function lacksFirstFailure(tasks: readonly Task[], nowMs: number): boolean {
+  return tasks.filter(isWanted).some((task) => {
+    const first = earlierFailure(task, tasks, nowMs);
+    return first !== undefined && !tasks.some(({ id }) => id === first.taskId);
+  });
+}
 
 /** Defines `tsctl service logs` and its flags. */
 export const SERVICE_LOGS_COMMAND: CommandDefinition = {

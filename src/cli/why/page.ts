@@ -2,7 +2,13 @@
 
 import { humanDuration } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
-import type { Explanation, PastEvent, TaskOutput, Unanswered } from "../../client/diagnosis/explanation.js";
+import type {
+  Explanation,
+  FirstFailureOutput,
+  PastEvent,
+  TaskOutput,
+  Unanswered,
+} from "../../client/diagnosis/explanation.js";
 import { gapsOf } from "../../client/diagnosis/gaps.js";
 import { causeWithOutput, type Problem } from "../../client/diagnosis/problem.js";
 import { clusterRecords } from "../../client/diagnosis/refusal-findings.js";
@@ -29,6 +35,7 @@ export function explanationPage(explanation: Explanation, nowMs: number): string
       columns(findings.map(({ source, text }, at) => [findings[at - 1]?.source === source ? "" : source, text])),
     ),
     section("History", historyLines(verdict === "ok" ? history.slice(-HEALTHY_EVENTS) : history, nowMs)),
+    explanation.firstFailure ? firstFailureLines(explanation.firstFailure, nowMs) : [],
     logs ? logLines(logs) : [],
     unansweredLines(unanswered),
     section("Next step", command === "" ? [] : commandLines(command)),
@@ -91,13 +98,19 @@ function historyLines(history: readonly PastEvent[], nowMs: number): readonly st
 
 function logLines({ task, node, lines }: TaskOutput): readonly string[] {
   if (lines.length === 0) return wrapped(`Task ${task} on ${node} has written no output.`);
+  return [...wrapped(`Last output of ${task} on ${node}:`), ...outputLines(lines)];
+}
+
+function firstFailureLines({ node, timeMs, exitCode, lines }: FirstFailureOutput, nowMs: number): readonly string[] {
+  const title = `The first failure, ${span(timeMs, nowMs)} ago on ${node}${exitCode ? ` with status ${exitCode}` : ""}`;
+  return lines.length === 0 ? wrapped(`${title}, left no output.`) : [...wrapped(`${title}:`), ...outputLines(lines)];
+}
+
+function outputLines(lines: readonly string[]): readonly string[] {
   // Colours of the program would show as escaped text.
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is to go
   const plain = lines.map((line) => visible(line.replace(/\u001b\[[\d;]*m/g, "")).trimEnd());
-  const rows = plain.flatMap((line) =>
-    pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`),
-  );
-  return [...wrapped(`Last output of ${task} on ${node}:`), ...rows];
+  return plain.flatMap((line) => pieces(line, WIDTH - 4).map((piece, at) => `  ${at === 0 ? "|" : " "} ${piece}`));
 }
 
 /** Breaks a command with backslashes, so that it can still be pasted. A quoted word stays whole. */
@@ -166,10 +179,15 @@ export function problemJson(problem: Problem): Record<string, unknown> {
 }
 
 export function explanationJson(explanation: Explanation): Record<string, unknown> {
+  const withTime = <Timed extends { readonly timeMs: number }>({ timeMs, ...rest }: Timed) => ({
+    time: new Date(timeMs).toISOString(),
+    ...rest,
+  });
   return {
     ...explanation,
     problems: explanation.problems.map(problemJson),
-    history: explanation.history.map(({ timeMs, ...rest }) => ({ time: new Date(timeMs).toISOString(), ...rest })),
+    history: explanation.history.map(withTime),
     logs: explanation.logs ?? null,
+    firstFailure: explanation.firstFailure ? withTime(explanation.firstFailure) : null,
   };
 }

@@ -1,36 +1,31 @@
 /** Explains one object: what the snapshot says, joined with the answers of the nodes, the history and the logs, which are asked at the same time. */
 
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HistoryEvent } from "../../api/generated/tswarm/v1/history.js";
 import { humanDuration, timestampMs } from "../../api/time.js";
 import { within } from "../../async/timeout.js";
 import { authorText } from "../../model/author.js";
 import { withoutValues } from "../../model/hidden-values.js";
-import { stateOf } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { type Connection, TimeoutError } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { readEvents } from "../history/events.js";
 import { whyNotRecording } from "../history/support.js";
-import { readLastLines } from "../logs/last-lines.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
 import { describe } from "./describe.js";
 import type { Description } from "./description.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
-import type { Explanation, Finding, PastEvent, Target, TaskOutput, Unanswered } from "./explanation.js";
-import { isDown } from "./facts.js";
+import type { Explanation, Finding, PastEvent, Target, Unanswered } from "./explanation.js";
 import { gapsOf } from "./gaps.js";
-import { hostOf, readable, shownTaskName } from "./wording.js";
+import { firstFailureOutput, taskOutput } from "./task-output.js";
+import { readable } from "./wording.js";
 
 /** How long each source has to answer. */
 const DEFAULT_LIMIT_MS = 3000;
 const EVENTS = 6;
 /** Among how many of the last events those are chosen. */
 const EVENTS_COMPARED = 200;
-const LOG_LINES = 10;
-const MAX_LINE_LENGTH = 1000;
 /** The limit on the nodes with drift that a page names. */
 const MAX_DRIFTED_NODES = 3;
 
@@ -47,8 +42,8 @@ export async function explain(
 ): Promise<Explanation> {
   const description = describe(snapshot, target, nowMs);
   const { subject, summary, driftScope, isChanging } = description;
-  const taskId = description.problems.find((problem) => problem.taskId)?.taskId;
-  const [drift, history, gap, logs] = await Promise.all([
+  const task = snapshot.tasks.get(description.problems.find((problem) => problem.taskId)?.taskId ?? "");
+  const [drift, history, gap, logs, first] = await Promise.all([
     ask("data plane", connection, limitMs, async (c) => driftScope && surveyDrift(c, snapshot, driftScope, limitMs)),
     ask("history", connection, limitMs, (c) => recentEvents(c, snapshot, description)),
     ask(
@@ -57,12 +52,14 @@ export async function explain(
       limitMs,
       async (c) => description.historyOf && !snapshot.leaderless && whyNotRecording(c),
     ),
-    ask("logs", connection, limitMs, (c) => taskOutput(c, snapshot, taskId)),
+    ask("logs", connection, limitMs, async (c) => task && taskOutput(c, snapshot, task)),
+    ask("logs", connection, limitMs, async (c) => task && firstFailureOutput(c, snapshot, task, nowMs)),
   ]);
   const problems = withDrift(description.problems, drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? []);
   const errors = problems.filter(({ severity }) => severity === "error");
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
   const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];
+  for (const { source, reason } of first.failed) unanswered.push({ source, reason: `of the first failure: ${reason}` });
   unanswered.push(...gapsOf(snapshot, target));
   if (history.answer && gap.answer) unanswered.push({ source: "history", reason: gap.answer });
   return {
@@ -73,6 +70,7 @@ export async function explain(
     findings: [...description.findings, ...driftFindings(drift.answer)],
     history: history.answer ?? [],
     logs: logs.answer,
+    firstFailure: first.answer,
     unanswered,
     command: sorted[0]?.command ?? "",
   };
@@ -131,22 +129,6 @@ export function tellingEvents(events: readonly PastEvent[]): readonly PastEvent[
   const last = distinct.slice(-EVENTS);
   const change = distinct.findLast(({ author }) => author !== "");
   return change && !last.includes(change) ? [change, ...last.slice(1)] : last;
-}
-
-/** @returns undefined for a task that has not started @throws ClientError when its node does not answer */
-async function taskOutput(
-  connection: Connection,
-  snapshot: ClusterSnapshot,
-  taskId: string | undefined,
-): Promise<TaskOutput | undefined> {
-  const task = snapshot.tasks.get(taskId ?? "");
-  if (!task || stateOf(task) < TaskState.STARTING || stateOf(task) === TaskState.REJECTED) return undefined;
-  const node = hostOf(snapshot, task.nodeId);
-  if (isDown(snapshot.nodes.get(task.nodeId))) throw new ClientError(`node ${node} is down`);
-  const { lines, problem } = await readLastLines(connection, task.id, LOG_LINES, Date.now);
-  if (lines.length === 0 && problem) throw new ClientError(readable(snapshot, problem));
-  const cut = lines.map((line) => (line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}…` : line));
-  return { taskId: task.id, task: shownTaskName(snapshot, task), node, lines: cut };
 }
 
 function driftFindings(survey: DriftSurvey | undefined): readonly Finding[] {

@@ -45,6 +45,11 @@ export interface TaskOutput {
   readonly lines: readonly string[];
 }
 
+export interface FirstFailureOutput extends TaskOutput {
+  readonly timeMs: number;
+  readonly exitCode: number;
+}
+
 export interface Unanswered {
   readonly source: Source | "hosts" | "ingress" | "schedules" | "history" | "logs";
   readonly reason: string;
@@ -63,6 +68,8 @@ export interface Explanation {
   readonly history: readonly PastEvent[];
   /** The last lines of the task that shows a problem. */
   readonly logs: TaskOutput | undefined;
+  /** The last lines of the first failure of that task's series, which often explain the later ones. */
+  readonly firstFailure?: FirstFailureOutput | undefined;
   /** The sources that were asked and did not answer, so that the rest may be incomplete. */
   readonly unanswered: readonly Unanswered[];
   /** The command that helps with the first problem; empty when there is none. */

@@ -5,6 +5,7 @@ import { RestartPolicy_RestartCondition as Restart, TaskState } from "../../api/
 import { durationMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { COLD_START_REASON } from "../../model/cold-start.js";
+import { earlierFailure, namedFailure } from "../../model/failure-series.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { portNoteOf } from "../../model/port-notes.js";
@@ -185,7 +186,10 @@ function isReachable({ snapshot }: ServiceCase, { nodeId }: Task): boolean {
 }
 
 function failing(failures: readonly Task[]): Symptom {
-  return { kind: "failing", task: failures[0]!, sinceMs: changedMs(failures.at(-1)!) };
+  const task = failures[0]!;
+  // Leaders of earlier releases do not name the first failure, so the oldest one in the history stands for it.
+  const oldestMs = changedMs(namedFailure(task) ? task : failures.at(-1)!);
+  return { kind: "failing", task, sinceMs: earlierFailure(task, failures, changedMs(task))?.timeMs ?? oldestMs };
 }
 
 function since(kind: Symptom["kind"], task: Task): Symptom {

@@ -1,5 +1,6 @@
 /** Builds the description with which an agent registers its node. */
 
+import { hostname as hostsName } from "node:os";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import { hostRoutes } from "../../../overlay/underlay.js";
 import type { DataPlaneFacts } from "../../agent/network/data-plane/data-plane-protocol.js";
@@ -33,6 +34,7 @@ import {
 } from "../../model/labels/node-labels.js";
 import { formatAddresses } from "../../model/publish-nodes.js";
 import { formatRoutes } from "../../model/subnet-clash.js";
+import type { TemplateNode } from "../../model/task-template.js";
 import { interfaceAddresses } from "../addresses/interface-addresses.js";
 import { sshPorts } from "../addresses/ssh-ports.js";
 
@@ -98,4 +100,10 @@ export function describeAgent(agent: AgentFacts): NodeDescription {
     generic: runtimes.flatMap(({ generic }) => generic ?? []),
     tlsInfo,
   });
+}
+
+/** Returns what the templates of tasks know of the node. @param hostname absent or empty for that of the host */
+export function templateNodeOf(id: string, hostname: string | undefined): TemplateNode {
+  const { platform } = describeNode({ engineVersion: "", engineLabels: {}, runtimes: [] });
+  return { id, hostname: hostname || hostsName(), architecture: platform?.architecture ?? "", os: platform?.os ?? "" };
 }

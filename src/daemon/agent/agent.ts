@@ -3,7 +3,6 @@
  * manager.
  */
 
-import { hostname } from "node:os";
 import { namespacePath } from "../../../netns/index.js";
 import { GATEWAY_BRIDGE, sandboxNamespace } from "../../../overlay/names.js";
 import { hostRoutes } from "../../../overlay/underlay.js";
@@ -23,7 +22,9 @@ import { imageAccess } from "../../agent/images/image-calls.js";
 import { Ipv6Clients } from "../../agent/ipv6-clients/ipv6-clients.js";
 import { LinkClient } from "../../agent/link/link-client.js";
 import { RelayDirectory } from "../../agent/link/relay-directory.js";
+import { FailureLogs } from "../../agent/logs/failure-logs.js";
 import { LogListener } from "../../agent/logs/log-listener.js";
+import { findRemoved } from "../../agent/logs/removed-services.js";
 import { AgentNetwork } from "../../agent/network/agent-network.js";
 import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting } from "../../agent/network/data-plane/data-plane-protocol.js";
@@ -40,7 +41,6 @@ import { ProcessExecutor } from "../../agent/runtime/process/process-executor.js
 import { NO_LOGS } from "../../agent/runtime/task-logs.js";
 import { DispatcherSession } from "../../agent/session/dispatcher-session.js";
 import { Managers } from "../../agent/session/managers.js";
-import { describeNode } from "../../agent/session/node-description.js";
 import { NodeTraffic } from "../../agent/traffic/node-traffic.js";
 import { UsageSampler } from "../../agent/usage/usage-sampler.js";
 import { AnonymousData } from "../../agent/volumes/anonymous-data.js";
@@ -56,11 +56,11 @@ import type { NodeDescription } from "../../api/generated/docker/swarmkit/v1/typ
 import type { Encryption } from "../../model/network-encryption.js";
 import { ipv4PathMtu } from "../../model/network-mtu.js";
 import { describeClash, formatRoutes, subnetClashes } from "../../model/subnet-clash.js";
-import { expandTask, type TemplateNode } from "../../model/task-template.js";
+import { expandTask } from "../../model/task-template.js";
 import { runtimeName } from "../../model/workload.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import { agentContainers } from "./agent-containers.js";
-import { describeAgent } from "./agent-description.js";
+import { describeAgent, templateNodeOf } from "./agent-description.js";
 import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
 import { type AgentProxy, agentProxy } from "./agent-proxy.js";
@@ -104,6 +104,7 @@ export class Agent {
   readonly #ipv6Clients: Ipv6Clients;
   readonly ports: PortsInUse;
   readonly #logs: LogListener;
+  readonly #failures: FailureLogs;
   readonly #disk: DiskPressure;
   readonly #anonymous: AnonymousData;
   readonly #reports: AgentReports;
@@ -176,7 +177,7 @@ export class Agent {
     });
     const { directory } = this.#gossip;
     this.#names = new NameServer({ directory, balancesIpv6: facts.balancesIpv6, folders: { runDir, stateDir }, log });
-    const templateNode = this.#templateNode();
+    const templateNode = templateNodeOf(nodeId, settings.hostname);
     this.#network = new AgentNetwork({
       owner,
       stateDir: settings.stateDir,
@@ -233,7 +234,14 @@ export class Agent {
     this.#containers = engine?.executor;
     this.#containers?.onChange(() => this.describeAnew());
     this.attachments = engine?.attachments;
+    const logsOf = ({ spec }: Task) =>
+      this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
+    this.#failures = new FailureLogs({
+      ...{ stateDir, logsOf, log, tasks: () => this.#worker.tasks() },
+      findRemoved: (ids) => findRemoved(() => this.#managers.ofSession(), ids),
+    });
     this.#worker = new Worker({
+      failures: this.#failures,
       stateDir: settings.stateDir,
       executors: [...this.#executors, ...(this.attachments ? [this.attachments.executor] : [])],
       ...taskPolicy(noHostAccess, volumes),
@@ -319,6 +327,7 @@ export class Agent {
         ...imageAccess(this.#containers?.nodeImages),
         this.#reports.handler,
         usage.handler,
+        this.#failures.handler,
         ...clusterImages.handlers,
         ...this.proxy.handlers,
         ...this.#transfers.handlers,
@@ -337,8 +346,6 @@ export class Agent {
       random: Math.random,
       log,
     });
-    const logsOf = ({ spec }: Task) =>
-      this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
     this.tasks = new LocalTasks({
       ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => directory.view() },
       ...{ ...assigned, peers: () => this.#gossip.view(), logsOf },
@@ -436,6 +443,7 @@ export class Agent {
     await this.#backups.stop();
     await this.#logs.stop();
     await this.#worker.stop();
+    await this.#failures.stop();
     await this.proxy.stop();
     await this.#names.stop();
     await this.#network.stop();
@@ -459,7 +467,9 @@ export class Agent {
     this.#processes.start();
     this.#containers?.start();
     for (const { logs } of this.#executors) await logs?.start?.();
+    await this.#failures.start();
     await this.#worker.start();
+    this.#failures.catchUp();
     await this.#gossip.start();
     void this.#anonymous.start();
     this.#reports.start();
@@ -484,15 +494,5 @@ export class Agent {
       ...{ anonymousData: this.#anonymous.report, noHostAccess: settings.containers.noHostAccess },
       faultyDisks: this.host.disks.faults,
     });
-  }
-
-  #templateNode(): TemplateNode {
-    const { platform } = describeNode({ engineVersion: "", engineLabels: {}, runtimes: [] });
-    return {
-      id: this.#options.nodeId,
-      hostname: this.#options.settings.hostname || hostname(),
-      architecture: platform?.architecture ?? "",
-      os: platform?.os ?? "",
-    };
   }
 }

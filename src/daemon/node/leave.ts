@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { unlinkNode } from "../../agent/engine/oci-runtime.js";
 import { IMAGE_BLOBS } from "../../agent/images/cluster-images.js";
 import { PINNED_IMAGES } from "../../agent/images/pinned-images.js";
+import { FAILURE_LOGS_FOLDER } from "../../agent/logs/failure-logs.js";
 import { TASK_VOLUMES } from "../../agent/volumes/node-volumes.js";
 import type { Log } from "../../log/log.js";
 import { ACCESS_LOG_FOLDER } from "../../model/access-log.js";
@@ -23,6 +24,7 @@ const PARTS = [
   PINNED_IMAGES,
   IMAGE_BLOBS,
   ACCESS_LOG_FOLDER,
+  FAILURE_LOGS_FOLDER,
 ];
 const REMOVAL_TRIES = 10;
 

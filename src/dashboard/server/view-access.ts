@@ -2,6 +2,7 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { LogsService } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
+import { FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.js";
 import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { InspectorService } from "../../api/generated/tswarm/v1/link.js";
 import { LocalManagerService } from "../../api/generated/tswarm/v1/manager.js";
@@ -46,6 +47,7 @@ const READS: ReadonlyMap<string, Filter> = new Map([
   read(HistoryService.listRevisions, ({ revisions }) => ({ revisions: revisions.map(viewerRevision) })),
   // Docker's nodes attach the environment variables that `--log-opt env` names.
   read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
+  read(FailureLogsService.get),
   read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
   read(VolumePinsService.listPins),
   read(VolumePinsService.getMove),

@@ -8,6 +8,7 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { AccessLogService } from "../../api/generated/tswarm/v1/access_log.js";
+import { FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
@@ -44,6 +45,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   NetworkProbeService,
   NodeMembersService,
   AccessLogService,
+  FailureLogsService,
   NodeReportsService,
   UsageHistoryService,
 ];

@@ -2,6 +2,7 @@
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { seriesLabels } from "../../model/failure-series.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { PHRASE } from "../../model/sentences.js";
 import { hasEnded, isOver, isWanted, stateOf } from "../task-life.js";
@@ -200,9 +201,11 @@ function replaceEnded(slot: Slot, current: Task, rules: SlotRules, context: Clus
   const reason = whyNoRestart(slot, current);
   if (reason === undefined) {
     const inherited = wasInterrupted(current) ? replacementLabels(current, rules) : undefined;
+    const isSameVersion = rules.isClean(current) || keepsVersion(current, rules, context);
+    const series = isSameVersion ? seriesLabels(current, slot.tasks, context.nowMs) : undefined;
     return oneStep([
       stopped,
-      replacementOf(slot, current, TaskState.READY, rules, context, { ...labels, ...inherited }),
+      replacementOf(slot, current, TaskState.READY, rules, context, { ...labels, ...inherited, ...series }),
     ]);
   }
   const isUsedUp = reason === whyNoAttempts(slot, current);

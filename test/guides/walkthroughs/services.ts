@@ -19,6 +19,7 @@ export const CONTAINERS: Walkthrough = {
       skip: { reason: "these hosts get no cgroup controllers", test: "deployments/service-fields" },
     },
     { at: "exec web.1 sh", answers: [["# ", "echo exit"]] },
+    { at: "--log-driver", skip: { reason: "these hosts have no syslog server", test: "monitoring/faults/crashes" } },
     { at: "TSWARMD_FLAGS", ...DAEMON_FLAGS, check: "tsctl node inspect --format json self | grep privileged" },
   ],
 };

@@ -7,7 +7,7 @@ import type { EngineClient } from "../../engine/engine-client.js";
 import type { EngineContainers } from "../../engine/engine-containers.js";
 import { ignoreGone, isStatus, NO_ANSWER } from "../../engine/engine-error.js";
 import type { ContainerDetails } from "../../engine/engine-types.js";
-import { type LogRequest, type LogSource, type TaskLogs, unreadableNotice } from "../task-logs.js";
+import { type LogRequest, type LogSource, type TaskLogs, taskNotice, unreadableNotice } from "../task-logs.js";
 import { EngineLog } from "./engine-log.js";
 import type { EngineLine } from "./log-frame-parser.js";
 
@@ -41,6 +41,7 @@ const RETRY_DELAY_MS = 1000;
 const OVERLAP_NANOS = 500_000_000n;
 
 const NO_READABLE_LOG = "its log driver does not support reading: use --log-driver json-file, local or journald";
+const LOG_IS_GONE = 'its log is gone: its container was removed, as by "docker system prune"';
 
 /** Both output streams of one container, in the order in which it wrote them. */
 class ContainerLogSource implements LogSource {
@@ -56,6 +57,8 @@ class ContainerLogSource implements LogSource {
   #hasBegun = false;
   /** True when the container had not been started at the time of the request: everything that it writes is new. */
   #isNew = false;
+  /** True when the task had a container, which was removed before any of its log was read. */
+  #isGone = false;
   #isOver = false;
   #isTaskOver = false;
   #retryTimer: NodeJS.Timeout | undefined;
@@ -90,6 +93,7 @@ class ContainerLogSource implements LogSource {
     try {
       this.#log ??= await this.#open();
       if (this.#log) await this.#fillFrom(this.#log);
+      else if (this.#isGone) this.#end(taskNotice(this.#request.task, this.#request.nodeId, LOG_IS_GONE));
       // There is no container yet, or none any more.
       else if (this.#request.follow && !this.#isTaskOver) lane.rest();
       else lane.close();
@@ -150,8 +154,12 @@ class ContainerLogSource implements LogSource {
   /** Reports the reason once, and does not retry. */
   #giveUp(reason: string): void {
     const { nodeId, task } = this.#request;
+    this.#end(unreadableNotice(task, nodeId, reason));
+  }
+
+  #end(notice: LogMessage): void {
     this.#isOver = true;
-    this.#lane.offer([unreadableNotice(task, nodeId, reason)]);
+    this.#lane.offer([notice]);
   }
 
   /** Reads the state of the task's container. @returns undefined when there is none */
@@ -163,6 +171,8 @@ class ContainerLogSource implements LogSource {
 
   async #open(): Promise<EngineLog | undefined> {
     const container = await this.#container();
+    const hasRun = Boolean(this.#request.task.status?.runtimeStatus?.value.containerId);
+    this.#isGone = !container && hasRun && this.#newestNanos === 0n && !this.#hasBegun;
     // The log of a container that was never started ends at once, although more will follow.
     if (!container || container.State.Status === "created") {
       this.#isNew = true;

@@ -7,6 +7,7 @@ import { Card } from "./layout.js";
 import { Link } from "./link.js";
 import { Loaded } from "./loaded.js";
 import { State, StatusIcon } from "./status.js";
+import { Ago } from "./time.js";
 
 const TONES: Readonly<Record<Explanation["verdict"], Tone>> = {
   ok: "ok",
@@ -19,7 +20,7 @@ export function Diagnosis() {
   return <Loaded<Explanation> part="diagnosis">{(explanation) => <Findings {...explanation} />}</Loaded>;
 }
 
-function Findings({ verdict, summary, findings, unanswered, logs, command }: Explanation) {
+function Findings({ verdict, summary, findings, unanswered, logs, firstFailure, command }: Explanation) {
   const rows = [
     ...findings.map(({ source, isWrong, text }) => ({ source, text, tone: isWrong ? "error" : "ok" }) as const),
     ...unanswered.map(({ source, reason }) => ({ source, text: `no answer: ${reason}`, tone: "warning" }) as const),
@@ -42,6 +43,14 @@ function Findings({ verdict, summary, findings, unanswered, logs, command }: Exp
           </div>
         )}
       </Card>
+      {firstFailure && firstFailure.lines.length > 0 && (
+        <Card
+          title={`First failure of ${firstFailure.task} on ${firstFailure.node}`}
+          aside={<Ago ms={firstFailure.timeMs} />}
+        >
+          <pre class="excerpt mono">{firstFailure.lines.join("\n")}</pre>
+        </Card>
+      )}
       {logs && logs.lines.length > 0 && (
         <Card
           title={`Last output of ${logs.task} on ${logs.node}`}

@@ -6,6 +6,7 @@ import {
 } from "../../../api/generated/docker/swarmkit/v1/control.js";
 import { LogsService } from "../../../api/generated/docker/swarmkit/v1/logbroker.js";
 import { ClusterImagesService as Images } from "../../../api/generated/tswarm/v1/cluster_images.js";
+import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_logs.js";
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { type CheckChangesRequest, PlannerService } from "../../../api/generated/tswarm/v1/planner.js";
@@ -81,6 +82,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     if (ids.length === 0 || nodeIds.length > 0) throw scope.refusal();
     for (const id of ids) scope.checkShown(id);
   }),
+  checked(FailureLogsService.get, ({ serviceId }, scope) => scope.checkShown(serviceId)),
   checked(PlannerService.compareSecret, ({ secretId }, scope) => {
     const secret = scope.read.get("secret", secretId);
     if (!secret || !scope.showsPayload(secret)) throw scope.refusal();

@@ -1,0 +1,73 @@
+/**
+ * A series of failures is what a slot has in a crash loop. Each replacement names the first failure in a label, so that it is still known when that
+ * task has left the history. This module is pure.
+ */
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { RestartPolicy_RestartCondition as Restart, TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
+import { durationMs, timestampMs } from "../api/time.js";
+import { FIRST_FAILURE_LABEL } from "./labels/task-label.js";
+import { endedFromOutside } from "./outside-ends.js";
+import { DEFAULT_RESTART } from "./policy-defaults.js";
+import { hasEnded, stateOf } from "./task-states.js";
+
+export interface FirstFailure {
+  readonly taskId: string;
+  readonly nodeId: string;
+  readonly timeMs: number;
+}
+
+/** A task ends the series when it lasts twice as long as the one before it, within these bounds. */
+const MIN_RECOVERY_MS = 60_000;
+const MAX_RECOVERY_MS = 600_000;
+
+/** Whether a task's program has failed, or has ended although it should go on running. */
+export function hasCrashed(task: Task): boolean {
+  if (stateOf(task) !== TaskState.COMPLETE) return stateOf(task) === TaskState.FAILED && !endedFromOutside(task);
+  return !task.jobIteration && (task.spec?.restart?.condition ?? Restart.ANY) === Restart.ANY;
+}
+
+/** Reads a task's label, whether or not that series has ended since. */
+export function namedFailure({ annotations }: Task): FirstFailure | undefined {
+  const [time = "", taskId, nodeId] = annotations?.labels[FIRST_FAILURE_LABEL]?.split(" ") ?? [];
+  const timeMs = Date.parse(time);
+  return taskId && nodeId && !Number.isNaN(timeMs) ? { taskId, nodeId, timeMs } : undefined;
+}
+
+/**
+ * Returns the earlier failure that began the series that a task is in; undefined if there is none, or the task has lasted long enough to end it.
+ * @param others include the tasks of its slot
+ */
+export function earlierFailure(task: Task, others: readonly Task[], nowMs: number): FirstFailure | undefined {
+  const first = namedFailure(task);
+  if (!first) return undefined;
+  const before = others
+    .filter((one) => one.slot === task.slot && (task.slot > 0 || one.nodeId === task.nodeId))
+    .filter((one) => hasEnded(one) && createdMs(one) < createdMs(task))
+    .sort((a, b) => createdMs(b) - createdMs(a))[0];
+  const twiceMs = before ? 2 * lifetimeMs(before, nowMs) : 0;
+  return lifetimeMs(task, nowMs) < Math.min(Math.max(twiceMs, MIN_RECOVERY_MS), MAX_RECOVERY_MS) ? first : undefined;
+}
+
+/** Returns the labels for the replacement of a task that has ended. One that was ended from outside begins no series, and ends none. */
+export function seriesLabels(ended: Task, others: readonly Task[], nowMs: number): Readonly<Record<string, string>> {
+  const own = hasCrashed(ended) || (stateOf(ended) === TaskState.REJECTED && !endedFromOutside(ended));
+  const first =
+    earlierFailure(ended, others, nowMs) ??
+    (own ? { taskId: ended.id, nodeId: ended.nodeId, timeMs: endedMs(ended) } : undefined);
+  if (!first) return {};
+  return { [FIRST_FAILURE_LABEL]: `${new Date(first.timeMs).toISOString()} ${first.taskId} ${first.nodeId}` };
+}
+
+/** A task is created before its restart delay, which does not count. */
+function lifetimeMs(task: Task, nowMs: number): number {
+  const delayMs = durationMs(task.spec?.restart?.delay, durationMs(DEFAULT_RESTART.delay, 0));
+  return (hasEnded(task) ? endedMs(task) : nowMs) - createdMs(task) - delayMs;
+}
+
+function createdMs({ meta }: Task): number {
+  return timestampMs(meta?.createdAt);
+}
+
+function endedMs({ status }: Task): number {
+  return timestampMs(status?.appliedAt ?? status?.timestamp);
+}

@@ -1,0 +1,18 @@
+/** Tests that a limited certificate gets the kept lines only of the services whose logs it may read. */
+import test from "ava";
+import { FailureLogsService } from "../../../src/api/generated/tswarm/v1/failure_logs.js";
+import { LIMITED_CALLS } from "../../../src/manager/serving/limited/calls.js";
+import { Scope } from "../../../src/manager/serving/limited/scope.js";
+import type { StoreReader } from "../../../src/store/tables.js";
+import { service } from "../../client/diagnosis/sample-cluster.js";
+
+test("the kept lines of other services are refused", (t) => {
+  const services = [service("web"), service("bank")] as const;
+  const read = { get: (_kind: string, id: string) => services.find((one) => one.id === id) } as StoreReader;
+  const scope = new Scope({ kind: "service", names: ["web"] }, read);
+  const { path, requestSerialize } = FailureLogsService.get;
+  const ask = (serviceId: string) => () =>
+    LIMITED_CALLS.get(path)!.checked!(requestSerialize({ nodeId: "n1", serviceId, taskId: "t1" }), scope);
+  t.notThrows(ask(services[0].id));
+  for (const id of [services[1].id, ""]) t.throws(ask(id), { message: /this certificate may only/ });
+});
