@@ -27,7 +27,7 @@ import { MIGRATE_GROUP } from "./migrate/commands.js";
 import { NET_GROUP } from "./net/commands.js";
 import { NETWORK_GROUP } from "./network/commands.js";
 import { NODE_GROUP } from "./node/commands.js";
-import { NOTIFY_GROUP } from "./notify/commands.js";
+import { NOTIFY_GROUP, SILENCE_GROUP } from "./notify/commands.js";
 import { CONFIG_GROUP, SECRET_GROUP } from "./payload/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
@@ -75,6 +75,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
       load: async () => (await import("./top/top.js")).TOP_COMMAND,
     },
     NOTIFY_GROUP,
+    SILENCE_GROUP,
     NET_GROUP,
     {
       usage: "doctor",

@@ -85,6 +85,7 @@ const HISTORY_TYPES = [
   "backup-target",
   "cluster-image",
   "notification-target",
+  "silence",
 ];
 
 export const EVENT_MATCHERS: Matchers<ClusterEvent> = {

@@ -20,6 +20,7 @@ import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { LOCAL_VIEW } from "./local-view/feature.js";
 import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
 import { NOTIFICATIONS } from "./notifications/feature.js";
+import { SILENCING } from "./notifications/silences.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
@@ -66,6 +67,7 @@ export const FEATURES: Features = combineFeatures([
   TMPFS_OWNERS,
   SECRET_VARIABLES,
   NOTIFICATIONS,
+  SILENCING,
   REHEARSAL,
   HISTORY,
 ]);

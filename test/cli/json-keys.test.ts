@@ -3,6 +3,7 @@ import { Cluster, Node } from "../../src/api/generated/docker/swarmkit/v1/object
 import { IngressStatus } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { ListNotificationTargetsResponse } from "../../src/api/generated/tswarm/v1/notifications.js";
 import { ListSchedulesResponse } from "../../src/api/generated/tswarm/v1/schedules.js";
+import { ListSilencesResponse } from "../../src/api/generated/tswarm/v1/silences.js";
 import { withToken } from "../../src/model/labels/dashboard-tokens.js";
 import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { overview, status } from "../client/diagnosis/sample-backups.js";
@@ -27,6 +28,7 @@ test("keys of JSON lists are those that the documentation promises", async (t) =
   peer.overrides.set("listSchedules", () => ListSchedulesResponse.fromPartial({ schedules: [{}] }));
   peer.overrides.set("getBackups", () => overview(status()));
   peer.overrides.set("listTargets", () => ListNotificationTargetsResponse.fromPartial({ targets: [{}] }));
+  peer.overrides.set("listSilences", () => ListSilencesResponse.fromPartial({ silences: [{ scope: {} }] }));
   peer.overrides.set("listVolumes", () => ({ target: "s3", volumes: ["old"], problem: "" }));
   const names: Readonly<Record<string, string>> = { "service ps": "web", "stack ps": "shop" };
   for (const [list, keys] of documentedKeys()) {

@@ -31,6 +31,7 @@ import { NotificationsService } from "../../src/api/generated/tswarm/v1/notifica
 import { PlannerService } from "../../src/api/generated/tswarm/v1/planner.js";
 import { RestoresService } from "../../src/api/generated/tswarm/v1/restores.js";
 import { SchedulesService } from "../../src/api/generated/tswarm/v1/schedules.js";
+import { SilencesService } from "../../src/api/generated/tswarm/v1/silences.js";
 import { VolumePinsService } from "../../src/api/generated/tswarm/v1/volume_pins.js";
 import { NodeVolume, VolumeAccessService } from "../../src/api/generated/tswarm/v1/volumes.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
@@ -102,6 +103,7 @@ export class Peer {
       IngressService,
       BackupsService,
       NotificationsService,
+      SilencesService,
       RestoresService,
       SchedulesService,
     ];

@@ -32,3 +32,29 @@ export const NOTIFY_GROUP: GroupEntry = {
     },
   ],
 };
+
+/** The subcommands of `tsctl silence`. */
+export const SILENCE_GROUP: GroupEntry = {
+  name: "silence",
+  summary: "Send no messages about some problems for a time",
+  commands: [
+    {
+      usage: "add",
+      summary: "Silence a problem, a node, a stack or a service",
+      details: "tsctl why still lists the problems. Those that outlast the silence are sent then",
+      load: async () => (await import("./silences.js")).SILENCE_ADD_COMMAND,
+    },
+    {
+      usage: "ls",
+      aliases: ["list"],
+      summary: "List silences",
+      load: async () => (await import("./silences.js")).SILENCE_LS_COMMAND,
+    },
+    {
+      usage: "rm <id...>",
+      aliases: ["remove"],
+      summary: "End one or more silences",
+      load: async () => (await import("./silences.js")).SILENCE_RM_COMMAND,
+    },
+  ],
+};

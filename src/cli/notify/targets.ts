@@ -1,5 +1,6 @@
 /** Implements `tsctl notify add`, `ls`, `test` and `rm`. Only the leader reads the URLs. */
 import { NotificationsService, type NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
+import { SilencesService } from "../../api/generated/tswarm/v1/silences.js";
 import { timestampMs } from "../../api/time.js";
 import type { UnaryMethod } from "../../client/connection.js";
 import { byName } from "../../client/objects.js";
@@ -35,6 +36,7 @@ export const NOTIFY_ADD_COMMAND: CommandDefinition = {
       .option("--url-secret <secret>", "Secret with the URL")
       .option("--kind <kind>", `One of ${NOTIFICATION_KINDS.join(", ")} (default: by the URL, or else webhook)`)
       .option("--cluster-name <name>", "Begin each message with this name")
+      .option("--errors-only", "Send errors and their ends, but no warnings")
       .option("--no-test", "Add the target without sending a test message");
   },
   helpText: `
@@ -54,7 +56,11 @@ Example:
       throw new UsageError(`--kind must be one of ${NOTIFICATION_KINDS.join(", ")}`);
     }
     const skipsTest = flags.switched("--test") === false;
-    const request = { name, kind, urlSecret, clusterName: text("--cluster-name"), skipsTest };
+    const errorsOnly = flags.switched("--errors-only") === true;
+    // A leader that knows no silences would ignore the field.
+    if (errorsOnly)
+      await requireSupport("--errors-only", (await invocation.connect()).call(SilencesService.listSilences, {}));
+    const request = { name, kind, urlSecret, clusterName: text("--cluster-name"), skipsTest, errorsOnly };
     const target = await call(invocation, NotificationsService.addTarget, request, invocation.settings.longTimeoutMs);
     const what = isHeartbeat(target) ? "a heartbeat" : `a test message (${target.kind})`;
     if (!skipsTest) invocation.terminal.writeError(`${name} has accepted ${what}\n`);
@@ -89,8 +95,9 @@ function statusOf({ error, pausedBecause, lastSent }: NotificationTarget): strin
   return pausedBecause ? "paused" : error ? "failing" : lastSent ? "ok" : "untested";
 }
 
-function remarksOf({ name, error, pausedBecause, dropped }: NotificationTarget): readonly string[] {
+function remarksOf({ name, error, pausedBecause, dropped, errorsOnly }: NotificationTarget): readonly string[] {
   const remarks = [pausedBecause || error, dropped > 0 && `${counted(dropped, "message")} dropped since it was added`];
+  if (errorsOnly) remarks.push("it gets only errors");
   return remarks.filter(Boolean).map((remark) => `${name}: ${remark}`);
 }
 
@@ -99,7 +106,7 @@ function rowJson(target: NotificationTarget): Record<string, unknown> {
   const { name, kind, urlSecret, clusterName, waiting, dropped } = target;
   const state = { status: statusOf(target), reason: target.pausedBecause || target.error };
   const lastSent = target.lastSent ? new Date(timestampMs(target.lastSent)).toISOString() : "";
-  return { name, kind, urlSecret, clusterName, ...state, waiting, dropped, lastSent };
+  return { name, kind, urlSecret, clusterName, ...state, waiting, dropped, lastSent, errorsOnly: target.errorsOnly };
 }
 
 /** Defines `tsctl notify test`. */

@@ -1,6 +1,6 @@
 /** Writes explanations and problems for a terminal of 80 columns, and as JSON. This module is pure. */
 
-import { humanDuration } from "../../api/time.js";
+import { humanDuration, utcText } from "../../api/time.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import type {
   Explanation,
@@ -79,11 +79,13 @@ function problemLines(problem: Problem, explanation: Explanation | undefined, no
   const sentence = causeWithOutput(problem).replace(/(?<!\?)$/, ".");
   const lines =
     summary === explanation?.summary
-      ? wrapped(`${label}: ${sentence}`)
+      ? [...wrapped(`${label}: ${sentence}`)]
       : [
           ...wrapped(`${label}: ${isOwn ? "" : `${subject.kind} ${subject.name}: `}${summary}`),
           ...indented(sentence, "  Cause: "),
         ];
+  const { silence } = problem;
+  if (silence) lines.push(...indented(`until ${utcText(silence.untilMs)}: ${silence.reason}`, "  Silenced "));
   return explanation === undefined || explanation.command === command ? lines : [...lines, ...commandLines(command)];
 }
 
@@ -175,7 +177,13 @@ function span(timeMs: number, nowMs: number): string {
 export function problemJson(problem: Problem): Record<string, unknown> {
   const { kind, key, severity, subject, summary, command, sinceMs, affected = [], taskId = "" } = problem;
   const since = sinceMs === undefined ? "" : new Date(sinceMs).toISOString();
-  return { kind, key, severity, subject, summary, cause: causeWithOutput(problem), command, affected, since, taskId };
+  const silence = problem.silence && {
+    id: problem.silence.id,
+    until: new Date(problem.silence.untilMs).toISOString(),
+    reason: problem.silence.reason,
+  };
+  const texts = { summary, cause: causeWithOutput(problem), command };
+  return { kind, key, severity, subject, ...texts, affected, since, taskId, ...(silence && { silence }) };
 }
 
 export function explanationJson(explanation: Explanation): Record<string, unknown> {

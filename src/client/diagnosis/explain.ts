@@ -18,6 +18,7 @@ import type { Description } from "./description.js";
 import { type DriftSurvey, surveyDrift, withDrift } from "./drift.js";
 import type { Explanation, Finding, PastEvent, Target, Unanswered } from "./explanation.js";
 import { gapsOf } from "./gaps.js";
+import { withSilences } from "./silenced.js";
 import { firstFailureOutput, taskOutput } from "./task-output.js";
 import { readable } from "./wording.js";
 
@@ -55,7 +56,8 @@ export async function explain(
     ask("logs", connection, limitMs, async (c) => task && taskOutput(c, snapshot, task)),
     ask("logs", connection, limitMs, async (c) => task && firstFailureOutput(c, snapshot, task, nowMs)),
   ]);
-  const problems = withDrift(description.problems, drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? []);
+  const found = withDrift(description.problems, drift.answer?.problems.slice(0, MAX_DRIFTED_NODES) ?? []);
+  const problems = withSilences(snapshot, found, nowMs);
   const errors = problems.filter(({ severity }) => severity === "error");
   const sorted = [...errors, ...problems.filter((problem) => !errors.includes(problem))];
   const unanswered: Unanswered[] = [...drift.failed, ...silentNodes(drift.answer), ...history.failed, ...logs.failed];

@@ -3,6 +3,7 @@ import { anonymousProblems } from "./anonymous-problems.js";
 import { backupProblems } from "./backup-problems.js";
 import { budgetProblems } from "./budget-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
+import { memoryKillProblems, rollbackProblems } from "./event-problems.js";
 import { imageProblems } from "./image-problems.js";
 import { allIngressProblems } from "./ingress-problems.js";
 import type { KindRules } from "./kind-rules.js";
@@ -69,6 +70,8 @@ export const KINDS = table({
   "anonymous-data": { inService: anonymousProblems },
   "replicas-together": { inService: spreadProblems },
   "budget-wait": { inService: budgetProblems },
+  "update-rolled-back": { inService: rollbackProblems, isEvent: true, leastAgeMs: 60_000 },
+  "memory-kills": { inService: memoryKillProblems, isEvent: true },
   "jobs-paused": { inCluster: restoredScheduleProblems },
   "image-copies": { inCluster: imageProblems },
   "notification-failed": { inCluster: notificationProblems },

@@ -66,10 +66,10 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const isUnreachable = quorum.unreachable.includes(node);
     // With several such managers, the quorum is a problem of its own.
     const risk = isUnreachable && quorum.unreachable.length === 1 && quorum.spare === 0 ? `; ${AT_RISK}` : "";
+    const isDrained = node.spec?.availability === Availability.DRAIN;
     if (state === NodeState.DOWN) {
-      const isDrained = node.spec?.availability === Availability.DRAIN;
       const cause = `its host is off or cut off from the managers, or its agent has stopped${message && ` (${message})`}`;
-      const severity = isDrained && !risk ? "warning" : "error";
+      const severity = isDrained ? "warning" : "error";
       add("down", `the node is down${isDrained ? " and drained" : ""}`, cause + risk, agentCommand(node), {
         severity,
         sinceMs,
@@ -91,7 +91,9 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
     const paths = pathNotesOf(node);
     if (paths.length > 0) {
       const cause = `${paths.join("; ")}: a firewall probably blocks the tunnel, unless the host has just failed`;
-      const more = { severity: "error", affected: networkedServices(snapshot, node) } as const;
+      // The tunnels of a manager that reboots fail before it counts as down.
+      const severity = isDrained && isUnreachable ? "warning" : "error";
+      const more = { severity, affected: networkedServices(snapshot, node) } as const;
       add("path", "a tunnel to the node is blocked", cause, "tsctl net check", more);
     }
     const family = tunnelFamily(node);

@@ -39,6 +39,10 @@ export interface Problem {
   readonly sinceMs: number | undefined;
   /** Whether the fault has stopped. One that comes in bursts is shown for up to a minute longer. */
   readonly isPast?: boolean;
+  /** For how much longer than others it has to be gone before its end is sent, because it tends to return. */
+  readonly returnsWithinMs?: number | undefined;
+  /** While it is set, no message tells of the problem. */
+  readonly silence?: { readonly id: string; readonly untilMs: number; readonly reason: string } | undefined;
   /** The task whose log may say more. */
   readonly taskId?: string | undefined;
 }

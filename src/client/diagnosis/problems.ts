@@ -11,6 +11,7 @@ import type { Problem, Subject } from "./problem.js";
 import { foldEffects } from "./reports/fold.js";
 import { RuleRunner } from "./run-rules.js";
 import { diagnoseService, type ServiceProblem, stepOwnerId } from "./service-problems.js";
+import { withSilences } from "./silenced.js";
 import { isLeaderless, leaderlessProblems } from "./without-leader.js";
 import { CLUSTER, MAX_ALIKE, networkSubject, nodeSubject, serviceSubject } from "./wording.js";
 
@@ -39,7 +40,7 @@ export function findProblems(snapshot: ClusterSnapshot, nowMs: number): readonly
     ...foldEffects(reported, own),
   ];
   const folded = rules.attempt("outages", () => foldIntoOutages(snapshot, problems)) ?? problems;
-  return worstFirst([...folded, ...rules.failures]);
+  return worstFirst(withSilences(snapshot, [...folded, ...rules.failures], nowMs));
 }
 
 /** @param outages the ids of the nodes that run no tasks @returns the services' own problems, and the others by the id of the node or network to blame */

@@ -8,6 +8,7 @@ import { NOTIFICATIONS } from "./notifications.js";
 import { PINS } from "./pins.js";
 import { REPORTS } from "./reports.js";
 import { SCHEDULES } from "./schedules.js";
+import { SILENCES } from "./silences.js";
 import type { Question, Source } from "./source.js";
 import { STRATEGY } from "./strategy.js";
 
@@ -20,6 +21,7 @@ const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Nam
   schedules: SCHEDULES,
   images: IMAGES,
   notifications: NOTIFICATIONS,
+  silences: SILENCES,
   strategy: STRATEGY,
   reports: REPORTS,
 };

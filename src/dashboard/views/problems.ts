@@ -46,7 +46,7 @@ export function assessmentOf(snapshot: ClusterSnapshot, problems: readonly Probl
 export interface ProblemRow
   extends Pick<
       Problem,
-      "kind" | "key" | "severity" | "subject" | "summary" | "cause" | "command" | "sinceMs" | "taskId"
+      "kind" | "key" | "severity" | "subject" | "summary" | "cause" | "command" | "sinceMs" | "taskId" | "silence"
     >,
     Pick<KindRules, "area"> {
   readonly affected: readonly Subject[];
@@ -59,6 +59,7 @@ export function problemRow(problem: Problem): ProblemRow {
   const affected = (problem.affected ?? []).filter(({ id }) => id !== subject.id);
   return {
     ...{ kind, key, severity, subject, summary, command, sinceMs, taskId },
+    ...(problem.silence && { silence: problem.silence }),
     area: rulesOf(problem).area,
     cause: cut(causeWithOutput(problem)),
     affected: affected.slice(0, MAX_AFFECTED),

@@ -55,7 +55,8 @@ export class Checker implements Reconciler {
     if (nowMs < this.#nextMs) return this.#nextMs;
     this.#nextMs = nowMs + INTERVAL_MS.calm;
     const nodes = await this.#check(nowMs, Math.min(nowMs - this.#checkedMs, MAX_ELAPSED_MS));
-    const intervalMs = this.#changes.size > 0 ? INTERVAL_MS.changing : INTERVAL_MS.calm;
+    const isChanging = [...this.#changes.values()].some(({ isSilenced, lastedMs }) => !isSilenced && lastedMs >= 0);
+    const intervalMs = isChanging ? INTERVAL_MS.changing : INTERVAL_MS.calm;
     [this.#checkedMs, this.#nextMs] = [nowMs, nowMs + Math.max(intervalMs, nodes * INTERVAL_MS.perNode)];
     return this.#nextMs;
   }
@@ -65,7 +66,7 @@ export class Checker implements Reconciler {
     if (isRehearsal(read)) return "the cluster is a rehearsal";
     const nowMs = this.#context.store.clock.now();
     if (nowMs - (this.#checkedMs ?? nowMs) > STALLED_MS) return "the leader's checks fail: see its log";
-    const alerts = storedAlerts(read);
+    const alerts = storedAlerts(read).filter(({ isSilenced }) => !isSilenced);
     const targets = TARGETS.all(read).filter((target) => !isHeartbeat(target));
     if (targets.length === 0) {
       const hasError = alerts.some(({ severity }) => severity === "error");
@@ -96,10 +97,11 @@ export class Checker implements Reconciler {
     const targets = TARGETS.all(tx);
     if (targets.length > 0) ALERTS.put(tx, plan.alerts);
     const sent = new Set(plan.alerts.map(({ id }) => id));
-    const standing = { ...plan, begun: conditions.filter(({ id }) => sent.has(id)), ended: [] };
+    const begun = conditions.filter(({ id, isSilenced }) => sent.has(id) && !isSilenced);
+    const standing = { ...plan, begun, raised: [], repeated: [], ended: [] };
     for (const target of targets.filter((one) => !isHeartbeat(one))) {
       const about = { id: newObjectId(this.#context.random), timeMs };
-      const message = messageOf(target.isNew ? standing : plan, target.name, about);
+      const message = messageOf(target.isNew ? standing : plan, target, about);
       TARGETS.put(tx, { ...target, isNew: false });
       if (message) enqueue(tx, target.name, message);
     }

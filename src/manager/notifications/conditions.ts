@@ -3,8 +3,10 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import type { HealthReport } from "../../api/generated/tswarm/v1/node_reports.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isUpdating } from "../../client/convergence/assess.js";
+import { endingOf } from "../../client/diagnosis/endings.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem, Subject } from "../../client/diagnosis/problem.js";
+import { groupId, problemId } from "../../client/diagnosis/problem-id.js";
 import { leaderGaps } from "../../client/sources/sources.js";
 import { oneLine } from "../../log/one-line.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
@@ -28,6 +30,7 @@ export function observe(snapshot: ClusterSnapshot, problems: readonly Problem[],
       (alert.subject.kind !== "node" && covered.has(alert.subject.id)) ||
       isUnjudged(alert) ||
       lacksSource(snapshot, alert),
+    endingOf: (alert) => endingOf(snapshot, problems, alert, nowMs),
   };
 }
 
@@ -39,26 +42,15 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
   const [service, task] = [snapshot.services.get(problem.subject.id), snapshot.tasks.get(problem.taskId ?? "")];
   // In a rollout of a program that starts slowly, one task after another has the same problem.
   const attempt = service && isUpdating(service) && task && !hasEnded(task) ? task.id : undefined;
-  const ageMs = attempt ? 0 : Math.min(Math.max(leastAgeMs, nowMs - (problem.sinceMs ?? nowMs)), MAX_AGE_MS);
+  const ageMs = attempt ? 0 : Math.max(leastAgeMs, Math.min(nowMs - (problem.sinceMs ?? nowMs), MAX_AGE_MS));
   return (problem.parts ?? [problem]).map((part) => ({
-    id: oneLine(conditionId(part)),
+    id: oneLine(problemId(part)),
     formerId: part.formerKey && oneLine(part.formerKey),
     subject: named(part.subject),
     unchecked: reportOf(snapshot, part.subject.id)?.unchecked.length ?? 0,
+    isSilenced: part.silence !== undefined,
     ...{ state, attempt, ageMs, isEvent, problem },
   }));
-}
-
-/** A problem that a node has reported may have taken the place of a service's failing tasks. */
-function conditionId(problem: Problem): string {
-  const { kind, key, subject, taskId } = problem;
-  const isOfTasks = subject.kind === "service" && taskId && kind !== "job-run";
-  const group = isOfTasks ? "tasks" : rulesOf(problem).group;
-  return group ? groupId(subject, group) : key;
-}
-
-function groupId({ kind, id }: Subject, group: string): string {
-  return `${kind}/${id}/${group}`;
 }
 
 /** Whether a source that may have shown an alert has not answered. */

@@ -1,7 +1,8 @@
-/** Makes the request to a target. What it reports contains no part of the URL and none of the response but its status. */
+/** Makes the request to a target. What it reports contains no part of the URL and none of the response but its status, or a known refusal. */
 import { STATUS_CODES } from "node:http";
 import type { Agent } from "node:https";
 import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
+import { isHeartbeat } from "../../model/notification-kinds.js";
 import type { Store } from "../../store/store.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
 import { retryAfterMs } from "../ingress/acme/answers.js";
@@ -19,6 +20,15 @@ export interface Failure {
 
 const TIMEOUT_MS = 10_000;
 const FINAL_STATUSES: readonly number[] = [400, 413, 422];
+const HEARTBEAT_BYTES = 200;
+/** Healthchecks answers 200 to a call that it does not count. Uptime Kuma has the status 404 with its refusal, unless it is old. */
+const REFUSED_HEARTBEATS: readonly (readonly [body: RegExp, error: string])[] = [
+  [/^OK \(not found\)/, 'the server answered "OK (not found)": it has no check with this URL'],
+  [/^OK \(rate limited\)/, 'the server answered "OK (rate limited)": this URL is called too often'],
+  [/^OK \(|^\{\s*"ok"\s*:\s*false/, "the server answered that it has not counted the heartbeat"],
+];
+/** An earlier try would count against the server's limit. */
+const AFTER_REFUSAL_MS = 60_000;
 const CONNECTION_ERROR = /^E(CONNREFUSED|CONNRESET|HOSTUNREACH|NETUNREACH|TIMEDOUT)$/;
 
 /** @returns undefined unless the secret is one HTTP or HTTPS URL */
@@ -44,13 +54,17 @@ export class Delivery {
     if (!url) return { error: `secret ${target.urlSecret} is missing, or holds no URL` };
     if (url.protocol === "https:") this.#agent ??= agentFor("");
     const nowMs = this.#store.clock.now();
+    const maxBytes = isHeartbeat(target) ? HEARTBEAT_BYTES : 0;
     try {
-      const { status, headers } = await httpRequest({
+      const { status, headers, body } = await httpRequest({
         ...requestOf(target, url, message, nowMs),
         ...(url.protocol === "https:" && { agent: this.#agent! }),
-        ...{ lookUp, timeoutMs: TIMEOUT_MS, maxBytes: 0, signal: this.#stopped.signal },
+        ...{ lookUp, timeoutMs: TIMEOUT_MS, maxBytes, signal: this.#stopped.signal },
       });
-      if (status >= 200 && status < 300) return undefined;
+      if (status >= 200 && status < 300) {
+        const error = REFUSED_HEARTBEATS.find(([refusal]) => refusal.test(body))?.[1];
+        return error ? { error, retryAfterMs: AFTER_REFUSAL_MS } : undefined;
+      }
       const answer = `the server answered ${status} ${STATUS_CODES[status] ?? ""}`.trim();
       return {
         error: status < 400 ? `${answer}, and redirects are not followed` : answer,

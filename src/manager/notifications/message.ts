@@ -1,9 +1,10 @@
 /** Builds the messages of the queues, and writes them as text. This module is pure. */
-import { utcText } from "../../api/time.js";
-import { getOrAdd } from "../../async/get-or-add.js";
+import type { NotificationTarget } from "../../api/generated/tswarm/v1/notifications.js";
+import { humanDuration, utcText } from "../../api/time.js";
+import { groupBy } from "../../async/get-or-add.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
 import { counted } from "../../model/text/format.js";
-import type { AlertPlan } from "./plan.js";
+import { type AlertPlan, type Condition, hasBeenError } from "./plan.js";
 
 /** Webhooks get these keys, which are documented and must not change. */
 export interface Entry extends Pick<Problem, "severity" | "subject" | "summary" | "cause" | "command"> {
@@ -13,6 +14,12 @@ export interface Entry extends Pick<Problem, "severity" | "subject" | "summary" 
   /** The conditions that it is about; each appears again when it is resolved. */
   readonly ids: readonly string[];
   readonly since: string;
+  /** Whether it was sent before, and still lasts. */
+  readonly repeated?: boolean;
+  /** Only an end has these three, unless an earlier release has queued it. */
+  readonly now?: string;
+  readonly removed?: boolean;
+  readonly until?: string;
 }
 
 export interface Message {
@@ -32,25 +39,39 @@ const RESERVED_BYTES = 50;
 
 /** @returns undefined when there is nothing to tell this target, which needs no message about its own failure */
 export function messageOf(
-  { begun, ended, alerts }: Omit<AlertPlan, "changes">,
-  target: string,
+  { begun, raised, repeated, ended, alerts }: Omit<AlertPlan, "changes">,
+  { name, errorsOnly }: Pick<NotificationTarget, "name" | "errorsOnly">,
   about: Pick<Message, "id" | "timeMs">,
 ): Message | undefined {
-  const idsOf = new Map<Problem, string[]>();
-  for (const { problem, id } of begun) getOrAdd(idsOf, problem, () => []).push(id);
-  const sinceOf = new Map([...alerts, ...ended].map(({ id, sinceMs }) => [id, sinceMs]));
-  const entry = (status: Entry["status"], ids: string[], texts: Omit<Entry, "status" | "ids" | "since">): Entry => {
+  const alertOf = new Map([...alerts, ...ended].map((alert) => [alert.id, alert]));
+  const isWanted = ({ id }: { readonly id: string }) =>
+    id !== `notify/${name}` && (!errorsOnly || hasBeenError(alertOf.get(id)!));
+  const entry = (
+    status: Entry["status"],
+    ids: readonly string[],
+    texts: Omit<Entry, "status" | "ids" | "since">,
+  ): Entry => {
     const { kind, severity, subject, summary, cause, command } = texts;
-    const since = new Date(sinceOf.get(ids[0]!)!).toISOString();
-    return { status, ids, kind, severity, subject, summary, cause, command, since };
+    const since = new Date(alertOf.get(ids[0]!)!.sinceMs).toISOString();
+    const sentIds = new Set(ids.map((id) => alertOf.get(id)!.sentAs ?? id));
+    return { status, ids: [...sentIds], kind, severity, subject, summary, cause, command, since };
   };
+  const firing = (conditions: readonly Condition[]): Entry[] =>
+    [...groupBy(conditions.filter(isWanted), ({ problem }) => problem)].map(([problem, group]) =>
+      entry(
+        "firing",
+        group.map(({ id }) => id),
+        problem,
+      ),
+    );
   const entries = [
-    ...[...idsOf].map(([problem, ids]) => entry("firing", ids, problem)),
-    ...ended.map((alert) => ({
+    ...firing(errorsOnly ? [...raised, ...begun] : begun),
+    ...firing(repeated).map((one) => ({ ...one, repeated: true })),
+    ...ended.filter(isWanted).map((alert) => ({
       ...entry("resolved", [alert.id], { ...alert, cause: "", command: "" }),
-      ids: [alert.sentAs ?? alert.id],
+      ...{ now: alert.now, removed: alert.isRemoved, until: new Date(alert.untilMs).toISOString() },
     })),
-  ].filter(({ ids }) => ids[0] !== `notify/${target}`);
+  ];
   if (entries.length === 0) return undefined;
   return { ...about, entries: entries.slice(0, MAX_ENTRIES), omitted: Math.max(0, entries.length - MAX_ENTRIES) };
 }
@@ -67,9 +88,7 @@ export function bodyOf({ entries, omitted, timeMs }: Message, nowMs: number, max
   const late = nowMs - timeMs > LATE_MS ? [`This message was delayed. It is from ${utcText(timeMs)}.`] : [];
   const parts: string[] = [];
   for (const entry of entries) {
-    const { status, cause, command, since } = entry;
-    const details =
-      status === "firing" ? `Cause: ${cause}\nNext step: ${command}` : `It began at ${utcText(Date.parse(since))}.`;
+    const details = detailsOf(entry);
     const part = parts.length === 0 ? details : `${headingOf(entry)}\n${details}`;
     if (Buffer.byteLength([...parts, part, ...late].join("\n\n")) > maxBytes - RESERVED_BYTES) break;
     parts.push(part);
@@ -79,7 +98,16 @@ export function bodyOf({ entries, omitted, timeMs }: Message, nowMs: number, max
   return [...parts, ...late].join("\n\n");
 }
 
-function headingOf({ status, severity, subject, summary }: Entry): string {
-  const label = status === "resolved" ? "Resolved" : severity === "error" ? "Error" : "Warning";
-  return `${label}: ${subject.kind === "cluster" ? "" : `${subject.kind} ${subject.name}: `}${summary}`;
+function headingOf({ status, severity, subject, summary, repeated, removed, now = summary }: Entry): string {
+  const ofLasting = severity === "error" ? "Still an error" : "Still a warning";
+  const ofFiring = repeated ? ofLasting : severity === "error" ? "Error" : "Warning";
+  const label = status === "firing" ? ofFiring : removed ? "Removed" : "Resolved";
+  return `${label}: ${subject.kind === "cluster" ? "" : `${subject.kind} ${subject.name}: `}${now}`;
+}
+
+function detailsOf({ status, summary, cause, command, since, until, repeated }: Entry): string {
+  const start = utcText(Date.parse(since));
+  if (status === "firing") return `${repeated ? `It began at ${start}.\n` : ""}Cause: ${cause}\nNext step: ${command}`;
+  if (until === undefined) return `It began at ${start}.`;
+  return `The problem lasted ${humanDuration(Date.parse(until) - Date.parse(since))}, from ${start}.\nIt was: ${summary}`;
 }

@@ -74,7 +74,7 @@ export function targetsService(
 
 /** @throws StatusError */
 function newTarget(read: StoreReader, request: AddNotificationTargetRequest, selfId: string): NotificationTarget {
-  const { name, urlSecret, clusterName } = request;
+  const { name, urlSecret, clusterName, errorsOnly } = request;
   checkName(name);
   checkNoRehearsal(read);
   if (request.kind !== "" && !NOTIFICATION_KINDS.includes(request.kind)) {
@@ -96,8 +96,11 @@ function newTarget(read: StoreReader, request: AddNotificationTargetRequest, sel
   }
   checkManagers(read, selfId, "notifications", "a notification target");
   const kind = request.kind || kindOf(url);
+  if (errorsOnly && isHeartbeat({ kind }))
+    throw invalidArgument("a heartbeat gets no messages: leave out --errors-only");
+  if (errorsOnly) checkManagers(read, selfId, "silences", "--errors-only");
   const isNew = !isHeartbeat({ kind }) && storedAlerts(read).length > 0;
-  return NotificationTarget.fromPartial({ name, kind, urlSecret, clusterName, isNew });
+  return NotificationTarget.fromPartial({ name, kind, urlSecret, clusterName, isNew, errorsOnly });
 }
 
 function checkNoRehearsal(read: StoreReader): void {

@@ -77,6 +77,7 @@ export const FEATURES = [
   "default-encryption",
   "node-reports",
   "notifications",
+  "silences",
   "restarts",
   "pseudo-ipv4",
   "ipv6-egress",

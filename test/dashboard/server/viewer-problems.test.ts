@@ -9,6 +9,7 @@ import { ClusterImage } from "../../../src/api/generated/tswarm/v1/cluster_image
 import { HealthReport } from "../../../src/api/generated/tswarm/v1/node_reports.js";
 import { NotificationTarget } from "../../../src/api/generated/tswarm/v1/notifications.js";
 import { JobRun_State as RunState, ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
+import { Silence } from "../../../src/api/generated/tswarm/v1/silences.js";
 import { type ClusterObjects, type ClusterSnapshot, snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { ALL_SOURCES } from "../../../src/client/sources/sources.js";
@@ -82,6 +83,7 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       schedules: [ScheduleStatus.fromPartial({ serviceId: APP.id, last })],
       images: [ClusterImage.fromPartial({ problem: imageProblem, services: ["app"] })],
       notifications: [NotificationTarget.fromPartial({ name: "team", error: deliveryError })],
+      silences: [Silence.fromPartial({ scope: { problem: "node-down" }, until: { seconds: NOW_MS } })],
       strategy: "spread",
       reports: new Map([[idOf("h1"), { report: HealthReport.fromPartial(report), askedMs: 0, answeredMs: 0 }]]),
     };
@@ -90,7 +92,9 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
 test("a viewer sees the same kinds of problems as an operator, and no hidden value", (t) => {
   const seen = new Set<string>();
   const outline = (snapshot: ClusterSnapshot) =>
-    findProblems(snapshot, NOW_MS).map(({ kind, severity, subject }) => `${kind} ${severity} ${subject.name}`);
+    findProblems(snapshot, NOW_MS).map(
+      ({ kind, severity, subject, silence }) => `${kind} ${severity} ${subject.name} ${!!silence}`,
+    );
   forAll(t, [CLUSTERS], { numRuns: 300 }, (objects) => {
     t.deepEqual(
       ALL_SOURCES.flatMap(([name]) => (objects[name] ? [] : name)),

@@ -8,11 +8,19 @@ import { runTsctl } from "../../../scripts/fabric/tsctl.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { SecretSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import {
+  UpdateConfig_FailureAction as FailureAction,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { clusterPage } from "../../../src/cli/why/page.js";
 import { openConnection } from "../../../src/client/connection.js";
+import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { ClusterMirror } from "../../../src/client/mirror/cluster-mirror.js";
+import { takeSnapshot } from "../../../src/client/take-snapshot.js";
 import { checkPromotion } from "../../../src/manager/feature-use.js";
 import { FEATURES } from "../../../src/manager/features.js";
 import { enqueue, queueOf } from "../../../src/manager/notifications/records.js";
+import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { processService, TestCluster } from "../test-cluster.js";
 
 /** It is in every URL and every response. */
@@ -21,6 +29,7 @@ const PRIVATE = "PRIVATE";
 async function start(t: ExecutionContext) {
   const cluster = await TestCluster.start(t, 1);
   const statuses: Record<string, number> = {};
+  const bodies: Record<string, string> = {};
   const requests: { name: string; status: number; body: string }[] = [];
   const server = createServer(async (request, response) => {
     const name = request.url!.split("/")[1]!;
@@ -28,7 +37,7 @@ async function start(t: ExecutionContext) {
     requests.push({ name, status, body: await text(request) });
     response
       .writeHead(status, { location: "/elsewhere/", ...(status === 429 && { "retry-after": "100" }) })
-      .end(PRIVATE);
+      .end((bodies[name] ?? "") + PRIVATE);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.teardown(() => void server.close());
@@ -55,11 +64,11 @@ async function start(t: ExecutionContext) {
     await cluster.pass(90_000);
   };
   const list = async () => JSON.parse((await tsctl("notify ls --format json")).stdout);
-  return { cluster, host, statuses, tsctl, add, to, titles, breakService, list };
+  return { cluster, host, statuses, bodies, tsctl, add, to, titles, breakService, list };
 }
 
 const BEGUN = "Error: service web: 0 of 1 replicas run";
-const ENDED = "Resolved: service web: 0 of 1 replicas run";
+const ENDED = "Removed: service web: it no longer exists";
 
 test.serial("a problem is sent with its cause and command, also to a later target, and so is its end", async (t) => {
   const { cluster, tsctl, add, to, titles, breakService } = await start(t);
@@ -164,11 +173,95 @@ test.serial("bad input gets one line without the URL, and stores nothing", async
     [await tsctl(`notify add ${url} --url-secret gone`), /name has up to 63 letters/],
     [await tsctl("notify add a --url-secret none"), /no such secret: none/],
     [await tsctl("notify add a"), /--url-secret is required/],
+    [await add("beat", "--kind heartbeat --errors-only"), /a heartbeat gets no messages/],
+    [await tsctl("silence add --for 1h --reason r"), /say what to silence/],
+    [await tsctl("silence add --node host1 --reason r"), /--for is required/],
+    [await tsctl("silence add --node host1 --for 1h"), /--reason is required/],
+    [await tsctl("silence add --node host1 --for soon --reason r"), /"soon" is not a duration/],
+    [await tsctl("silence add --node host1 --for 31d --reason r"), /between a second and 30 days/],
+    [await tsctl("silence add --node host1 --for 0 --reason r"), /between a second and 30 days/],
+    [await tsctl(`silence add --node host1 --for 1h --reason ${"r".repeat(201)}`), /1 to 200 characters/],
+    [await tsctl("silence add --node host1 --stack a --for 1h --reason r"), /need a silence each/],
+    [await tsctl("silence add --node none --for 1h --reason r"), /no such node: none/],
+    [await tsctl("silence add --stack none --for 1h --reason r"), /no such stack: none/],
+    [await tsctl("silence add --problem none --for 1h --reason r"), /no such kind or key of a problem: none/],
+    [await tsctl("silence rm none"), /no such silence: none/],
     [await tsctl("notify rm a"), /no such notification target: a/],
     [await tsctl("notify test"), /there is no notification target/],
   ] as const) {
     t.not(status, 0);
     t.regex(stderr, expected);
   }
-  t.deepEqual([await list(), to("elsewhere")], [[], []]);
+  t.deepEqual([await list(), to("elsewhere"), (await tsctl("silence ls -q")).stdout], [[], [], ""]);
+});
+
+test.serial("a heartbeat that the server does not count has failed, despite the status 200", async (t) => {
+  const { cluster, bodies, tsctl, add, list } = await start(t);
+  for (const [name, body, expected] of [
+    ["unknown", "OK (not found)", /it has no check with this URL/],
+    ["limited", "OK (rate limited)", /this URL is called too often/],
+    ["kuma", '{"ok":false,"msg":"', /it has not counted the heartbeat/],
+  ] as const) {
+    bodies[name] = body;
+    t.regex((await add(name, "--kind heartbeat")).stderr, expected);
+  }
+  Object.assign(bodies, { checks: "OK", kuma2: '{"ok":true}' });
+  for (const name of ["checks", "kuma2"]) t.is((await add(name, "--kind heartbeat")).status, 0);
+  bodies.checks = "OK (not found)";
+  await cluster.pass(70_000);
+  t.like(await list(), [{ status: "failing" }, { status: "ok" }]);
+  t.regex((await tsctl("why")).stdout, /heartbeats do not reach checks/);
+});
+
+test.serial("a silenced problem is listed, stops no heartbeat, and is sent when the silence is over", async (t) => {
+  const { cluster, tsctl, add, titles, breakService, list } = await start(t);
+  await add("beat", "--kind heartbeat");
+  await breakService();
+  t.like(await list(), [{ status: "paused" }]);
+  const [{ key }] = JSON.parse((await tsctl("why --format json")).stdout);
+  const { stdout: id } = await tsctl(`silence add --problem ${key} --for 1m --reason first`);
+  t.is((await tsctl(`silence add --problem ${key} --for 2m --reason waiting`)).stdout, id);
+  t.like(JSON.parse((await tsctl("silence ls --format json")).stdout), [{ id: id.trim(), reason: "waiting" }]);
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
+  const snapshot = await takeSnapshot(connection, 60_000).finally(() => connection.close());
+  const nowMs = cluster.clock.now();
+  t.regex(clusterPage(snapshot, findProblems(snapshot, nowMs), nowMs), /Error.*\n {2}Silenced until \S+Z: waiting\n/s);
+  await add("a", "--errors-only");
+  await cluster.pass(100_000);
+  t.deepEqual(titles("a"), []);
+  await tsctl("notify rm a");
+  t.like(await list(), [{ reason: "" }]);
+  await tsctl("notify add a --url-secret a --errors-only");
+  const older = Node.fromPartial({ description: { engine: { labels: { [FEATURES_LABEL]: "notifications" } } } });
+  const promote = () => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES));
+  t.throws(promote, { message: /would ignore the silence of problem/ });
+  await cluster.pass(45_000);
+  t.deepEqual(titles("a"), ["Still an error: service web: 0 of 1 replicas run"]);
+  t.throws(promote, { message: /would ignore --errors-only of notification target a/ });
+
+  const { stdout: other } = await tsctl("silence add --node host1 --for 7d --reason disk");
+  t.is((await tsctl(`silence rm ${other.trim()}`)).stdout, other);
+  t.is((await tsctl("silence ls -q")).stdout, "");
+  const { stdout: history } = await tsctl("events --since 1 --until 0s --filter type=silence");
+  t.regex(history, /first.*waiting.*is over.*node host1 silenced until .*: disk.*was ended/s);
+});
+
+test.serial("an automatic rollback is sent, and one that was asked for is not", async (t) => {
+  const { cluster, tsctl, add, titles } = await start(t);
+  await add("a");
+  const { id } = await cluster.createService(
+    processService("web", 1, { update: { failureAction: FailureAction.ROLLBACK } }),
+  );
+  await cluster.untilRunning(id, 1);
+  const change = async (line: string) => {
+    t.is((await tsctl(line)).status, 0);
+    await cluster.pass(180_000);
+  };
+  await change("service update -d --env-add A=1 web");
+  await change("service rollback -d web");
+  t.regex(cluster.service(id)!.updateStatus!.message, /^rollback completed/);
+  t.deepEqual(titles("a"), []);
+  cluster.agents[0]!.outcome = ({ spec }) => (spec!.forceUpdate > 0 ? TaskState.FAILED : TaskState.RUNNING);
+  await change("service update -d --force web");
+  t.deepEqual(titles("a"), ["Warning: service web: its update has failed, and was rolled back"]);
 });

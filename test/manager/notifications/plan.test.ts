@@ -161,7 +161,7 @@ test("an upgrade sends no problem again, and resolves it under the id that was s
       const snapshot = snapshotOf({ ...ANSWERED, ...objects });
       const plan = planAlerts(state, observe(snapshot, findProblems(snapshot, NOW_MS), NOW_MS), NOW_MS, 5000);
       state = plan;
-      return messageOf(plan, "team", { id: "", timeMs: 0 })?.entries ?? [];
+      return messageOf(plan, { name: "team", errorsOnly: false }, { id: "", timeMs: 0 })?.entries ?? [];
     }).flat(),
   );
   t.deepEqual(

@@ -33,6 +33,8 @@ interface Limit {
   format(limit: number): string;
 }
 
+const RETURNS_WITHIN_MS = 3_600_000;
+
 const LIMITS: readonly Limit[] = [
   {
     episode: "killed",
@@ -113,6 +115,7 @@ function limitProblem(
     sinceMs: nowMs - first[episode]!.ageMs,
     // A process that was killed or refused stays lost.
     isPast: episode === "throttled" && [first, ...others].every((one) => one[episode]!.isPast),
+    returnsWithinMs: episode === "throttled" ? undefined : RETURNS_WITHIN_MS,
     explains: episode === "killed" ? killedServices(snapshot.tasksByService.get(service.id) ?? [], nowMs) : [],
   };
 }

@@ -60,6 +60,11 @@ function Problem({ problem }: { readonly problem: ProblemRow }) {
           )}
         </div>
         <p>{asSentence(cause, subject.name)}</p>
+        {problem.silence && (
+          <p class="muted">
+            Silenced until {new Date(problem.silence.untilMs).toLocaleString()}: {problem.silence.reason}
+          </p>
+        )}
         {others.length > 0 && (
           <p class="affected">
             {others.length < affected.length ? "Also affects " : "Affects "}

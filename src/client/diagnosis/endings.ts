@@ -1,0 +1,88 @@
+/** Says what is true of an object when one of its problems has ended. This module is pure. */
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { oneLine } from "../../log/one-line.js";
+import { counted } from "../../model/text/format.js";
+import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { rulesOf } from "./kinds.js";
+import type { Problem, ProblemKind, Subject } from "./problem.js";
+import { groupId } from "./problem-id.js";
+import { routesOf, routesOfHost } from "./routes.js";
+import { RuleRunner } from "./run-rules.js";
+import { diagnoseService } from "./service-problems.js";
+
+export interface Ending {
+  readonly isRemoved: boolean;
+  /** What is true of the subject now. */
+  readonly now: string;
+}
+
+/** A problem that was sent, with the id that it had. */
+type Ended = Pick<Problem, "subject"> & { readonly id: string; readonly kind?: ProblemKind };
+
+/** What holds for an object that has no problem of a kind. For the other kinds, the object's state is told. */
+const WITHOUT: Partial<Record<ProblemKind, string>> = {
+  "node-engine": "it can run containers again",
+  "node-disk": "its disks have room and can be written",
+  "node-memory": "it has enough memory again",
+  "node-cpu": "its tasks get CPU time again",
+  "node-proxy": "its proxy has no fault any more",
+  "node-conntrack": "its conntrack table has room again",
+  "node-neighbours": "its neighbour table has room again",
+  "node-firewall": "its firewall forwards packets again",
+  "name-server": "no name server fails any more",
+  "network-full": "no task waits for an address any more",
+  clock: "the clocks agree again",
+  mtu: "large packets are no longer lost",
+  quorum: "the quorum is no longer at risk",
+  "task-limit": "its tasks stay within their limits",
+  "route-traffic": "its requests no longer fail",
+  certificate: "its certificate has no fault any more",
+  "backup-fault": "its backups have no fault any more",
+  "backup-stuck": "no backup keeps its services stopped",
+  "notification-failed": "no notification target fails any more",
+};
+
+export function endingOf(snapshot: ClusterSnapshot, problems: readonly Problem[], ended: Ended, nowMs: number): Ending {
+  const { id, kind, subject } = ended;
+  if (isRemoved(snapshot, subject)) return { isRemoved: true, now: "it no longer exists" };
+  const others = problems
+    .flatMap((problem) => problem.parts ?? problem)
+    .filter((one) => one.subject.id === subject.id && !one.isPast && !rulesOf(one).isEvent);
+  const isOfKind = kind && id !== groupId(subject, "tasks") && others.every((other) => other.kind !== kind);
+  const state = (isOfKind && WITHOUT[kind]) || stateOf(snapshot, subject, nowMs) || "the problem has ended";
+  const rest = others.length > 0 ? `; it still has ${counted(others.length, "other problem")}` : "";
+  return { isRemoved: false, now: oneLine(state, 200) + rest };
+}
+
+function stateOf(snapshot: ClusterSnapshot, { kind, id }: Subject, nowMs: number): string | undefined {
+  const service = snapshot.services.get(id);
+  if (service) {
+    return new RuleRunner(snapshot, nowMs).attempt(
+      "service",
+      () => diagnoseService({ snapshot, service, nowMs }).summary,
+    );
+  }
+  // The problems of a node do not end while it is not ready.
+  const isDrained = snapshot.nodes.get(id)?.spec?.availability === Availability.DRAIN;
+  return kind === "node" ? `the node is ready${isDrained ? ", and still drained" : ""}` : undefined;
+}
+
+function isRemoved(snapshot: ClusterSnapshot, { kind, id }: Subject): boolean {
+  const { services, nodes, networks, pins, backups } = snapshot;
+  switch (kind) {
+    case "service":
+      return services.get(id)?.pendingDelete ?? true;
+    case "node":
+      return !nodes.has(id);
+    case "network":
+      return !networks.has(id);
+    case "volume": {
+      const named = [...(pins?.uses ?? []), ...(backups?.statuses ?? [])].some(({ volume }) => volume === id);
+      return !named && pins?.pins.every(({ name }) => name !== id) === true;
+    }
+    case "host":
+      return routesOf(snapshot).state === "on" && routesOfHost(routesOf(snapshot), id).length === 0;
+    case "cluster":
+      return false;
+  }
+}

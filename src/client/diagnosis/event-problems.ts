@@ -1,0 +1,87 @@
+/** Finds what has gone wrong with a service that runs again, and that nobody would notice otherwise. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
+import { readExit } from "../../model/sentences.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { createdMs, serviceName } from "../objects.js";
+import { changedMs, errorText, type ServiceCase } from "./facts.js";
+import { failureCause } from "./failure-causes.js";
+import type { Problem } from "./problem.js";
+import type { ServiceDiagnosis } from "./service-problems.js";
+import { hasRuns, isFailure } from "./slots.js";
+import { serviceSubject, shownTaskName, tsctl } from "./wording.js";
+
+const SHOWN_MS = 3_600_000;
+const MAX_SHOWN_MS = 48 * SHOWN_MS;
+
+/** A rollback that somebody has asked for keeps the specification that it has left as the previous one. An automatic one keeps none. */
+export function rollbackProblems(the: ServiceCase): readonly Problem[] {
+  const { service, snapshot, nowMs } = the;
+  const { updateStatus: status, previousSpec, previousSpecVersion } = service;
+  if (status?.state !== UpdateState.ROLLBACK_COMPLETED || previousSpec || previousSpecVersion) return [];
+  const completedMs = timestampMs(status.completedAt);
+  if (nowMs - completedMs >= SHOWN_MS) return [];
+  const [last] = newestFirst(the, (task) => task.specVersion?.index !== service.specVersion?.index);
+  const version = last && nowMs - changedMs(last) < 2 * SHOWN_MS ? last.specVersion?.index : undefined;
+  const [failed] = newestFirst(
+    the,
+    (task) => version !== undefined && task.specVersion?.index === version && isFailure(task),
+  );
+  const cause = failed && failureCause(the, failed);
+  return [
+    {
+      kind: "update-rolled-back",
+      key: `service/${service.id}/rolled-back/${completedMs}`,
+      severity: "warning",
+      subject: serviceSubject(service),
+      summary: "its update has failed, and was rolled back",
+      cause: cause
+        ? `${shownTaskName(snapshot, failed)} of the new version failed: ${cause.text}`
+        : "the new version did not come up",
+      output: cause?.output,
+      command: tsctl("events --since 2h --until 0s --filter", `service=${serviceName(service)}`),
+      sinceMs: completedMs,
+    },
+  ];
+}
+
+/** Kills that are too far apart to be a crash loop are one problem, which ends with a change of the service. */
+export function memoryKillProblems(the: ServiceCase, { problems }: ServiceDiagnosis): readonly Problem[] {
+  const { service, snapshot, nowMs } = the;
+  if (hasRuns(service) || problems.some(({ problem }) => problem.taskId !== undefined)) return [];
+  const kills = newestFirst(
+    the,
+    (task) =>
+      isFailure(task) &&
+      !!readExit(errorText(snapshot, task))?.outOfMemory &&
+      isSameTask(task.spec, service.spec?.task),
+  );
+  const [last, first] = [kills[0], kills.at(-1)];
+  if (!last || !first) return [];
+  const ageMs = Math.max(0, nowMs - changedMs(last));
+  // A leak that takes hours has not ended after one of them.
+  const lifetimeMs = kills.length > 1 ? changedMs(last) - createdMs(last) : 0;
+  if (ageMs >= Math.min(Math.max(SHOWN_MS, 2 * lifetimeMs), MAX_SHOWN_MS)) return [];
+  const { text, command } = failureCause(the, last);
+  const often = kills.length > 1 ? `at least ${kills.length} times, last ` : "";
+  return [
+    {
+      kind: "memory-kills",
+      key: `service/${service.id}/memory-kills`,
+      severity: "warning",
+      subject: serviceSubject(service),
+      summary:
+        kills.length > 1
+          ? "its tasks are killed for memory again and again"
+          : "a task was killed for memory, and replaced",
+      cause: `${text}; that happened ${often}to ${shownTaskName(snapshot, last)}, ${humanDuration(ageMs)} ago`,
+      command,
+      sinceMs: changedMs(first),
+    },
+  ];
+}
+
+function newestFirst({ snapshot, service }: ServiceCase, holds: (task: Task) => boolean): readonly Task[] {
+  return (snapshot.tasksByService.get(service.id) ?? []).filter(holds).sort((a, b) => changedMs(b) - changedMs(a));
+}
