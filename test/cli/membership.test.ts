@@ -211,6 +211,21 @@ test("join as a manager says so, also as JSON", async (t) => {
   });
 });
 
+test("join says when a manager does not vote yet", async (t) => {
+  const { daemon } = t.context;
+  daemon.answers.set("join", () => ({
+    nodeId: id("n2"),
+    role: NodeRole.MANAGER,
+    networkProblems: [],
+    isLearner: true,
+  }));
+  const args = ["join", "--token", TOKEN, "10.0.0.1:2377"];
+  const { status: code, stdout, stderr } = await run(daemon, args);
+  t.deepEqual([code, stdout], [0, "This node joined a swarm as a manager.\n"]);
+  t.regex(stderr, /^It does not vote yet/);
+  t.like(JSON.parse((await run(daemon, [...args, "--format", "json"])).stdout), { role: "manager", learner: true });
+});
+
 test("join reports what it waits for, and Ctrl-C only stops the waiting", async (t) => {
   const { daemon } = t.context;
   daemon.info = { state: LocalNodeState.NODE_PENDING, error: "no manager answers at 10.0.0.1:2377" };

@@ -20,6 +20,9 @@ const POLL_INTERVAL_MS = 500;
 /** The delay before "joining" is printed, so that a quick join prints only its result. */
 const PROGRESS_DELAY_MS = 3000;
 const STILL_JOINING_HINT = 'the daemon may still be trying, "tsctl info" shows whether the node has joined';
+const NO_VOTE_YET = `It does not vote yet: it is still catching up with the leader. Stop no other
+manager while "tsctl debug raft" lists this one as a learner.
+`;
 
 /** Implements `tsctl join HOST:PORT…`. */
 export const join: Action = async (invocation) => {
@@ -47,8 +50,9 @@ export const join: Action = async (invocation) => {
       return ExitCode.interrupted;
     }
     const role = joined.role === NodeRole.MANAGER ? "manager" : "worker";
-    if (settings.format === "json") printJson(invocation, { nodeId: joined.nodeId, role });
+    if (settings.format === "json") printJson(invocation, { nodeId: joined.nodeId, role, learner: joined.isLearner });
     else terminal.write(`This node joined a swarm as a ${role}.\n`);
+    if (joined.isLearner) terminal.writeError(NO_VOTE_YET);
     for (const problem of joined.networkProblems) terminal.writeError(`${visible(problem)}\n`);
     return undefined;
   } catch (error) {

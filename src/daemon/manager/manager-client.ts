@@ -1,4 +1,5 @@
 /** The daemon's client for the manager on this host, which it calls over the control socket. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, connectivityState, type ServiceError, status } from "@grpc/grpc-js";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
@@ -23,6 +24,8 @@ const STATUS_TIMEOUT_MS = 5000;
 const IDLE_TIMEOUT_MS = 5000;
 /** The timeout of calls that may need the leader, long enough to span an election. */
 const CALL_TIMEOUT_MS = 10_000;
+/** A leader promotes a learner at its next tick, which is 100 ms away at most by default. */
+const VOTER_POLL_MS = 50;
 
 /**
  * The result of a status probe of the manager. "away" means unreachable or not serving, and "silent" that the probe timed out, so the state is unknown.
@@ -54,6 +57,17 @@ export class ManagerClient {
       if (typeof (error as Partial<ServiceError>).code === "number") return undefined;
       throw error;
     }
+  }
+
+  /** Waits until the manager is a voter of its Raft group. @returns whether it has become one in time */
+  async untilVoter(timeoutMs: number): Promise<boolean> {
+    const endMs = performance.now() + timeoutMs;
+    for (let leftMs = timeoutMs; leftMs > 0; leftMs = endMs - performance.now()) {
+      const status = await this.status(Math.ceil(leftMs));
+      if (status?.peers.some(({ self, voter }) => self && voter)) return true;
+      await sleep(VOTER_POLL_MS);
+    }
+    return false;
   }
 
   async condition(): Promise<ManagerCondition> {

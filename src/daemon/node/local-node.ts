@@ -54,6 +54,8 @@ import { forceNewCluster, planStart, type ResumePlan } from "./start-plan.js";
 const READY_TIMEOUT_MS = 20_000;
 /** How long a join waits for the node's ingress attachment. It is short, because the wait only serves to warn of subnet conflicts. */
 const NETWORKED_TIMEOUT_MS = 2000;
+/** How long a join waits for a new manager to catch up with the leader. It goes on afterwards. */
+const VOTER_TIMEOUT_MS = 15_000;
 const READY_TEXT =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "tsctl info" command to see the current swarm state of your node.';
 /** The timeout for leaving the Raft group, which may need a leadership transfer before the membership change commits. */
@@ -161,8 +163,12 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
   join(request: JoinRequest): Promise<JoinResponse> {
     return this.#serialize(async () => {
       const joined = await this.#ready(this.#join(request));
-      await this.#node!.untilNetworked(NETWORKED_TIMEOUT_MS);
-      return { ...joined, networkProblems: [...this.#node!.networkProblems] };
+      const node = this.#node!;
+      const [isDone] = await Promise.all([
+        joined.role !== NodeRole.MANAGER || node.manager.client.untilVoter(VOTER_TIMEOUT_MS),
+        node.untilNetworked(NETWORKED_TIMEOUT_MS),
+      ]);
+      return { ...joined, networkProblems: [...node.networkProblems], ...(!isDone && { isLearner: true }) };
     });
   }
 

@@ -10,10 +10,15 @@ import { abandonTransfer } from "./transfer.js";
 export function tick(raft: RaftState): void {
   raft.electionElapsed++;
   if (raft.role === "leader") tickLeader(raft);
-  else if (raft.electionElapsed >= raft.electionTimeout && isPromotable(raft)) {
-    raft.electionElapsed = 0;
-    startElection(raft, raft.config.preVote ? "pre-election" : "election");
-  }
+  else if (raft.electionElapsed >= raft.electionTimeout) giveUpLeader(raft);
+}
+
+/** A member that cannot campaign, such as a learner, forgets a silent leader all the same, so that it does not name a dead one to its clients. */
+function giveUpLeader(raft: RaftState): void {
+  raft.leader = NOBODY;
+  if (!isPromotable(raft)) return;
+  raft.electionElapsed = 0;
+  startElection(raft, raft.config.preVote ? "pre-election" : "election");
 }
 
 function tickLeader(raft: RaftState): void {

@@ -49,6 +49,19 @@ test("a learner does not count: a joiner that never comes up blocks nothing", as
   await cluster.end();
 });
 
+test("a learner whose leader dies reports that the quorum is lost", async (t) => {
+  const cluster = await TestCluster.of(1);
+  const { node } = await cluster.start("b", cluster.joining("b"));
+  const isLearner = () => node.members().some(({ nodeId, isVoter }) => nodeId === "node-b" && !isVoter);
+  await cluster.until(() => isLearner() && node.status().members.some(({ isLeader }) => isLeader), "b follows a");
+  cluster.kill("a");
+  await cluster.pass(5000);
+  t.true(isLearner());
+  t.true(node.status().hasLostQuorum);
+  t.false(node.status().members.some(({ isLeader }) => isLeader));
+  await cluster.end();
+});
+
 test("a follower is removed: the rest goes on, and it is told", async (t) => {
   const cluster = await TestCluster.of(3);
   const leader = cluster.leader!;
