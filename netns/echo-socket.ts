@@ -45,12 +45,17 @@ const packet = Buffer.alloc(128);
 export class EchoSocket {
   readonly #fd: number;
   /** All requests have one id, so that they make one tracked connection for each address. */
-  readonly #id = randomInt(0x10000);
+  readonly #id: number;
   readonly #isIpv6: boolean;
   #sequence = 0;
 
-  /** Opens a socket, which keeps the namespace alive until it is closed; without a name, in the thread's own. @throws NamespaceError, SystemCallError */
-  constructor(namespaceName?: string, family: 4 | 6 = 4) {
+  /**
+   * Opens a socket, which keeps the namespace alive until it is closed; without a name, in the thread's own.
+   * @param id with that of an earlier socket, it receives the replies to that one's requests
+   * @throws NamespaceError, SystemCallError
+   */
+  constructor(namespaceName?: string, family: 4 | 6 = 4, id: number = randomInt(0x10000)) {
+    this.#id = id;
     this.#isIpv6 = family === 6;
     const [domain, protocol] = this.#isIpv6 ? [AF_INET6, IPPROTO_ICMPV6] : [AF_INET, IPPROTO_ICMP];
     using namespace = namespaceName === undefined ? undefined : openNamespace(namespaceName);

@@ -3,8 +3,8 @@ import { isIPv4 } from "node:net";
 import { AF_INET6 } from "../../native-bindings/libc.js";
 import { RouteSocket } from "../../native-bindings/route/index.js";
 import { type BlockingRule, findBlockingRule, type ProbePacket } from "./evaluate.js";
-import { firewallsAt, type ObservedFirewall } from "./firewalls.js";
-import { guestBridges, hostLinks } from "./other-bridges.js";
+import { firewallsAt, firewallsOf, type ObservedFirewall, readRuleset, withOurs } from "./firewalls.js";
+import { guestBridges, hostLinks, outerAddresses } from "./other-bridges.js";
 import { type AllowedTraffic, remedy } from "./remedy.js";
 
 export interface NodeTraffic {
@@ -176,6 +176,36 @@ export function checkPort(
   nodes?: readonly string[],
 ): readonly Obstacle[] {
   return obstaclesOn(toPort(protocol, port, nodes), firewallsAt("input", bridge), uplinks(bridge));
+}
+
+/** A port that is for any client. */
+export interface ClientPort {
+  readonly protocol: "tcp" | "udp";
+  readonly port: number;
+  /** For a published port, the port to which the host forwards it; 0 for a port of the host itself. */
+  readonly targetPort: number;
+}
+
+/**
+ * Finds what keeps every other host from each port, in the network namespace that the calling thread is in. It reads the rules once.
+ * @throws PacketFilterError, NetlinkError
+ */
+export function checkPorts(bridge: string, ports: readonly ClientPort[]): readonly (readonly Obstacle[])[] {
+  const firewalls = firewallsOf(readRuleset("ip", bridge), (table) => withOurs(table, bridge));
+  const [outer, addresses] = [uplinks(bridge), outerAddresses(bridge, "ip")];
+  return ports.map(({ protocol, port, targetPort }) => {
+    const forwarded = (inInterface: string): readonly Packet[] => {
+      const address = addresses.find(({ link }) => link === inInterface)?.address;
+      const way = { inInterface, outInterface: bridge, ...(address && { original: { address, port } }) };
+      return [{ ...way, protocol, destinationPort: targetPort, state: "new", translated: true }];
+    };
+    const way: Way =
+      targetPort === 0
+        ? toPort(protocol, port, undefined)
+        : { hook: "forward", opening: { direction: "out", link: bridge }, packets: forwarded };
+    const atHook = firewalls.filter(({ hook }) => hook === way.hook);
+    return obstaclesOn(way, atHook, outer);
+  });
 }
 
 function obstaclesOn(way: Way, firewalls: readonly ObservedFirewall[], outer: readonly string[]): readonly Obstacle[] {

@@ -5,7 +5,9 @@ import { firewallsOf, readRuleset } from "../../netns/host-firewall/firewalls.js
 import { outerAddresses } from "../../netns/host-firewall/other-bridges.js";
 import { remedy } from "../../netns/host-firewall/remedy.js";
 import {
+  type ClientPort,
   checkPort,
+  checkPorts,
   checkTrafficPaths,
   describeBlockingRule,
   type NodeTraffic,
@@ -35,6 +37,15 @@ export function checkNodeTraffic(traffic: NodeTraffic): readonly TrafficPath[] {
 /** Does the same for one port. @throws PacketFilterError, NetlinkError */
 export function checkNodePort(...port: IncomingPort): readonly Obstacle[] {
   return withIpv6(checkPort(GATEWAY_BRIDGE, ...port), port);
+}
+
+/** Finds the ports that are closed for everybody. One that is open for some sources, or on some links, is not. @throws PacketFilterError, NetlinkError */
+export function findClosedPorts(ports: readonly ClientPort[]): (ClientPort & { readonly blockedBy: string })[] {
+  const ofIpv4 = checkPorts(GATEWAY_BRIDGE, ports);
+  return ports.flatMap((one, at) => {
+    const [obstacle] = one.targetPort === 0 ? withIpv6(ofIpv4[at]!, [one.protocol, one.port, undefined]) : ofIpv4[at]!;
+    return obstacle ? { ...one, blockedBy: obstacle.found } : [];
+  });
 }
 
 /** The rules for IPv4 do not matter where all nodes use IPv6. */

@@ -1,6 +1,6 @@
 /** Tests the diagnosis of probes that failed. */
 import test from "ava";
-import { ItemState, type NodeObservation, ObserveResult } from "../../src/api/generated/tswarm/v1/link.js";
+import { ItemState, type NodeObservation, ObserveResult, PathKind } from "../../src/api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, Probe, ProbeResult } from "../../src/api/generated/tswarm/v1/probe.js";
 import { type CompletedProbe, diagnose } from "../../src/cli/net/check/diagnose.js";
 import type { ProbeSubject } from "../../src/cli/net/check/plan.js";
@@ -119,5 +119,21 @@ for (const [title, probes, observations, expected] of rows) {
     const findings = diagnose(probes, observations, 4789);
     t.is(findings.length, expected.length);
     for (const [index, pattern] of expected.entries()) t.regex(findings[index]!.found, pattern);
+  });
+}
+
+const LOSS = { nodeId: "n2", peerId: "n1", from: "two", to: "one", kind: PathKind.PATH_VXLAN, probes: 100, lost: 15 };
+
+for (const [title, probe, loss, found] of [
+  ["a tunnel", checked(TUNNEL, silent, hostsAnswer), LOSS, "no answer: 15 % packet loss"],
+  ["a port", checked(PORT, silent), { ...LOSS, peerId: "n3" }, "no answer: 15 % packet loss"],
+  ["no refusal", checked(PORT, refused), LOSS, "refused"],
+  ["no other kind of tunnel", checked(ENCRYPTED, silent, hostsAnswer), LOSS, "no packets pass the tunnel"],
+  ["no other pair", checked(TUNNEL, silent, hostsAnswer), { ...LOSS, peerId: "n3" }, "no packets pass the tunnel"],
+] as const) {
+  test(`a measured loss explains ${title}`, (t) => {
+    const [finding] = diagnose([probe], [], 4789, [loss]);
+    t.is(finding?.found, found);
+    t.is(/overloaded link/.test(finding!.remedy), found.includes("loss"));
   });
 }

@@ -7,6 +7,7 @@ import {
 } from "../../api/generated/tswarm/v1/members.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import type { GroupMember } from "../gossip/group.js";
+import type { Loss } from "../gossip/paths/loss-meter.js";
 
 export interface PathView {
   readonly nodeId: string;
@@ -17,6 +18,7 @@ export interface PathView {
   readonly ageMs: number;
   /** The other node's tunnel address, which names it where no manager tells its hostname. */
   readonly address?: string | undefined;
+  readonly loss?: Loss;
 }
 
 export interface MembersView {

@@ -1,4 +1,5 @@
 /** Runs the periodic checks of a node's network, and assembles its part of the node's report. */
+import type { PathLoss } from "../../api/generated/tswarm/v1/network_report.js";
 import type { HealthReport } from "../../api/generated/tswarm/v1/node_reports.js";
 import { everyTick } from "../../async/shared-tick.js";
 import type { NameServer } from "../dns/name-server.js";
@@ -24,6 +25,7 @@ const CHECK_INTERVAL_MS = 10_000;
 /** A node contacts a missing member at least every 20 s, so it has tried twice in this time. */
 const GOSSIP_GRACE_MS = 45_000;
 const MAX_MISSING = 256;
+const MAX_LOSSES = 256;
 
 export class NetworkReporter {
   readonly #options: NetworkReporterOptions;
@@ -53,11 +55,14 @@ export class NetworkReporter {
 
   report(): Partial<HealthReport> {
     const { names, dataPlane, members } = this.#options;
-    const { blockedBy = "", error } = dataPlane.forwarding;
+    const { blockedBy = "", closedPorts = [], error } = dataPlane.forwarding;
+    const view = members();
     const network = {
+      closedPorts: [...closedPorts],
+      losses: pathLosses(view),
       ambiguousNames: names.ambiguousNames(),
       ...{ nameServers: names.upstreams.report(), missedNames: names.missedNames(), blackHoles: this.#holes.report() },
-      ...{ ...this.#tables.report(), forwardingBlockedBy: blockedBy, gossipMissingNodeIds: missingMembers(members()) },
+      ...{ ...this.#tables.report(), forwardingBlockedBy: blockedBy, gossipMissingNodeIds: missingMembers(view) },
     };
     return { network, unchecked: [...this.#unchecked, ...(error ? [`the host's firewall: ${error}`] : [])] };
   }
@@ -74,6 +79,13 @@ export class NetworkReporter {
     this.#unchecked = failures.filter((failure) => typeof failure === "string");
     this.#checking = undefined;
   }
+}
+
+function pathLosses({ paths }: MembersView): PathLoss[] {
+  return paths
+    .flatMap(({ nodeId: peerId, kind, loss }) => (loss ? { peerId, kind, ...loss } : []))
+    .sort((a, b) => b.lost - a.lost)
+    .slice(0, MAX_LOSSES);
 }
 
 /** Returns the nodes whose tunnels have answered for a while, in which gossip has not heard of them. The function is pure. */

@@ -4,13 +4,13 @@ import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { LocalNodeState, type NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
 import { ClientError } from "../../client/failure.js";
 import { listNodes } from "../../client/objects.js";
-import { formatSocketAddress } from "../../client/socket-address.js";
+import { formatSocketAddress, type SocketAddress } from "../../client/socket-address.js";
 import { installedEngines, runningEngine } from "../../host/installed-engines.js";
 import { isNearlyFull, type TrackedConnections, trackedConnections } from "../../host/tracked-connections.js";
 import { assessHost, type Check } from "../../host/verdict.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
-import { FlagReader } from "../flag-reader.js";
+import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { requireThisNode } from "../settings.js";
@@ -32,17 +32,26 @@ const MAX_WIDTH = 80;
 export const doctor: Action = async (invocation) => {
   const isPreflight = invocation.flags.beforeInstall === true;
   const named = new FlagReader(invocation.flags).values("--node-addr", parseNodeAddress);
+  const remote = new FlagReader(invocation.flags).value("--node", nonEmpty);
+  if (remote !== undefined) {
+    if (isPreflight) throw new UsageError("--before-install checks this host, and cannot be combined with --node");
+    return (await import("./remote.js")).remoteDoctor(invocation, remote, named);
+  }
   // With a context for SSH, the checks of the laptop would be taken for those of the host.
   const { socket } = invocation.settings;
-  if (process.platform !== "linux" || (socket.kind === "ssh" && !isPreflight)) requireThisNode(socket);
+  if (process.platform !== "linux" || (socket.kind === "ssh" && !isPreflight)) requireHost(socket);
   const { info, daemon } = isPreflight ? NOT_INSTALLED : await inspectDaemon(invocation);
   const checks = (info && (await probeByDaemon(invocation))) ?? (await probe(invocation));
   const { usable, text } = assessHost(checks);
-  const { checkFirewall, checkGossipFirewall, checkProxyFirewall } = await import("./firewall.js");
+  const { checkFirewall, checkGossipFirewall, checkProxyFirewall, checkPublishedPorts } = await import("./firewall.js");
   const { otherNodes } = await import("./other-nodes.js");
   const others = await otherNodes(invocation, info, named);
   const { checkIpv6Firewall } = await import("./native-ipv6.js");
-  const firewall = [...checkFirewall(info, others), ...(await checkIpv6Firewall(info?.forwardedIpv6))];
+  const firewall = [
+    ...checkFirewall(info, others),
+    ...checkPublishedPorts(info),
+    ...(await checkIpv6Firewall(info?.forwardedIpv6)),
+  ];
   const { checkGossip } = await import("./gossip.js");
   const engineSocket = info?.engineSocket || DEFAULT_ENGINE_SOCKET;
   const engine = engineSocket === "off" ? undefined : await askEngine(engineSocket);
@@ -112,6 +121,7 @@ export const DOCTOR_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--before-install", "Check the requirements for installation, without contacting tswarmd")
+      .option("--node <node>", "Check this node of the cluster instead of the local host")
       .option(
         "--node-addr <address>",
         "Address of a further node that the firewall has to admit (repeatable)",
@@ -122,6 +132,15 @@ export const DOCTOR_COMMAND: CommandDefinition = {
   helpText: "\nWorks without a running tswarmd. Most checks need root; kernel checks run in temporary namespaces.",
   run: doctor,
 };
+
+function requireHost(socket: SocketAddress): void {
+  try {
+    requireThisNode(socket);
+  } catch (error) {
+    if (socket.kind !== "unix") (error as Error).message += "; or ask a node with --node NAME";
+    throw error;
+  }
+}
 
 function parseNodeAddress(text: string, flag: string): string {
   if (isIP(text) !== 0 && !text.includes("%")) return text;

@@ -4,7 +4,8 @@ import { configuredForwarding, isForwarding } from "../../../netns/host-firewall
 import { findOpenRoute, type TrafficPath } from "../../../netns/host-firewall/traffic-paths.js";
 import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
 import type { NodeInfoResponse } from "../../api/generated/tswarm/v1/node.js";
-import { checkNodePort, checkNodeTraffic } from "../../host/node-firewall.js";
+import { attempt } from "../../async/attempt.js";
+import { checkNodePort, checkNodeTraffic, findClosedPorts } from "../../host/node-firewall.js";
 import { DEFAULT_DATA_PATH_PORT, encryptedTraffic } from "../../model/data-path.js";
 import { GOSSIP_PORT } from "../../model/gossip-port.js";
 import { ENCRYPTIONS } from "../../model/network-encryption.js";
@@ -45,6 +46,21 @@ export function checkProxyFirewall(): readonly SecurityResult[] {
     ...checkIncoming("HTTP", "clients of the proxy, and the CA's validation", "tcp", 80),
     ...checkIncoming("HTTPS", "clients of the proxy", "tcp", 443),
   ];
+}
+
+/** Checks again the published ports that the agent has found closed. */
+export function checkPublishedPorts(info: NodeInfoResponse | undefined): readonly SecurityResult[] {
+  const ports = (info?.closedPorts ?? []).flatMap(({ protocol, port, targetPort }) =>
+    targetPort > 0 && (protocol === "tcp" || protocol === "udp") ? ({ protocol, port, targetPort } as const) : [],
+  );
+  const closed = ports.length === 0 ? [] : (attempt(() => findClosedPorts(ports)) ?? []);
+  return closed.map(({ protocol, port, blockedBy: found }) =>
+    judgePath({
+      name: `published port ${port}/${protocol}`,
+      describe: "clients of a published port",
+      obstacles: [{ found, remedy: "admit its clients in that chain, or do not publish the port" }],
+    }),
+  );
 }
 
 function checkIncoming(

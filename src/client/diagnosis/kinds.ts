@@ -14,10 +14,12 @@ import type { Problem } from "./problem.js";
 import { quorumProblems } from "./quorum-problems.js";
 import { rehearsalProblems } from "./rehearsal-problems.js";
 import { ambiguousNameProblems } from "./reports/ambiguous-names.js";
+import { closedPortProblems } from "./reports/closed-ports.js";
 import { discardedSettingProblems } from "./reports/discarded-settings.js";
 import { diskProblems } from "./reports/disk-problems.js";
 import { failedHookProblems } from "./reports/failed-hooks.js";
 import { hostResourceProblems } from "./reports/host-resources.js";
+import { packetLossProblems } from "./reports/lossy-paths.js";
 import { lostPacketProblems } from "./reports/lost-packets.js";
 import { missedNameProblems } from "./reports/missed-names.js";
 import { nameServerProblems } from "./reports/name-servers.js";
@@ -109,6 +111,8 @@ export const KINDS = table({
   "node-conntrack": {},
   "node-neighbours": {},
   "node-firewall": {},
+  "port-closed": { inReports: closedPortProblems },
+  "packet-loss": { inReports: packetLossProblems, leastAgeMs: 20_000 },
 });
 
 declare module "./problem.js" {

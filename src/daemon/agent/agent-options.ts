@@ -49,6 +49,8 @@ export interface AgentOptions {
   readonly clusterId?: string | undefined;
   /** Writes the state of this node's manager to a file, for a backup. @throws Error with a message of one line */
   readonly writeState?: (path: string, signal: AbortSignal) => Promise<void>;
+  /** The path by which tsctl finds this daemon. */
+  readonly controlSocket?: string | undefined;
   readonly version: string;
   readonly log: Log;
   /** Called when the data plane cannot continue. */

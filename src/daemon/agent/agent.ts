@@ -61,6 +61,7 @@ import { runtimeName } from "../../model/workload.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import { agentContainers } from "./agent-containers.js";
 import { describeAgent, templateNodeOf } from "./agent-description.js";
+import { doctorAccess } from "./agent-doctor.js";
 import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
 import { type AgentProxy, agentProxy } from "./agent-proxy.js";
@@ -85,7 +86,7 @@ export class Agent {
   readonly proxy: AgentProxy;
   readonly host: HostWatch;
   readonly #options: AgentOptions;
-  readonly #dataPlane: DataPlaneClient;
+  readonly dataPlane: DataPlaneClient;
   readonly #managers: Managers;
   readonly #names: NameServer;
   readonly #relay: RelayDirectory;
@@ -119,7 +120,7 @@ export class Agent {
       {
         nodeId,
         stateDir: settings.stateDir,
-        vxlanPort: settings.dataPathPort,
+        ...{ vxlanPort: settings.dataPathPort, managerPort: settings.managerPort },
         tunnelAddress: underlay.address,
         underlayMtu,
         bridgeName: GATEWAY_BRIDGE,
@@ -147,7 +148,7 @@ export class Agent {
     const { nodeId, settings, underlay, runDir, log } = options;
     const { stateDir, containers } = settings;
     this.#options = options;
-    this.#dataPlane = dataPlane;
+    this.dataPlane = dataPlane;
     this.#facts = facts;
     const owner = {
       nodeId,
@@ -325,9 +326,7 @@ export class Agent {
         ...taskAccess(assigned.controller),
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
-        this.#reports.handler,
-        usage.handler,
-        this.#failures.handler,
+        ...[this.#reports.handler, usage.handler, this.#failures.handler, doctorAccess(options.controlSocket)],
         ...clusterImages.handlers,
         ...this.proxy.handlers,
         ...this.#transfers.handlers,
@@ -407,7 +406,7 @@ export class Agent {
 
   /** Moves the node to the load balancer that the cluster has chosen, where it can. The outcome is in {@link facts}. */
   async followLoadBalancer(choice: LoadBalancerSetting): Promise<void> {
-    this.#facts = (await this.#dataPlane.followLoadBalancer(choice)) ?? this.#facts;
+    this.#facts = (await this.dataPlane.followLoadBalancer(choice)) ?? this.#facts;
     this.describeAnew();
   }
 
@@ -452,7 +451,7 @@ export class Agent {
     this.#volumes.close();
     for (const { logs } of this.#executors) await logs?.stop?.();
     this.#relay.close();
-    await this.#dataPlane.stop();
+    await this.dataPlane.stop();
     this.#managers.close();
   }
 

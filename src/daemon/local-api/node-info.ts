@@ -61,6 +61,7 @@ export async function nodeInfo(
     knowsPeers: node.agent?.knowsPeers ?? false,
     hostReport: node.agent?.host.report().host,
     forwardedIpv6: node.agent?.ports.forwardedIpv6,
+    closedPorts: [...(node.agent?.dataPlane.forwarding.closedPorts ?? [])],
     proxy: node.agent?.proxy.state,
     encryptions: [...node.encryptions],
     engine: node.engineLabels[ENGINE_LABEL] ?? "",

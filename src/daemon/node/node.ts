@@ -239,7 +239,7 @@ export class ClusterNode {
         this.#onRegistered();
       },
       onBroken: (reason) => this.#onSessionError(reason),
-      clusterId: this.#identity?.clusterId,
+      ...{ clusterId: this.#identity?.clusterId, controlSocket: sockets.control },
       writeState: (path, signal) => writeState(state.path, sockets.control, path, signal),
       version: version(),
       log,

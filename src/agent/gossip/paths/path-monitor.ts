@@ -3,6 +3,7 @@
  * changes come out.
  */
 import type { PathKind, PathReport } from "../../../api/generated/tswarm/v1/link.js";
+import { type Loss, LossMeter } from "./loss-meter.js";
 import { PathHealth, type PathState } from "./path-health.js";
 import { type Path, pathKey } from "./paths.js";
 
@@ -45,6 +46,8 @@ export interface PathStatus {
   readonly state: PathState;
   /** How long ago the path entered its state. */
   readonly ageMs: number;
+  /** Present while a path that answers loses probes. */
+  readonly loss?: Loss;
 }
 
 export interface ProbeResults {
@@ -66,6 +69,7 @@ export interface MonitorOutput {
 interface Entry {
   path: Path;
   readonly health: PathHealth<PathProbe>;
+  readonly meter: LossMeter;
   /** The sandbox and address that were answered last. */
   route: Route | undefined;
   sentCount: number;
@@ -106,7 +110,8 @@ export class PathMonitor {
     for (const path of paths) {
       const entry = this.#entries.get(pathKey(path));
       if (!entry) {
-        this.#entries.set(pathKey(path), { path, health: new PathHealth(nowMs), route: undefined, sentCount: 0 });
+        const judges = { health: new PathHealth<PathProbe>(nowMs), meter: new LossMeter() };
+        this.#entries.set(pathKey(path), { path, ...judges, route: undefined, sentCount: 0 });
         continue;
       }
       entry.path = path;
@@ -149,12 +154,13 @@ export class PathMonitor {
   }
 
   statuses(nowMs: number): readonly PathStatus[] {
-    return [...this.#entries.values()].map(({ path: { nodeId, kind, tunnelAddress }, health }) => ({
+    return [...this.#entries.values()].map(({ path: { nodeId, kind, tunnelAddress }, health, meter: { loss } }) => ({
       nodeId,
       kind,
       address: tunnelAddress,
       state: health.state,
       ageMs: Math.round(nowMs - health.sinceMs),
+      ...(loss && health.state !== "unreachable" && { loss }),
     }));
   }
 
@@ -178,6 +184,7 @@ export class PathMonitor {
 
   #record(entry: Entry, tokens: ReadonlySet<number>, failedSandboxIds: ReadonlySet<string>, nowMs: number): void {
     const { health } = entry;
+    entry.meter.record(tokens, failedSandboxIds);
     const answered = health.pending.findLast(({ token }) => tokens.has(token));
     if (answered) {
       health.answered(answered, this.#steppedMs, nowMs);
@@ -201,10 +208,13 @@ export class PathMonitor {
   #probe(entry: Entry, nowMs: number): PathProbe {
     const { path, health } = entry;
     // A task may ignore echo requests, or be gone, so every other probe after a miss tries other sandboxes.
-    const isOther = ++entry.sentCount % 2 === 0 && health.pending.length > 0;
+    const isEven = ++entry.sentCount % 2 === 0;
+    const isOther = isEven && health.pending.length > 0;
     const { sandboxId, address } = isOther ? this.#randomRoute(path) : (entry.route ?? firstRoute(path));
     const probe = { sandboxId, address, token: Math.floor(this.#random() * TOKENS), sentMs: nowMs };
     health.sent(probe);
+    const isKnown = address === entry.route?.address && sandboxId === entry.route.sandboxId;
+    entry.meter.sent(probe, isEven && isKnown && health.state !== "unreachable");
     this.#entries.delete(pathKey(path));
     this.#entries.set(pathKey(path), entry);
     return probe;

@@ -1,4 +1,5 @@
 /** Sends probes from this node's sandboxes, and collects their answers. */
+import { randomInt } from "node:crypto";
 import { EchoSocket } from "../../../../netns/echo-socket.js";
 import type { Log } from "../../../log/log.js";
 import type { PathProbe, ProbeResults } from "./path-monitor.js";
@@ -10,6 +11,8 @@ export class ProbeSockets {
   readonly #namespaceOf: (sandboxId: string) => string;
   readonly #log: Log;
   readonly #open = new Map<string, { readonly socket: EchoSocket; readonly openedMs: number }>();
+  /** All sockets have one id, so that an answer which is on its way while its socket is replaced is not taken for lost. */
+  readonly #echoId = randomInt(0x10000);
   #failed = new Set<string>();
 
   /** @param namespaceOf returns the name of a sandbox's namespace */
@@ -21,7 +24,8 @@ export class ProbeSockets {
   send({ sandboxId, address, token, sentMs }: PathProbe): void {
     this.#attempt(sandboxId, () => {
       if (!this.#open.has(sandboxId)) {
-        this.#open.set(sandboxId, { socket: new EchoSocket(this.#namespaceOf(sandboxId)), openedMs: sentMs });
+        const socket = new EchoSocket(this.#namespaceOf(sandboxId), 4, this.#echoId);
+        this.#open.set(sandboxId, { socket, openedMs: sentMs });
       }
       this.#open.get(sandboxId)!.socket.send(address, token);
     });

@@ -2,6 +2,7 @@
 
 import type { Algorithm, BackendTraffic } from "../../../../ipvs/load-balancer.js";
 import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/generated/tswarm/v1/link.js";
+import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
 import type { LocalTask } from "../local-task.js";
@@ -15,6 +16,8 @@ export interface DataPlaneOptions {
   /** The folder in which the gateway addresses are kept. */
   readonly stateDir: string;
   readonly vxlanPort: number;
+  /** The TCP port at which the node listens while it is a manager. */
+  readonly managerPort?: number | undefined;
   /** The address at which other nodes reach this node's tunnels; chosen by the route when absent. */
   readonly tunnelAddress?: string;
   /** The MTU of the link that carries VXLAN, in bytes. */
@@ -139,6 +142,8 @@ export interface CountedTraffic {
 /** The rule of the host's firewall that drops the forwarded packets of tasks, or why the firewall cannot be read. */
 export interface Forwarding {
   readonly blockedBy?: string;
+  /** The single ports that it closes. */
+  readonly closedPorts?: readonly ClosedPort[];
   readonly error?: string;
 }
 

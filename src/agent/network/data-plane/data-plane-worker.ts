@@ -27,7 +27,7 @@ import type {
   FromDataPlane,
   ToDataPlane,
 } from "./data-plane-protocol.js";
-import { watchForwarding } from "./forwarding-watch.js";
+import { ownPorts, watchForwarding } from "./forwarding-watch.js";
 import { Repairs } from "./repairs.js";
 import { runResyncs, slices } from "./resync-loop.js";
 import { threadCpuMs } from "./thread-cpu.js";
@@ -204,7 +204,8 @@ function start(): void {
     }
   });
   post({ kind: "ready", facts: facts() });
-  void watchForwarding(kernel.hostFirewall, (forwarding) => post({ kind: "forwarding", forwarding }));
+  const ports = () => [...ownPorts(options.managerPort), ...plane.wanted.unrestrictedPorts()];
+  void watchForwarding(kernel.hostFirewall, (forwarding) => post({ kind: "forwarding", forwarding }), ports);
   void runResyncs({
     plane,
     repairs,

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { IpsecWanted } from "../../../../ipsec/wanted.js";
+import type { ClientPort } from "../../../../netns/host-firewall/traffic-paths.js";
 import type { PacketRules } from "../../../../netns/packet-filter/rules.js";
 import type { NodeWanted, Sandbox } from "../../../../overlay/wanted.js";
 import { EndpointKind } from "../../../api/generated/tswarm/v1/link.js";
@@ -159,6 +160,17 @@ export class WantedState {
       hostPorts: this.#hostPorts([...this.tasks.values()]),
       ...(this.#ipv6.bridge && { ipv6: this.#hostIpv6() }),
     });
+  }
+
+  /** Lists the TCP and UDP ports that the host publishes on all of its addresses. */
+  unrestrictedPorts(): readonly ClientPort[] {
+    const ofMesh = this.#meshPorts().map((one) => ({ ...one, targetPort: one.port }));
+    const ofHost = this.#hostPorts([...this.tasks.values()]).flatMap((one) =>
+      one.hostAddress === undefined ? { ...one, port: one.publishedPort } : [],
+    );
+    return [...ofMesh, ...ofHost].flatMap(({ protocol, port, targetPort, addresses }) =>
+      protocol === "sctp" || addresses ? [] : { protocol, port, targetPort },
+    );
   }
 
   sandboxRules(sandboxId: string): PacketRules {

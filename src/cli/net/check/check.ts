@@ -3,6 +3,7 @@ import { InspectorService } from "../../../api/generated/tswarm/v1/link.js";
 import { ProbeOutcome as Outcome, ProbeKind } from "../../../api/generated/tswarm/v1/probe.js";
 import type { Connection } from "../../../client/connection.js";
 import { nameList } from "../../../client/name-list.js";
+import { askForReports } from "../../../client/node-reports.js";
 import { listClusters, listNetworks, listNodes, listServices, listTasks, nodeName } from "../../../client/objects.js";
 import { DEFAULT_DATA_PATH_PORT } from "../../../model/data-path.js";
 import { isDockerNode, isTswarmAgent, TUNNEL_ADDRESS_LABEL } from "../../../model/labels/node-labels.js";
@@ -18,6 +19,7 @@ import { checkClientAddresses, type SendProbes } from "./clients.js";
 import { closedPortWarnings } from "./closed-ports.js";
 import { type CompletedProbe, describeSubject, diagnose, type NetworkFinding, probeSucceeded } from "./diagnose.js";
 import { checkGossip, renderGossipWarnings } from "./gossip.js";
+import { lossFindings, measuredLosses } from "./losses.js";
 import { type ClusterFacts, planProbes } from "./plan.js";
 import { send } from "./send.js";
 
@@ -72,11 +74,13 @@ const checkNet: Action = async (invocation) => {
   const allPassed = checked.every(probeSucceeded);
   const observations = allPassed ? [] : (await observe(connection)).nodes;
   const [cluster] = allPassed ? [] : await listClusters(connection);
-  const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT);
-  const findings = [...lost, ...clients];
+  const losses = measuredLosses(nodes, await askForReports(connection, agents));
+  const lost = diagnose(checked, observations, cluster?.VXLANUDPPort || DEFAULT_DATA_PATH_PORT, losses);
+  const lossy = lossFindings(losses);
+  const findings = [...lossy, ...lost, ...clients];
   if (settings.format === "json") printJson(invocation, { probes: checked.map(asJson), findings, warnings });
   else {
-    print(invocation, checked.length, lost, clients);
+    print(invocation, checked.length, { lossy, lost, clients });
     if (warnings.length > 0) terminal.writeError(`\n${renderGossipWarnings(warnings)}`);
   }
   return findings.length === 0 ? ExitCode.success : ExitCode.failure;
@@ -93,10 +97,9 @@ export const NET_CHECK_COMMAND: CommandDefinition = {
 function print(
   { terminal }: Invocation,
   probes: number,
-  lost: readonly NetworkFinding[],
-  clients: readonly NetworkFinding[],
+  { lossy, lost, clients }: Readonly<Record<"lossy" | "lost" | "clients", readonly NetworkFinding[]>>,
 ): void {
-  const findings = [...lost, ...clients];
+  const findings = [...lossy, ...lost, ...clients];
   if (findings.length === 0) {
     terminal.write(`all ${probes} probes succeeded\n`);
     return;
@@ -106,7 +109,8 @@ function print(
   if (remedies.length > 0) terminal.write(`\n${renderSections([["What to do", remedies]])}`);
   const outcome = lost.length === 0 ? `all ${probes} probes succeeded` : `${lost.length} of ${probes} probes failed`;
   const hidden = clients.length === 0 ? "" : "; some tasks do not see their clients' addresses";
-  terminal.write(`\n${outcome}${hidden}\n`);
+  const loss = lossy.length === 0 ? "" : "; some tunnels lose packets";
+  terminal.write(`\n${outcome}${loss}${hidden}\n`);
 }
 
 function observe(connection: Connection) {

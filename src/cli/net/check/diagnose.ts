@@ -6,6 +6,7 @@ import { ProbeOutcome as Outcome, type ProbeResult } from "../../../api/generate
 import { humanDuration } from "../../../api/time.js";
 import { isDrifted, itemState } from "../../../client/drift.js";
 import { wireguardPort } from "../../../model/data-path.js";
+import { lossCause, type MeasuredLoss } from "./losses.js";
 import type { PlannedProbe, ProbeSubject } from "./plan.js";
 
 /** A planned probe together with its result. */
@@ -91,14 +92,23 @@ export function diagnose(
   checked: readonly CompletedProbe[],
   observations: readonly NodeObservation[],
   dataPathPort: number,
+  losses: readonly MeasuredLoss[] = [],
 ): readonly NetworkFinding[] {
   const diagnosis = new Diagnosis(checked, observations, dataPathPort);
+  const causeOf = (one: CompletedProbe) => (mayBeLost(one) && lossCause(losses, one)) || diagnosis.causeOf(one);
   const failed = checked.filter((one) => !probeSucceeded(one));
   // The probe with two connections at once says nothing about a port that does not even answer one.
   const dead = new Set(failed.flatMap(({ subject }) => (subject.kind === "port" ? [subject.port] : [])));
   return failed
     .filter(({ subject }) => subject.kind !== "same-port" || !dead.has(subject.port))
-    .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...diagnosis.causeOf(one) }));
+    .map((one) => ({ from: one.from, to: one.to, what: describeSubject(one.subject), ...causeOf(one) }));
+}
+
+/** Whether a probe has crossed the network in vain, and nothing else is known to stop it. */
+function mayBeLost({ subject, result }: CompletedProbe): boolean {
+  const canPass =
+    subject.kind === "port" ? !subject.isInternal : ["tunnel", "same-port", "virtual"].includes(subject.kind);
+  return canPass && result.outcome === Outcome.PROBE_SILENT;
 }
 
 type Cause = Pick<NetworkFinding, "found" | "remedy">;

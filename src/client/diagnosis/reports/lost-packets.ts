@@ -73,7 +73,7 @@ function closedGossip(snapshot: ClusterSnapshot): readonly Problem[] {
 }
 
 /** Blames the reporting node that most of the broken paths begin or end at. */
-function commonEnd<Reported extends Pair>(snapshot: ClusterSnapshot, pairs: readonly Reported[]) {
+export function commonEnd<Reported extends Pair>(snapshot: ClusterSnapshot, pairs: readonly Reported[]) {
   const peers = new Map<string, Set<string>>();
   for (const { node, peerId } of pairs) {
     getOrAdd(peers, node.id, () => new Set()).add(peerId);

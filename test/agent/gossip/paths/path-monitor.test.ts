@@ -3,6 +3,7 @@ import test from "ava";
 import { PathMonitor, type PathProbe, ROUND_MS } from "../../../../src/agent/gossip/paths/path-monitor.js";
 import type { Path } from "../../../../src/agent/gossip/paths/paths.js";
 import { PathKind } from "../../../../src/api/generated/tswarm/v1/link.js";
+import { isLastingLoss, lossWords } from "../../../../src/client/packet-loss.js";
 import { SeededRandom } from "../../../simulation/random.js";
 
 const MINUTE_MS = 60_000;
@@ -211,4 +212,46 @@ test("a report tells a broken kind of path from a dead node, and a dropped path 
   });
   t.deepEqual(world.monitor.setPaths(nodes(1), world.nowMs).length, 2);
   t.false(world.monitor.isUnreachable(encrypted("n0")));
+});
+
+const lossOf = ({ monitor, nowMs }: World) => monitor.statuses(nowMs)[0]!.loss ?? { probes: 0, lost: 0 };
+
+for (const addresses of [["n0"], ["n0", "task1", "task2"]]) {
+  test(`a loss of 15 % is measured through ${addresses.length} routes, and forgotten when it ends`, (t) => {
+    const losses = Array.from({ length: 20 }, (_, seed) => {
+      const world = new World([pathTo("n0", addresses)], seed + 1).run(5 * MINUTE_MS);
+      world.delayOf = () => (world.random.next() < 0.15 ? undefined : 1);
+      const loss = lossOf(world.run(1.5 * MINUTE_MS));
+      t.true(isLastingLoss(loss), JSON.stringify(loss));
+      world.delayOf = () => 1;
+      t.is(lossOf(world.run(35_000)).lost, 0);
+      return loss;
+    });
+    t.regex(lossWords(losses).rate, /^1[3-7] %$/);
+  });
+}
+
+test("late answers and a stalled agent are no loss", (t) => {
+  const world = new World(nodes(2));
+  world.delayOf = () => 900;
+  for (let turn = 0; turn < 20; turn++) t.is(lossOf(world.run(20_000, () => 3000 * world.random.next() ** 4)).lost, 0);
+});
+
+test("a node that restarts every minute is no lasting loss", (t) => {
+  const world = new World(nodes(1));
+  for (let turn = 0; turn < 20; turn++) {
+    world.run(MINUTE_MS).dead.add("n0");
+    world.run(300 + 1130 * turn).dead.clear();
+    t.true(lossOf(world.run(5000)).lost <= 1);
+  }
+});
+
+test("tasks that end one after another are no loss", (t) => {
+  const tasks = Array.from({ length: 40 }, (_, at) => `task${at}`);
+  const world = new World([pathTo("n0", tasks)]);
+  for (const [at, task] of tasks.slice(0, -2).entries()) {
+    world.run(2000).dead.add(task);
+    world.run(1000).monitor.setPaths([pathTo("n0", tasks.slice(at + 1))], world.nowMs);
+    t.is(lossOf(world).lost, 0);
+  }
 });

@@ -1,0 +1,38 @@
+/** Implements `tsctl doctor --node`: the node runs the checks, and a manager passes the call on. */
+import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
+import { unlessStatus } from "../../client/connection.js";
+import { onHost } from "../../client/diagnosis/wording.js";
+import { findNode, nodeName } from "../../client/objects.js";
+import { Status } from "../../client/rpc/status.js";
+import { CommandError, ExitCode } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import { printJson } from "../render/list.js";
+import { visible } from "../render/table.js";
+
+/** It exceeds the node's own limit, so that the node gives up first. */
+const TIMEOUT_MS = 100_000;
+
+/** @param nodeAddresses those of further nodes that the firewall has to admit */
+export async function remoteDoctor(invocation: Invocation, name: string, nodeAddresses: readonly string[]) {
+  const connection = await invocation.connect();
+  const node = await findNode(connection, name);
+  const asJson = invocation.settings.format === "json";
+  const isVerbose = invocation.flags.verbose === true;
+  const request = { nodeId: node.id, asJson, isVerbose, nodeAddresses: [...nodeAddresses] };
+  const call = connection.call(NodeReportsService.doctor, request, TIMEOUT_MS);
+  const answer = await unlessStatus(Status.UNIMPLEMENTED, call);
+  if (!answer) {
+    const command = onHost(node, "tsctl doctor");
+    throw new CommandError(`${nodeName(node)} or a manager runs a release without --node: use "${command}"`);
+  }
+  if (asJson) printJson(invocation, JSON.parse(answer.output));
+  // A node must not control the terminal.
+  else
+    invocation.terminal.write(
+      answer.output
+        .split("\n")
+        .map((line) => visible(line))
+        .join("\n"),
+    );
+  return answer.hasFailed ? ExitCode.failure : ExitCode.success;
+}

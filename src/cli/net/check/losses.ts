@@ -1,0 +1,51 @@
+/** Reads what the nodes' own probes have measured. Single probes pass a lossy tunnel or fail by chance. The module is pure. */
+import type { Node } from "../../../api/generated/docker/swarmkit/v1/objects.js";
+import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import type { PathLoss } from "../../../api/generated/tswarm/v1/network_report.js";
+import type { NodeReports } from "../../../client/node-reports.js";
+import { nodeName } from "../../../client/objects.js";
+import { explainsSilence, isLastingLoss, lossWords } from "../../../client/packet-loss.js";
+import type { PlannedProbe } from "./plan.js";
+
+export interface MeasuredLoss extends PathLoss {
+  readonly nodeId: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+const KINDS = { ipsec: PathKind.PATH_IPSEC, wireguard: PathKind.PATH_WIREGUARD, plain: PathKind.PATH_VXLAN } as const;
+const TUNNELS: Readonly<Record<PathKind, string>> = {
+  [PathKind.PATH_VXLAN]: "tunnel",
+  [PathKind.PATH_IPSEC]: "IPsec tunnel",
+  [PathKind.PATH_WIREGUARD]: "WireGuard tunnel",
+};
+const REMEDY = 'look for a faulty or overloaded link: "tsctl why" names the node';
+
+export function measuredLosses(nodes: readonly Node[], reports: NodeReports): readonly MeasuredLoss[] {
+  const names = new Map(nodes.map((node) => [node.id, nodeName(node)]));
+  return [...reports].flatMap(([nodeId, reply]) =>
+    ("report" in reply ? (reply.report.network?.losses ?? []) : []).flatMap((loss) => {
+      const [from, to] = [names.get(nodeId), names.get(loss.peerId)];
+      return from && to && explainsSilence(loss) ? { ...loss, nodeId, from, to } : [];
+    }),
+  );
+}
+
+/** Returns a finding for each path with a lasting loss. */
+export function lossFindings(losses: readonly MeasuredLoss[]) {
+  return losses.filter(isLastingLoss).map((loss) => {
+    const { rate, count } = lossWords([loss]);
+    const what = TUNNELS[loss.kind] ?? "tunnel";
+    return { from: loss.from, to: loss.to, what, found: `${rate} packet loss (${count})`, remedy: REMEDY };
+  });
+}
+
+/** Explains a probe that got no answer, if a lossy path may lie on its way. Only a tunnel's probe has a known way. */
+export function lossCause(losses: readonly MeasuredLoss[], { nodeId, toNodeId = nodeId, subject }: PlannedProbe) {
+  const onWay = losses.filter((loss) => {
+    const ends = [nodeId, toNodeId].filter((id) => id === loss.nodeId || id === loss.peerId);
+    if (subject.kind !== "tunnel") return ends.length > 0;
+    return ends.length === 2 && loss.kind === KINDS[subject.encryption ?? "plain"];
+  });
+  return onWay.length === 0 ? undefined : { found: `no answer: ${lossWords(onWay).rate} packet loss`, remedy: REMEDY };
+}
