@@ -33,6 +33,11 @@ test("a viewer finds the cause of four faults with the dashboard alone", async (
     await page.getByRole("log").getByText(CRASH_OUTPUT).waitFor();
     await main.getByText("Failed", { exact: true }).waitFor();
     await main.getByRole("link", { name: "worker", exact: true }).click();
+    await main.getByRole("link", { name: "Diagnosis", exact: true }).last().click();
+    await page
+      .getByRole("region", { name: /^First failure of worker\.1/ })
+      .getByText(CRASH_OUTPUT)
+      .waitFor();
     await main.getByRole("link", { name: "Settings" }).click();
     await main.getByText("Show the variables").click();
     await main.getByText("PASSWORD").waitFor();
