@@ -116,3 +116,9 @@ function decode(task: TaskSpec): Workload {
     return { ...other, problem: `the payload of the process runtime is malformed: ${(error as Error).message}` };
   }
 }
+
+/** Whether a specification has a health check. One that only the image has is not known to the cluster. */
+export function hasHealthCheck(spec: TaskSpec | undefined): boolean {
+  const [form = "NONE"] = readWorkload(spec).settings.healthcheck?.test ?? [];
+  return form !== "NONE";
+}

@@ -298,7 +298,7 @@ export class TaskManager {
   }
 
   async #awaitOwner(change: AbortSignal): Promise<CallOutcome> {
-    this.#checks.notYet(`waits for ${ownerName(this.#task.spec)} to be healthy`);
+    this.#checks.notYet(`waits for ${ownerName(this.#task.spec)} to be ready`);
     await this.#deps.clock.pause(OWNER_POLL_MS, change);
     return INTERRUPTED;
   }

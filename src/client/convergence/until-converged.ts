@@ -10,6 +10,7 @@ import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
 import { type PollOptions, poll } from "../poll.js";
 import { assess, isUpdating } from "./assess.js";
 import { FailedAttempts } from "./failed-attempts.js";
+import { StopWatch } from "./unstopped.js";
 import { isStopping, type Progress, type ServiceView } from "./view.js";
 
 /** The service to wait for. */
@@ -42,12 +43,13 @@ export async function untilConverged(
   const leftMs = () =>
     convergedAtMs === undefined ? Number.POSITIVE_INFINITY : convergedAtMs + verifyMs - polling.now();
   const attempts = new FailedAttempts();
+  const stops = new StopWatch();
   const attempt = async () => {
     const seen = await view(connection, awaited, nodeNames);
     const progress = assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;
-    const failure = progress.failure ?? repeatedFailure(seen, attempts);
+    const failure = progress.failure ?? repeatedFailure(seen, attempts) ?? stops.failure(seen, polling.now());
     if (failure !== undefined) throw new ClientError(failure);
     if (polling.signal.aborted) return undefined;
     if (progress.schedule !== undefined) return progress;

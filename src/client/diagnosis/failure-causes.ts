@@ -4,11 +4,11 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   PortConfig_Protocol as Protocol,
   PortConfig_PublishMode as PublishMode,
+  RestartPolicy_RestartCondition as Restart,
   TaskState,
-  UpdateStatus_UpdateState as UpdateState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { durationMs, humanDuration, timestampMs } from "../../api/time.js";
-import { clusterDigest, clusterImagesOfTask, isClusterImage } from "../../model/cluster-images.js";
+import { durationMs, humanDuration } from "../../api/time.js";
+import { isClusterImage } from "../../model/cluster-images.js";
 import { httpRoutingOf, routeLabel } from "../../model/http-routes.js";
 import { askedTarget, portNumbers } from "../../model/http-targets.js";
 import { parseImage, shortReference } from "../../model/image-reference.js";
@@ -32,20 +32,20 @@ import {
   says,
 } from "../../model/sentences.js";
 import { isJob } from "../../model/service-spec.js";
-import { isSameTask } from "../../model/task-meaning.js";
 import { stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
 import { createdMs, serviceName } from "../objects.js";
 import { restoreAdvice } from "./backup-problems.js";
+import { withCallees } from "./callees.js";
 import { type Cause, changedMs, engineProblem, errorText, type ServiceCase } from "./facts.js";
+import { rollBackCommand } from "./roll-back.js";
+import { signOfServer } from "./servers.js";
 import { hostOf, onHost, readable, shownTaskName, tsctl } from "./wording.js";
 
 /** A task that ends within this time has crashed at its start. */
 const EARLY_MS = 10_000;
-/** For this long an update is the likely reason why its tasks fail. */
-const RECENT_UPDATE_MS = 3_600_000;
 const MIB = 2 ** 20;
 /** The exit statuses that say more than a number: those of shells, and 128 plus a signal. */
 const STATUS_MEANINGS: Readonly<Record<string, string>> = {
@@ -66,10 +66,10 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
   const host = hostOf(snapshot, task.nodeId);
   const image = containerOf(task.spec)?.image;
   const program = image ? `image ${shortReference(image)}` : "its command";
-  const command = rollBackCommand(the) ?? tsctl("service logs --tail 50", name);
+  const command = tsctl("service logs --tail 50", name);
   if (stateOf(task) === TaskState.COMPLETE) {
     const text = `${program} exits with status 0 and is started again: a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
-    return { text, command };
+    return { text, command: rollBackCommand(the) ?? command };
   }
   if (endedFromOutside(task)) return { text: `its task on ${host} was ended from outside: ${err}`, command };
   const checkResult = readUnhealthy(err);
@@ -80,22 +80,20 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
-  return { text: `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`, command };
+  const text = `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`;
+  return withCallees(the, { text, command }, rollBackCommand(the));
 }
 
 /** Explains a health check that does not pass. Its output is not in the task's log, which may well be empty. */
 function healthCause(the: ServiceCase, task: Task, verb: string, result: string): Cause {
-  const advise = (words: string) => rollBackCommand(the) ?? tsctl(words, serviceName(the.service));
+  const name = serviceName(the.service);
   const program = readMissingProgram(result);
   if (program === undefined) {
     // The specification shows the check's command and times, unless they are the image's.
     const isOwn = readWorkload(task.spec).settings.healthcheck?.test.length;
     const { text, output } = splitOutput(result);
-    return {
-      text: `its health check ${verb}: ${text}`,
-      output,
-      command: advise(isOwn ? "service inspect --pretty" : "service ps --no-trunc"),
-    };
+    const command = tsctl(isOwn ? "service inspect --pretty" : "service ps --no-trunc", name);
+    return withCallees(the, { text: `its health check ${verb}: ${text}`, output, command }, rollBackCommand(the));
   }
   const image = containerOf(task.spec)?.image;
   const where = image ? `in image ${shortReference(image)}` : `on ${hostOf(the.snapshot, task.nodeId)}`;
@@ -105,7 +103,7 @@ function healthCause(the: ServiceCase, task: Task, verb: string, result: string)
     : "install it, set another check with --health-cmd";
   return {
     text: `its health check cannot run: ${program ? `the program "${program}"` : "its program"} is missing ${where}; ${remedy}, or turn the check off`,
-    command: advise("service update --no-healthcheck"),
+    command: rollBackCommand(the) ?? tsctl("service update --no-healthcheck", name),
   };
 }
 
@@ -160,18 +158,14 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
   return { text, command: tsctl("service inspect", name) };
 }
 
-/** Returns the command that undoes a recent update of the tasks; undefined when there was none, or its image is lost. */
-export function rollBackCommand({ snapshot, service, nowMs }: ServiceCase): string | undefined {
-  const { previousSpec, spec, updateStatus } = service;
-  if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
-  const isRecent =
-    updateStatus.state === UpdateState.PAUSED || nowMs - timestampMs(updateStatus.startedAt) < RECENT_UPDATE_MS;
-  if (!isRecent) return undefined;
-  const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
-  if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
-  // A forced restart has changed nothing that could be undone.
-  const before = previousSpec.task && { ...previousSpec.task, forceUpdate: spec?.task?.forceUpdate ?? 0 };
-  return isSameTask(before, spec?.task) ? undefined : tsctl("service rollback", serviceName(service));
+/** Explains a server that has exited with status 0, which its restart policy takes for the end of its work. */
+export function exitedCause(the: ServiceCase, task: Task): Cause {
+  const condition = task.spec?.restart?.condition === Restart.NONE ? "none" : "on-failure";
+  const exit = `${shownTaskName(the.snapshot, task)} has exited with status 0, and the restart condition ${condition} does not start it again`;
+  return {
+    text: `${exit}; it seems to be a server, because ${signOfServer(the, task)}`,
+    command: rollBackCommand(the) ?? tsctl("service update --restart-condition any", serviceName(the.service)),
+  };
 }
 
 /** Explains a slot whose last task is not replaced. */

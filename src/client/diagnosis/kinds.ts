@@ -1,4 +1,5 @@
 /** The one table of the kinds of problems: which rule finds each, and how it is grouped, folded and sent. The names are documented and must not change. */
+
 import { anonymousProblems } from "./anonymous-problems.js";
 import { backupProblems } from "./backup-problems.js";
 import { budgetProblems } from "./budget-problems.js";
@@ -28,6 +29,7 @@ import { clockProblems, pauseProblems } from "./reports/time-problems.js";
 import { routeProblems } from "./route-problems.js";
 import { restoredScheduleProblems } from "./schedule-problems.js";
 import { spreadProblems } from "./spread-problems.js";
+import { unstoppedProblems } from "./unstopped-problems.js";
 
 const table = <Kind extends string>(kinds: Record<Kind, KindRules>): Readonly<Record<Kind, KindRules>> => kinds;
 
@@ -51,6 +53,7 @@ export const KINDS = table({
   "tasks-stuck": { group: "tasks", followsCallee: true },
   "tasks-silent": { group: "tasks", followsCallee: true },
   "tasks-given-up": { group: "tasks" },
+  "tasks-exited": { group: "tasks" },
   "tasks-held": { group: "tasks" },
   "tasks-unallocated": { group: "tasks" },
   "tasks-unplaced": { group: "tasks" },
@@ -71,6 +74,7 @@ export const KINDS = table({
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblems },
   "replicas-together": { inService: spreadProblems },
+  "task-unstopped": { inCluster: unstoppedProblems },
   "budget-wait": { inService: budgetProblems },
   "update-rolled-back": { inService: rollbackProblems, isEvent: true, leastAgeMs: 60_000 },
   "memory-kills": { inService: memoryKillProblems, isEvent: true },

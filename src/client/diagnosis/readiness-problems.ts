@@ -5,6 +5,7 @@ import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { readUnhealthy } from "../../model/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
+import { withCallees } from "./callees.js";
 import { type Cause, isDown, notedMs, type ServiceCase, taskError } from "./facts.js";
 import type { Problem } from "./problem.js";
 import type { Slot } from "./slots.js";
@@ -20,11 +21,12 @@ export function takesTraffic({ state, tasks }: Slot): boolean {
 export function unhealthyCause(the: ServiceCase, task: Task): Cause {
   const { snapshot } = the;
   const { text, output } = taskError(snapshot, task);
-  return {
+  const cause = {
     text: `${placed(the, task)} gets no traffic while its health check fails: ${readUnhealthy(text) ?? text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };
+  return withCallees(the, cause, undefined);
 }
 
 /** Finds a service that has standbys, and no task that gets its traffic. */
@@ -50,7 +52,7 @@ export function primaryProblems(the: ServiceCase, slots: readonly Slot[], summar
       summary: `${summary}, but none is the primary`,
       cause: faulty
         ? `no task gets its traffic: in ${placed(the, faulty)}, ${error?.text}`
-        : "no task gets its traffic, because no healthy one passes its primary check",
+        : "no task gets its traffic, because no running one passes its primary check",
       output: error?.output,
       command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),
       sinceMs,

@@ -2,7 +2,7 @@
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { RequestCounts } from "../../api/generated/tswarm/v1/ingress.js";
-import { timestampMs } from "../../api/time.js";
+import { humanDuration, timestampMs } from "../../api/time.js";
 import {
   HTTP_HOST_LABEL,
   HTTP_WEIGHT_LABEL,
@@ -12,14 +12,17 @@ import {
   routeLabel,
 } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
+import { runsWithTraffic } from "../../model/readiness.js";
 import { readUnmetClaim } from "../../model/sentences.js";
+import { isWanted } from "../../model/task-states.js";
 import { isUpdating } from "../convergence/assess.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
-import type { ServiceCase } from "./facts.js";
-import { rollBackCommand } from "./failure-causes.js";
+import { withCallees } from "./callees.js";
+import { type Cause, changedMs, type ServiceCase } from "./facts.js";
 import { matchingNodes } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
+import { rollBackForErrors } from "./roll-back.js";
 import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
 import { closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
@@ -28,6 +31,8 @@ import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 const FAULTS = ["labels", "closed", "login", "claim", "traffic", "middlewares"] as const;
 /** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
 const MANY_ERRORS = { part: 0.05, perMinute: 6 };
+/** For how long a request is among those of the last minute. */
+const COUNTED_MS = 60_000;
 /** How long after a change of a service its update may begin. */
 const UPDATE_GRACE_MS = 5000;
 
@@ -139,14 +144,36 @@ function inactiveCause(
 function serverErrors(the: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
   const backend = own[0]?.shares.find(({ service }) => service === the.service)?.backend;
   const counts = backend?.lastMinute;
-  if (!counts || !hasManyErrors(counts)) return undefined;
+  if (!backend || !counts || !hasManyErrors(counts)) return undefined;
   const { requests, serverErrors: errors } = counts;
+  const text = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from a proxy that got no answer from them`;
+  const isPast = backend.lastTenSeconds?.serverErrors === 0;
+  const { text: cause, command } =
+    (isPast && afterRestart(the, text)) ||
+    withCallees(
+      the,
+      { text, command: tsctl("service logs --tail 50", serviceName(the.service)) },
+      rollBackForErrors(the, backend),
+    );
   return {
     severity: errors >= requests / 2 ? "error" : "warning",
     summary: `${Math.min(100, Math.round((100 * errors) / requests))}% of its requests fail`,
-    cause: `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from a proxy that got no answer from them`,
-    command: rollBackCommand(the) ?? tsctl("service logs --tail 50", serviceName(the.service)),
-    isPast: backend.lastTenSeconds?.serverErrors === 0,
+    cause,
+    command,
+    isPast,
+  };
+}
+
+/** Explains errors that have stopped by the time in which the service had no task, as after a reboot. */
+function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): Cause | undefined {
+  const running = (snapshot.tasksByService.get(service.id) ?? []).filter(
+    (task) => isWanted(task) && runsWithTraffic(task),
+  );
+  const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
+  if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
+  return {
+    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the proxy answers 503 while there is none`,
+    command: tsctl("service ps", serviceName(service)),
   };
 }
 

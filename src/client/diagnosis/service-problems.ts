@@ -16,11 +16,12 @@ import { serviceName } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { stoppedForBackup } from "./backup-problems.js";
 import { type Cause, changedMs, type ServiceCase } from "./facts.js";
-import { failureCause, givenUpCause, rollBackCommand, silentPortCause, stuckCause } from "./failure-causes.js";
+import { exitedCause, failureCause, givenUpCause, silentPortCause, stuckCause } from "./failure-causes.js";
 import { agentCommand } from "./node-problems.js";
 import { constraintCause, matchingNodes, placementCause } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
 import { primaryProblems, takesTraffic, unhealthyCause } from "./readiness-problems.js";
+import { rollBackCommand } from "./roll-back.js";
 import { scheduleProblems, scheduleSummary } from "./schedule-problems.js";
 import { isFailure, type Slot, type Symptom, surveySlots } from "./slots.js";
 import { allocationCause, heldCause } from "./waiting-causes.js";
@@ -128,7 +129,7 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
       output,
       command,
       sinceMs: group.reduce((first, { symptom }) => Math.min(first, symptom!.sinceMs), Number.POSITIVE_INFINITY),
-      taskId: ["failing", "given-up", "stuck", "silent", "unhealthy"].includes(kind) ? task.id : undefined,
+      taskId: ["failing", "given-up", "exited", "stuck", "silent", "unhealthy"].includes(kind) ? task.id : undefined,
     };
     return { problem, blames };
   });
@@ -153,6 +154,8 @@ function causeOf(the: ServiceCase, { symptom, tasks }: Slot): Cause & { readonly
       return failureCause(the, task);
     case "given-up":
       return givenUpCause(the, task);
+    case "exited":
+      return exitedCause(the, task);
     case "held":
       return heldCause(the, task);
     case "unallocated":

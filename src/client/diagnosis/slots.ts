@@ -21,11 +21,13 @@ import { isStopping } from "../convergence/view.js";
 import { createdMs } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { changedMs, isDown, isOpen, notedMs, type ServiceCase } from "./facts.js";
+import { signOfServer } from "./servers.js";
 
 export interface Symptom {
   readonly kind:
     | "failing"
     | "given-up"
+    | "exited"
     | "held"
     | "unallocated"
     | "unplaced"
@@ -41,7 +43,7 @@ export interface Symptom {
 export interface Slot {
   /** The newest first. */
   readonly tasks: readonly Task[];
-  /** "done" is a slot whose task has completed and is not to run again. */
+  /** "done" is a slot whose task has completed and is not to run again, unless that was a server. */
   readonly state: "running" | "done" | "missing";
   readonly symptom: Symptom | undefined;
 }
@@ -98,8 +100,11 @@ function surveySlot(the: ServiceCase, tasks: readonly Task[], makesRoom: boolean
   const isDone = hasRuns(the.service)
     ? tasks.some((task) => stateOf(task) === TaskState.COMPLETE)
     : stateOf(newest) === TaskState.COMPLETE && !isFailure(newest);
+  if (isDone && !hasRuns(the.service) && !tasks.some(isRunningWanted) && signOfServer(the, newest) !== undefined) {
+    return { tasks, state: "missing", symptom: since("exited", newest) };
+  }
   if (isDone) return { tasks, state: "done", symptom: undefined };
-  const runs = tasks.some((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING && isReachable(the, task));
+  const runs = tasks.some((task) => isRunningWanted(task) && isReachable(the, task));
   const state = runs ? "running" : "missing";
   if (current) return { tasks, state, symptom: symptomOf(the, tasks, current, makesRoom) };
   return { tasks, state, symptom: isGivenUp(newest) ? since("given-up", newest) : undefined };
@@ -178,6 +183,10 @@ function isGivenUp({ annotations, spec, status }: Task): boolean {
   if (annotations?.labels[NOT_RESTARTED_LABEL] !== undefined || readNotRestarted(status?.message) !== undefined)
     return true;
   return spec?.restart?.condition === Restart.NONE || (spec?.restart?.maxAttempts ?? 0) > 0;
+}
+
+function isRunningWanted(task: Task): boolean {
+  return isWanted(task) && stateOf(task) === TaskState.RUNNING;
 }
 
 function isReachable({ snapshot }: ServiceCase, { nodeId }: Task): boolean {

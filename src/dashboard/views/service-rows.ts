@@ -14,7 +14,7 @@ import { slotKey } from "../../client/convergence/view.js";
 import { stoppedForBackup } from "../../client/diagnosis/backup-problems.js";
 import { rulesOf } from "../../client/diagnosis/kinds.js";
 import type { Problem } from "../../client/diagnosis/problem.js";
-import { hasRuns } from "../../client/diagnosis/slots.js";
+import { hasRuns, isFailure } from "../../client/diagnosis/slots.js";
 import { isLeaderless, tasksAsSeen } from "../../client/diagnosis/without-leader.js";
 import { idleState } from "../../client/jobs/wording.js";
 import type { SeenState } from "../../client/leaderless.js";
@@ -26,9 +26,10 @@ import { isScheduled } from "../../model/schedules/labels.js";
 import { isSameTask } from "../../model/task-meaning.js";
 import { hasEnded, isWanted } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
+import { hasHealthCheck } from "../../model/workload.js";
 import { cut, type Reference, serviceReference } from "./objects.js";
 import type { Assessment } from "./problems.js";
-import { isOnLostNode, isRunning, runsText, SEEN } from "./task-rows.js";
+import { isOnLostNode, isRunning, runsText, SEEN, slotsOf } from "./task-rows.js";
 import type { Status } from "./tone.js";
 
 const STACK_LABEL = "com.docker.stack.namespace";
@@ -50,7 +51,7 @@ export interface ServiceRow extends Reference {
   readonly status: Status;
   readonly mode: string;
   readonly isJob: boolean;
-  /** The number of slots that run, or of a job that have completed. */
+  /** The number of slots that run, or have completed as they were meant to. */
   readonly ready: number;
   readonly wanted: number;
   readonly runs: string;
@@ -94,9 +95,23 @@ export function serviceRow({ snapshot, problemsById }: Assessment, service: Serv
   if (problems.length === 0 && row.ready < row.wanted && stoppedForBackup({ snapshot, service }) !== undefined) {
     return { ...row, status: { tone: "busy", text: "Backing up" } };
   }
-  const status =
-    isScheduled(service) && problems.length === 0 ? scheduledStatus(service, tasks) : statusOf(row, problems);
-  return { ...row, status };
+  if (isScheduled(service) && problems.length === 0) return { ...row, status: scheduledStatus(service, tasks) };
+  const ended = row.isJob ? 0 : completedSlots(snapshot, tasks);
+  // A server that has ended has a problem. Any other task was meant to end, and counts like that of a job.
+  const done = problems.some(({ kind }) => kind === "tasks-exited") ? 0 : ended;
+  const counted = { ...row, ready: row.ready + done, wanted: row.wanted + (row.mode === "global" ? ended : 0) };
+  const well = row.isJob || row.ready === 0 ? "Complete" : hasHealthCheck(service.spec?.task) ? "Healthy" : "Running";
+  return { ...counted, status: statusOf(counted, problems, well) };
+}
+
+/** Counts the slots whose last task has exited with status 0 and is not restarted. */
+function completedSlots(snapshot: ClusterSnapshot, tasks: readonly Task[]): number {
+  const isCompleted = (task: Task) =>
+    task.status?.state === TaskState.COMPLETE && task.desiredState === TaskState.SHUTDOWN && !isFailure(task);
+  if (!tasks.some(isCompleted)) return 0;
+  return slotsOf(tasks).filter(
+    ({ current }) => isCompleted(current) && (current.slot > 0 || !isOnLostNode(snapshot, current)),
+  ).length;
 }
 
 function seenStatus(states: readonly SeenState[]): Status {
@@ -111,7 +126,8 @@ function scheduledStatus({ spec }: Service, tasks: readonly Task[]): Status {
   return { tone: state === "scheduled" ? "ok" : "idle", text: capital(state) };
 }
 
-function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[]): Status {
+/** @param well the word for a service with which nothing is wrong */
+function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[], well: string): Status {
   const { ready, wanted, rollout } = row;
   const errors = problems.filter(({ severity }) => severity === "error");
   if (errors.length > 0 && ready === 0 && !row.isJob) return { tone: "error", text: "Down" };
@@ -121,7 +137,7 @@ function statusOf(row: Omit<ServiceRow, "status">, problems: readonly Problem[])
   if (rollout) return rollout.status;
   if (wanted === 0) return { tone: "idle", text: row.mode === "replicated" ? "Stopped" : "No tasks" };
   if (ready < wanted) return { tone: "busy", text: row.isJob ? "Running" : "Starting" };
-  return { tone: "ok", text: row.isJob ? "Complete" : "Healthy" };
+  return { tone: "ok", text: well };
 }
 
 function countSlots(tasks: readonly Task[], counts: (task: Task) => boolean): number {

@@ -6,6 +6,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { RefusedReport } from "../../api/generated/tswarm/v1/dispatcher.js";
 import { timestampOf } from "../../api/time.js";
+import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { withoutReadinessError, withoutReadinessNote } from "../../model/readiness.js";
 import type { Clock } from "../../store/clock.js";
 import type { Store } from "../../store/store.js";
@@ -67,7 +68,9 @@ function write(tx: Transaction, { nodeId, taskId, status }: NodeReport, appliedB
   if (!task || task.nodeId !== nodeId || !hasChanged(task, status)) return;
   // Updates and clients take this for the time at which a running task came up, which a change of its readiness is not.
   const keptAt = isOnlyReadiness(status, task.status) ? task.status?.appliedAt : undefined;
-  tx.update("task", { ...task, status: { ...status, appliedBy, appliedAt: keptAt ?? timestampOf(nowMs) } });
+  const endsByItself = status.state === TaskState.COMPLETE || status.state === TaskState.FAILED;
+  const noted = endsByItself && hasRunWell(task, nowMs) ? withRanWell(task) : task;
+  tx.update("task", { ...noted, status: { ...status, appliedBy, appliedAt: keptAt ?? timestampOf(nowMs) } });
 }
 
 /** Returns whether a report changes a task. States only advance, and some cannot be set by a node. */

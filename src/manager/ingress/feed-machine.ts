@@ -12,6 +12,7 @@ import type {
   RequestCounts,
 } from "../../api/generated/tswarm/v1/ingress.js";
 import type { ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
+import { timestampOf } from "../../api/time.js";
 import { oneLine } from "../../log/one-line.js";
 import { isRefusal, MAX_REFUSAL_COUNTS } from "../../model/access-log.js";
 import { RecentRequests } from "./recent-requests.js";
@@ -33,7 +34,7 @@ export interface ProxyContent {
   readonly accessLog?: AccessLogConfig | undefined;
 }
 
-export type Requests = Pick<BackendStatus, "counts" | "lastMinute" | "lastTenSeconds">;
+export type Requests = Pick<BackendStatus, "counts" | "lastMinute" | "lastTenSeconds" | "lastWell">;
 
 /** How far a linked node is. */
 export interface Progress {
@@ -184,8 +185,10 @@ export class FeedMachine {
       counts.clientErrors += own?.clientErrors ?? 0;
       counts.serverErrors += own?.serverErrors ?? 0;
     }
+    const wellMs = this.#recent.lastWellMs(serviceId);
     return {
       counts,
+      lastWell: wellMs === undefined ? undefined : timestampOf(wellMs),
       lastMinute: this.#recent.lastMinute(serviceId, nowMs),
       lastTenSeconds: this.#recent.lastTenSeconds(serviceId, nowMs),
     };

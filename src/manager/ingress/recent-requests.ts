@@ -8,6 +8,8 @@ import { getOrAdd } from "../../async/get-or-add.js";
 /** As often as a proxy reports. */
 const STEP_MS = 5000;
 const STEPS = 12;
+/** This many requests in a row without a server error show that a service is well. */
+const WELL_REQUESTS = 10;
 const NONE: RequestCounts = { requests: 0, clientErrors: 0, serverErrors: 0 };
 
 type ByService = ReadonlyMap<string, RequestCounts>;
@@ -17,9 +19,13 @@ export class RecentRequests {
   readonly #totals = new Map<string, ByService>();
   /** What was added in each step, by the step's number. */
   readonly #steps = new Map<number, Map<string, RequestCounts>>();
+  /** For each service, its good requests since the last error or the last time at which it was well, and that time. */
+  readonly #streaks = new Map<string, { readonly requests: number; readonly wellMs: number | undefined }>();
+  #firstReportMs: number | undefined;
 
   /** Takes a node's report. Its first one adds nothing, because it may cover any time. */
   add(nodeId: string, services: readonly ServiceRequests[], nowMs: number): void {
+    this.#firstReportMs ??= nowMs;
     // An agent that has just started has yet to read the counts of its proxy, which may have run for months.
     if (services.length === 0) return;
     const before = this.#totals.get(nodeId);
@@ -34,7 +40,17 @@ export class RecentRequests {
       // A proxy that was started again counts from 0.
       const grown = total.requests < last.requests ? total : combined(total, last, -1);
       step.set(id, combined(step.get(id) ?? NONE, grown, 1));
+      const streak = this.#streaks.get(id);
+      const requests = grown.serverErrors > 0 ? 0 : (streak?.requests ?? 0) + grown.requests;
+      const isWell = requests >= WELL_REQUESTS;
+      this.#streaks.set(id, isWell ? { requests: 0, wellMs: nowMs } : { requests, wellMs: streak?.wellMs });
     }
+    for (const id of before.keys()) if (!totals.has(id)) this.#streaks.delete(id);
+  }
+
+  /** Returns when a service was last well. Nothing is known of the time before the first report, so it may have been well until then. */
+  lastWellMs(serviceId: string): number | undefined {
+    return this.#streaks.get(serviceId)?.wellMs ?? this.#firstReportMs;
   }
 
   /** Forgets the totals of a node whose link has ended. */

@@ -1,6 +1,6 @@
 /** Performs the orchestrators' actions on the store. */
 
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
@@ -8,11 +8,12 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { hasBudget } from "../../model/members.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
+import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { safeRollback } from "../../model/safe-rollback.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/tables.js";
+import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { orchestrationOf, whyBudgetWaits } from "../budget.js";
 import { withCredentialsOf } from "../registry-credentials.js";
@@ -46,13 +47,14 @@ export class ActionApplier {
         const service = stored && this.#features.taskSource(tx, stored, action);
         // The service may have passed to a feature since the step was decided.
         if (!service || this.#features.ownsTasks(tx, serviceId)) return;
+        const task = newTask(
+          action.like ? inVersionOf(service, action.like) : service,
+          { ...action, id: newObjectId(this.#random), logDriver: defaultLogDriver(tx) },
+          this.#clock.now(),
+        );
         tx.create(
           "task",
-          newTask(
-            action.like ? inVersionOf(service, action.like) : service,
-            { ...action, id: newObjectId(this.#random), logDriver: defaultLogDriver(tx) },
-            this.#clock.now(),
-          ),
+          service.updateStatus && followsGoodRun(tx, task, this.#clock.now()) ? withRanWell(task) : task,
         );
         return;
       }
@@ -79,6 +81,12 @@ export class ActionApplier {
         if (isUnchanged(tx, action.of)) rollBack(tx, serviceId, action.status, this.#features);
     }
   }
+}
+
+/** Whether a task of the same slot and version has run well. That one may be deleted from the history soon. */
+function followsGoodRun(read: StoreReader, task: Task, nowMs: number): boolean {
+  const earlier = read.find("task", "slot", taskSlotKey(task));
+  return earlier.some((one) => one.specVersion?.index === task.specVersion?.index && hasRunWell(one, nowMs));
 }
 
 /** Whether a step would take a member away that the others cannot spare. Removals never wait. */

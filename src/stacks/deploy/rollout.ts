@@ -1,8 +1,10 @@
 /** Creates and updates the services of a stack, each as soon as those that it depends on are ready, and waits until all have converged. */
+
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { overrideBudget } from "../../client/budgets.js";
 import { changeService } from "../../client/change-service.js";
 import type { Connection } from "../../client/connection.js";
+import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
 import { writeNewService } from "../../client/image/service-writes.js";
@@ -87,6 +89,7 @@ export class Rollout {
   /** The versions in which services were last compared with those specifications, which is the costly part of a poll; by their ids. */
   readonly #checkedVersions = new Map<string, number | undefined>();
   readonly #crashLoops = new CrashLoops();
+  readonly #stops = new StopWatch();
   #hasBegun = false;
   #convergedAtMs: number | undefined;
 
@@ -177,7 +180,10 @@ export class Rollout {
         awaited.has(plan.wanted.name) ||
         (!this.#options.detach && (this.#isApplied || !this.#failedBefore.has(plan.wanted.name))),
     );
-    for (const one of counted) if (one.progress.failure !== undefined) this.#giveUp(one, one.progress.failure);
+    for (const one of counted) {
+      const failure = one.progress.failure ?? this.#stops.failure(one.view, this.#options.now());
+      if (failure !== undefined) this.#giveUp(one, failure);
+    }
     const loop = this.#crashLoops.find(counted.filter(({ plan }) => !this.#givenUp.has(plan.wanted.name)));
     if (loop) this.#giveUp(loop.service, `service ${loop.service.plan.name} failed to start: ${loop.reason}`);
   }

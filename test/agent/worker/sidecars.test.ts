@@ -48,7 +48,7 @@ type TestNode = Awaited<ReturnType<typeof startNode>>;
 test("a sidecar waits for its owner, and gets no sandbox of its own", async (t) => {
   const { worker, journal, errors, order } = await startNode(t);
   worker.apply(complete([APP, { ...VPN, desiredState: TaskState.READY }]));
-  await until("the sidecar waits", () => errors.includes("waits for vpn to be healthy"));
+  await until("the sidecar waits", () => errors.includes("waits for vpn to be ready"));
   worker.apply(complete([APP, VPN]));
   await journal.seen("RUNNING app");
   order("activate vpn", "start app");

@@ -124,7 +124,7 @@ for (const [title, [fields, cell, failedAndOverdue, problem]] of Object.entries(
     t.is(describe(snapshot, { kind: "service", id: DB.id }, NOW_MS).problems.length, count);
     t.is(assessBackups(overview(one), "/usr/bin/restic").filter(({ state }) => state === "warn").length, count);
     t.is(volumesData(snapshot, undefined, { view: "volumes" }).page.rows[0]?.backup?.problem !== "", count > 0);
-    t.is(serviceRow(assess(snapshot), DB).status.text, "Healthy");
+    t.is(serviceRow(assess(snapshot), DB).status.text, "Running");
     const page = new Exposition();
     addBackups(page, overview(one));
     const values = page.text.matchAll(/^tswarm_backup_(?:failed|overdue)\{volume="data",target="s3"\} (\d)$/gm);

@@ -85,7 +85,10 @@ const HEALTHY: Readonly<Record<string, ClusterObjects>> = {
     restarting(of, "task: non-zero exit (143): its host was restarted"),
   ),
   "a rollout whose new task waits for the room of the old": having(updated(UpdateState.UPDATING), (of) => [
-    task(of, { desired: State.SHUTDOWN, created: 900 }),
+    {
+      ...task(of, { desired: State.SHUTDOWN, created: 900 }),
+      meta: { createdAt: ago(900), updatedAt: ago(20), version: undefined },
+    },
     pending(of, refusedBy("resources"), { created: 20 }),
   ]),
   "a health check in its first minute": having(WEB, (of) =>
@@ -171,7 +174,10 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
     /^warning web \| its update is paused, and 1 of 1 replicas run \| it crashes/,
   ],
   "a paused update without a failing task": [
-    having(updated(UpdateState.PAUSED, "update paused after no progress for 10m"), task),
+    having(updated(UpdateState.PAUSED, "update paused after no progress for 10m"), (of) => ({
+      ...task(of),
+      specVersion: { index: 0 },
+    })),
     /^warning web .* no progress for 10m \| tsctl service rollback web$/,
   ],
   "the wrong target port": [

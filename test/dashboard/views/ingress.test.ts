@@ -61,7 +61,7 @@ test("a search finds routes by a service, by text, and by a URL that they serve"
   ]);
 });
 
-test("a route that is only prepared leaves its service healthy", (t) => {
+test("a route that is only prepared leaves its service running", (t) => {
   const snapshot = snapshotOf({ ...serving([WEB]), ingress: IngressStatus.create() });
-  t.is(serviceRow(assessmentOf(snapshot, findProblems(snapshot, NOW_MS)), WEB).status.text, "Healthy");
+  t.is(serviceRow(assessmentOf(snapshot, findProblems(snapshot, NOW_MS)), WEB).status.text, "Running");
 });

@@ -45,13 +45,13 @@ const problem = (severity: Problem["severity"]): Problem => ({
 });
 
 const SERVICES: readonly (readonly [string, Service, readonly Task[], Node[], Problem[]])[] = [
-  ["Healthy 2/2", WEB, BOTH, [HOST1, HOST2], []],
+  ["Running 2/2", WEB, BOTH, [HOST1, HOST2], []],
   ["Starting 1/2", WEB, [BOTH[0]!, taskOf(WEB, 2, STARTING)], [HOST1, HOST2], []],
   ["Degraded 1/2", WEB, BOTH, [HOST1, DOWN], [problem("warning")]],
   ["Down 0/2", WEB, [BOTH[1]!], [HOST1, DOWN], [problem("error")]],
   ["Stopped 0/0", processService("web", 0), [], [HOST1], []],
   [
-    "Healthy 1/1",
+    "Running 1/1",
     withMode({ $case: "global", value: {} }),
     [1, 2].map((at) => ({ ...taskOf(WEB, at), slot: 0 })),
     [HOST1, DOWN],

@@ -39,3 +39,22 @@ test("errors leave the last ten seconds long before they leave the last minute",
   t.deepEqual(errors, [9, 9, 0]);
   t.is(recent.lastMinute("web", 15_000).serverErrors, 9);
 });
+
+test("a service is well after ten good requests in a row, and may have been before the first report", (t) => {
+  const recent = new RecentRequests();
+  t.is(recent.lastWellMs("web"), undefined);
+  const totals = [
+    [500, 0],
+    [520, 3],
+    [529, 3],
+    [535, 4],
+    [540, 4],
+    [545, 4],
+    [560, 9],
+  ] as const;
+  const seen = totals.map(([requests, serverErrors], at) => {
+    recent.add("a", [{ serviceId: "web", counts: { requests, clientErrors: 0, serverErrors } }], 1000 * (at + 1));
+    return recent.lastWellMs("web");
+  });
+  t.deepEqual(seen, [1000, 1000, 1000, 1000, 1000, 6000, 6000]);
+});

@@ -73,7 +73,7 @@ test.serial("why names two dead managers of three, also after a restart, and its
     const [wayOut] = /tsctl init [\w-]+/.exec(page.replace(/\s+/g, " "))!;
     t.like(runSuggested(cluster, wayOut), { status: 0 });
     await says("why web", /1 of 1 replicas run/);
-    await tab.page.getByRole("link", { name: "Healthy web" }).waitFor();
+    await tab.page.getByRole("link", { name: "Running web" }).waitFor();
   });
 });
 

@@ -12,10 +12,10 @@ import type { ClusterSnapshot } from "../../cluster-snapshot.js";
 import { byName, networkName, serviceName } from "../../objects.js";
 import { changedMs, type ServiceCase } from "../facts.js";
 import type { Problem } from "../problem.js";
+import { missedNamesOf } from "../service-names.js";
 import { diagnoseService, stepOwnerId } from "../service-problems.js";
 import { hasRuns } from "../slots.js";
 import { serviceSubject, tsctl } from "../wording.js";
-import { reportsOf } from "./reports.js";
 
 /** A service that has a name on a network, or would have it if it had a network. */
 interface Holder {
@@ -34,11 +34,11 @@ const BEFORE_FAILURE_MS = 120_000;
 const UNRELATED = 5;
 
 export function missedNameProblems(snapshot: ClusterSnapshot, nowMs: number): readonly Problem[] {
-  const missed = reportedMisses(snapshot);
+  const missed = missedNamesOf(snapshot);
   if (missed.length === 0) return [];
   const holders = holdersByName(snapshot);
   const problems = new Map<string, Problem>();
-  for (const miss of missed.sort((a, b) => byName(a.name, b.name))) {
+  for (const miss of missed.toSorted((a, b) => byName(a.name, b.name))) {
     const asker = snapshot.services.get(miss.serviceId);
     const service = asker && snapshot.services.get(stepOwnerId(asker) ?? asker.id);
     const candidates = holders.get(miss.name.replace(/^tasks\./, ""));
@@ -53,17 +53,13 @@ export function missedNameProblems(snapshot: ClusterSnapshot, nowMs: number): re
 export function missedServices(snapshot: ClusterSnapshot): ReadonlyMap<string, readonly string[]> {
   const holders = holdersByName(snapshot);
   const missed = new Map<string, string[]>();
-  for (const { serviceId, name, lastAgeMs } of reportedMisses(snapshot)) {
+  for (const { serviceId, name, lastAgeMs } of missedNamesOf(snapshot)) {
     const asker = snapshot.services.get(serviceId);
     if (!asker || lastAgeMs > BEFORE_FAILURE_MS) continue;
     const near = holders.get(name.replace(/^tasks\./, ""))?.filter((one) => distance(asker, one) === 0) ?? [];
     for (const { service } of near) if (service !== asker) getOrAdd(missed, serviceId, () => []).push(service.id);
   }
   return missed;
-}
-
-function reportedMisses(snapshot: ClusterSnapshot): MissedName[] {
-  return reportsOf(snapshot).flatMap(([, { network }]) => network?.missedNames ?? []);
 }
 
 function problemOf(the: ServiceCase, miss: MissedName, candidates: readonly Holder[]): Problem | undefined {

@@ -36,7 +36,7 @@ function Overview(data: OverviewData) {
       <div class="stats">
         <ShareStat
           label="Services"
-          state={known ?? "healthy"}
+          state={known ?? "OK"}
           share={data.services}
           to={{ view: "services" }}
           lacking={lacking}

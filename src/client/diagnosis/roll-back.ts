@@ -1,0 +1,57 @@
+/** Decides whether a rollback is good advice. It runs old code on data that may have been migrated, so it is only for a version that has never been well. This module is pure. */
+import {
+  NodeStatus_State as NodeState,
+  UpdateStatus_UpdateState as UpdateState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { BackendStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { timestampMs } from "../../api/time.js";
+import { clusterDigest, clusterImagesOfTask } from "../../model/cluster-images.js";
+import { hasRunWell } from "../../model/ran-well.js";
+import { isSameTask } from "../../model/task-meaning.js";
+import { isWanted } from "../../model/task-states.js";
+import { createdMs, serviceName } from "../objects.js";
+import type { ServiceCase } from "./facts.js";
+import { tsctl } from "./wording.js";
+
+/** For this long an update is the likely reason why its tasks fail. */
+const RECENT_UPDATE_MS = 3_600_000;
+/** For this long after an update the proxies' counts may still be of the old tasks, or of the moment in which none ran. */
+const COUNTS_LAG_MS = 15_000;
+
+/** Returns the command that undoes an update of which no task has ever run well; otherwise undefined. */
+export function rollBackCommand(the: ServiceCase): string | undefined {
+  const { snapshot, service, nowMs } = the;
+  const hasBeenWell = snapshot.tasksByService
+    .get(service.id)
+    ?.some((task) => task.specVersion?.index === service.specVersion?.index && hasRunWell(task, nowMs));
+  return hasBeenWell ? undefined : undoCommand(the);
+}
+
+/** Returns the command that undoes an update whose tasks run, and have never answered requests well; otherwise undefined. */
+export function rollBackForErrors(the: ServiceCase, { lastWell, lastTenSeconds }: BackendStatus): string | undefined {
+  const { snapshot, service, nowMs } = the;
+  const completedMs = timestampMs(service.updateStatus?.completedAt);
+  const countedMs = completedMs + COUNTS_LAG_MS;
+  if (!lastWell || timestampMs(lastWell) > countedMs || nowMs < countedMs || !lastTenSeconds?.serverErrors)
+    return undefined;
+  // While a task is replaced, as after a reboot, the errors may be the proxy's own.
+  const wanted = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);
+  const areUpdates = wanted.every(
+    (task) => createdMs(task) <= completedMs && snapshot.nodes.get(task.nodeId)?.status?.state === NodeState.READY,
+  );
+  return areUpdates ? undoCommand(the) : undefined;
+}
+
+/** @returns undefined when the tasks had no recent update, or the earlier image is lost */
+function undoCommand({ snapshot, service, nowMs }: ServiceCase): string | undefined {
+  const { previousSpec, spec, updateStatus } = service;
+  if (!previousSpec || !updateStatus || updateStatus.state >= UpdateState.ROLLBACK_STARTED) return undefined;
+  const isRecent =
+    updateStatus.state === UpdateState.PAUSED || nowMs - timestampMs(updateStatus.startedAt) < RECENT_UPDATE_MS;
+  if (!isRecent) return undefined;
+  const digests = clusterImagesOfTask(previousSpec.task).map(clusterDigest);
+  if (snapshot.images?.some(({ digest, isLost }) => isLost && digests.includes(digest))) return undefined;
+  // A forced restart has changed nothing that could be undone.
+  const before = previousSpec.task && { ...previousSpec.task, forceUpdate: spec?.task?.forceUpdate ?? 0 };
+  return isSameTask(before, spec?.task) ? undefined : tsctl("service rollback", serviceName(service));
+}
