@@ -137,11 +137,11 @@ test.serial("a failure at the start of a pipeline fails the dump, and all of its
   const line = `${CLIENTS}/pg_dump -h 127.0.0.1 -U wronguser postgres | gzip`;
   setDump(`/usr/bin/seq -f "a line of noise, number %g" 100 >&2; echo first line >&2; ${line}`);
   const { status, stderr } = await backUp();
-  const error =
-    /exited with status 1: …; a line .{200,}; first line; pg_dump: error: .* role "wronguser" does not exist/;
+  const output = '…; a line .{200,}; first line; pg_dump: error: .* role "wronguser" does not exist';
+  const error = new RegExp(`exited with status 1: ${output}`);
   t.is(status, 1);
   t.regex(stderr, error);
-  t.regex(tsctl("why").replace(/\s+/g, " "), error);
+  t.regex(tsctl("why").replace(/\s+/g, " "), new RegExp(`exited with status 1; .*; output: ${output}`));
   t.regex(tsctl("events --since 1h --until 0s --filter event=backup"), error);
   setDump(`${DUMP} | gzip`);
   t.is((await backUp()).status, 0);

@@ -49,9 +49,8 @@ test.serial("an existing service gains hooks with the flag, and a failed pre_sto
   t.regex(flat("service inspect --pretty shop_db"), /Before the stop:? sh -c 'echo pre_stop/);
   tsctl("service update --force shop_db");
   t.deepEqual(log().slice(2), ["pre_stop", "signal", "1234 /out b"]);
-  const error = /pre_stop hook 2 exited with status 3: no replica/;
-  t.regex(flat("service ps --no-trunc shop_db"), error);
-  t.regex(flat("why"), error);
+  t.regex(flat("service ps --no-trunc shop_db"), /pre_stop hook 2 exited with status 3: no replica/);
+  t.regex(flat("why"), /pre_stop hook 2 exited with status 3; output: no replica/);
   await cluster.until("the daemon has logged it", () =>
     /tswarmd: .*pre_stop hook 2 exited with status 3$/m.test(cluster.logs()),
   );
