@@ -1,7 +1,9 @@
-/** Faults after which everything runs again, and that only a message tells of. They need one host, and no engine. */
+/** Faults after which everything runs again, so that only a message tells of them. They need no engine. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Fault, testFaults } from "./fault.js";
+import test from "ava";
+import { withCluster } from "../../cluster/with-cluster.js";
+import { type Fault, problemText, testFaults, untilProblems } from "./fault.js";
 
 const words = (line: string): string[] => line.split(" ");
 
@@ -52,3 +54,27 @@ const FAULTS: readonly Fault[] = [
 ];
 
 testFaults("fmsg", { hosts: ["host1"] }, FAULTS);
+
+test.serial("the reboot of a drained manager is at no time an error", async (t) => {
+  const hosts = ["host1", "host2", "host3"];
+  await withCluster(t, "fr", { hosts, managers: hosts }, async (cluster) => {
+    cluster.control(words("service create --name web --replicas 3 -p 8080:80 -- busybox httpd -f -p 80"));
+    cluster.control(words("node update --availability drain host3"));
+    await cluster.until("host3 is empty", () => !/\bRunning\b/.test(cluster.control(words("node ps host3"))));
+    const errors = new Set<string>();
+    const untilDown = (isDown: boolean) =>
+      untilProblems(cluster, `host3 is ${isDown ? "down" : "back"}`, (problems) => {
+        const ofHost = problems.filter(({ subject }) => subject.name === "host3");
+        for (const problem of problems) if (problem.severity === "error") errors.add(problemText(problem));
+        return isDown
+          ? ofHost.some(({ kind }) => kind === "node-down")
+          : ofHost.every(({ kind }) => kind !== "node-down");
+      });
+    await cluster.powerOff("host3");
+    await untilDown(true);
+    cluster.heal("host3");
+    await cluster.startDaemon("host3");
+    await untilDown(false);
+    t.deepEqual([...errors], []);
+  });
+});
