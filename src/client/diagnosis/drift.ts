@@ -117,7 +117,7 @@ export function withDrift(problems: readonly Problem[], drift: readonly Problem[
     if (!firewall) return problem;
     return {
       ...problem,
-      cause: `${problem.cause}; that node finds this for ${firewall.cause}`,
+      cause: `${problem.cause}; its firewall confirms that for ${firewall.cause}`,
       command: firewall.command,
     };
   });
