@@ -46,7 +46,7 @@ test("labels that would not take effect are refused", async (t) => {
   for (const [wish, message] of cases) await t.throwsAsync(check(world, wish), { message });
   const fine: readonly Wish[] = [
     { labels: NIGHTLY, replicas: 2, volumes: ["data{{.Task.Slot}}"] },
-    { labels: labelled({ dump: "x" }), volumes: ["data", mount("files", { live: "true" })] },
+    { labels: labelled({ dump: "x", load: "y" }), volumes: ["data", mount("files", { live: "true" })] },
   ];
   for (const wish of fine) t.deepEqual(await check(world, wish), []);
   t.deepEqual(await check(world, { labels: NIGHTLY, volumes: ["data", NFS] }), [
