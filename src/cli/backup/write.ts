@@ -22,8 +22,8 @@ const writeBackup: Action = async (invocation) => {
   const { terminal, settings, args } = invocation;
   const target = resolve(args[0] ?? "");
   const keyFile = new FlagReader(invocation.flags).value("--key-file", nonEmpty);
-  printWarnings(terminal, bareWordWarnings(args[0] ?? ""));
   const { stateDir, controlAvailable, hostname } = await invocation.nodeInfo();
+  printWarnings(terminal, bareWordWarnings(args[0] ?? ""));
   if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
   await checkReplaceable(target, keyFile);
