@@ -80,13 +80,17 @@ class ReleasedHost {
 }
 
 /** Starts the daemon, and checks the objects, the route and the port, and that the database gets its rows back from the backup. */
-async function bringBack(t: ExecutionContext, host: ReleasedHost): Promise<void> {
+async function bringBack(t: ExecutionContext, host: ReleasedHost, isRestored = false): Promise<void> {
   const { cluster } = host;
   await cluster.startDaemon(HOST);
   await cluster.untilReady();
   for (const kind of ["network", "secret"]) t.like(host.shown(kind, "ls"), host.recorded(`${kind}-ls`), kind);
   t.like(host.shown("service", "inspect", "shop_web"), host.recorded("shop_web"));
   t.like(host.shown("service", "history", "shop_web"), host.recorded("shop_web-history"));
+  if (isRestored) {
+    t.like(host.shown("job", "ls"), [{ paused: true }]);
+    cluster.control(["job", "resume", "--restored"]);
+  }
   // Times pass, and the schedules catch up with them.
   t.like(host.shown("job", "ls"), host.recorded("job-ls", ["next", "active", "last", "lastSuccess", "problem"]));
   t.like(host.shown("backup-target", "ls"), host.recorded("backup-target-ls", ["clusterBackup"]));
@@ -149,5 +153,5 @@ test.serial("a cluster comes back from the backups that 87e7ad40 made of its sta
   const host = await ReleasedHost.prepare(t, "rb");
   const key = join(host.archive, "recovery.key");
   host.cluster.run(HOST, [DAEMON, "restore", "-d", host.stateDir, "--repository", TARGET, "--key-file", key]);
-  await bringBack(t, host);
+  await bringBack(t, host, true);
 });
