@@ -246,11 +246,13 @@ slowTest("a pull that fails says why in one line, and a later one works", async 
     "tswarm.internal/none:1",
     `the cluster did not have it when the service was updated: run "tsctl image push", and update it again`,
   );
-  const { image, digest, top } = pushed("failing");
-  faults.set(images.get(digest)!.config!.digest, [
+  const unheld = pushed("unheld");
+  faults.set(images.get(unheld.digest)!.config!.digest, [
     (call) => call.emit("error", { code: status.FAILED_PRECONDITION, details: "no holder is up" }),
   ]);
-  await fails(image, "no holder is up");
+  await fails(unheld.image, "no holder is up");
+  // The engine may still have the layers of that image, which it has fetched beside the configuration.
+  const { image, top } = pushed("failing");
   faults.set(top.digest, [(call) => deliver(call, nextContent(top.sizeBytes))]);
   await fails(image, `layer ${top.digest.slice(7, 19)} is damaged: its content does not match its digest`);
   // containerd keeps the wrong bytes until its next garbage collection, which a few more pulls bring about.
