@@ -25,6 +25,7 @@ export class IncomingCall {
   #sink: RequestSink | undefined;
   #response: Buffer | undefined;
   #hasEnded = false;
+  #beforeSuccess: (() => Promise<void>) | undefined;
 
   /**
    * Wraps an incoming gRPC call.
@@ -90,9 +91,19 @@ export class IncomingCall {
     if (!this.#answer) this.#call.on("error", listener);
   }
 
+  /** Has the caller learn of a success only when this work is done. It must not reject. */
+  beforeSuccess(work: () => Promise<void>): void {
+    this.#beforeSuccess = work;
+  }
+
   end(error?: StatusError): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
+    if (!error && this.#beforeSuccess) void this.#beforeSuccess().then(() => this.#finish());
+    else this.#finish(error);
+  }
+
+  #finish(error?: StatusError): void {
     const failure = error ?? (this.#answer && !this.#response && internal("the node sent no response"));
     if (failure) {
       const status = { code: failure.code, details: failure.message };

@@ -28,10 +28,13 @@ import {
   unavailable,
   unimplemented,
 } from "../../rpc/status-error.js";
+import type { Cause } from "../../store/cause.js";
 import { newObjectId } from "../../store/object-id.js";
 import type { Dependencies } from "../dependencies.js";
 import type { LinkService } from "../link/link-service.js";
 import { existing } from "../refusals.js";
+import { RECORDED_CALLS } from "./access-events.js";
+import { AccessRecorder } from "./access-recorder.js";
 import { type Answer, type Call, IncomingCall } from "./incoming-call.js";
 import { type NodeCaller, ownCall } from "./own-call.js";
 import { ownStream, type StreamingCaller } from "./own-stream.js";
@@ -53,7 +56,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
 /** Their methods that change nothing. */
 export const NODE_READS: readonly string[] = ["usage", "processes", "list", "view", "readLines", "get"];
 
-export interface NodeCallsOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "log"> {
+export interface NodeCallsOptions extends Dependencies<"store" | "clock" | "random" | "identity" | "causeOf" | "log"> {
   readonly links: Pick<LinkService, "call">;
 }
 
@@ -78,10 +81,12 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
   readonly services: ReadonlyMap<ServiceDefinition, UntypedServiceImplementation>;
   readonly #options: NodeCallsOptions;
   readonly #open = new Map<string, OpenCall>();
+  readonly #recorder: AccessRecorder;
   #stopReason: StatusError | undefined;
 
   constructor(options: NodeCallsOptions) {
     this.#options = options;
+    this.#recorder = new AccessRecorder(options);
     this.services = new Map(NODE_SERVICES.map((definition) => [definition, this.#service(definition)]));
   }
 
@@ -117,13 +122,16 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
     return Object.fromEntries(
       Object.entries(definition as Record<string, Method>).map(([name, method]) => {
         const handler = (call: Call, answer: Answer) =>
-          void this.#handleCall(method, new IncomingCall(method, call, answer));
+          void this.#handleCall(method, new IncomingCall(method, call, answer), () =>
+            this.#options.causeOf?.(contextOf(call)),
+          );
         return [name, handler as unknown as UntypedHandleCall];
       }),
     );
   }
 
-  async #handleCall(method: Method, caller: IncomingCall): Promise<void> {
+  /** @param causeOf tells who calls; absent for the leader's own calls */
+  async #handleCall(method: Method, caller: IncomingCall, causeOf?: () => Cause | undefined): Promise<void> {
     const { random, links, clock, log } = this.#options;
     const id = newObjectId(random);
     try {
@@ -138,6 +146,10 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       const node = this.#nodeOf(method, first);
       this.#open.set(id, { ...node, caller, first });
       caller.onGone(() => this.#open.delete(id));
+      if (causeOf && method.path in RECORDED_CALLS) {
+        await this.#record(method, first, caller, causeOf());
+        if (!this.#open.has(id)) return;
+      }
       const outcome = await links.call(node.nodeId, { id, method: method.path }, LINK_TIMEOUT_MS);
       if (outcome === "away") throw unavailable(`node ${node.nodeName} is not connected to the managers`);
       if (outcome === "older") {
@@ -153,6 +165,14 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
       this.#open.delete(id);
       caller.end(new StatusError(code, details));
     }
+  }
+
+  async #record(method: Method, first: Buffer, caller: IncomingCall, cause: Cause | undefined): Promise<void> {
+    const { when, repeats, describe } = RECORDED_CALLS[method.path]!;
+    const event = this.#options.store.view((read) => describe(readRequest(method, first) as never, read));
+    const record = () => this.#recorder.record(event, cause, repeats);
+    if (when === "before") await record();
+    else caller.beforeSuccess(record);
   }
 
   /** Finds the node that the call is for. @throws StatusError when the first message names no node that can be called */

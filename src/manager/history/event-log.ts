@@ -5,7 +5,7 @@ import type { Log } from "../../log/log.js";
 import { authorText } from "../../model/author.js";
 import type { StoreEvent } from "../../store/change.js";
 import type { Store } from "../../store/store.js";
-import { CHANGES, LANES, type Lane, lastSequenceAt, likenessOf, PAGE_SELECTORS, subjectOf } from "./lanes.js";
+import { LANES, type Lane, lastSequenceAt, likenessOf, PAGE_SELECTORS, subjectOf } from "./lanes.js";
 
 /** The limits below apply to each period of this length. */
 const PERIOD_MS = 600_000;
@@ -65,7 +65,7 @@ export class EventLog {
   #admits(lane: Lane, event: HistoryEvent): boolean {
     const inLane = this.#lines.get(lane) ?? 0;
     if (inLane >= MAX_LANE_LINES) return false;
-    if (lane !== CHANGES) {
+    if (!event.author) {
       const key = `${subjectOf(event)} ${likenessOf(event)}`;
       const like = this.#lines.get(key) ?? 0;
       if (like >= MAX_LIKE_LINES) return false;

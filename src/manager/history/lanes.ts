@@ -35,14 +35,17 @@ function lane(name: string, bytes: number, recentBytes: number, foldedBytes: num
 
 /** What people have changed. */
 export const CHANGES = lane("changes", 1024 * KIB, 256 * KIB, 32 * KIB);
+/** Who has opened a task, read a token or deleted a volume. A script that runs `exec` every minute must not push out the changes. */
+export const ACCESS = lane("access", 512 * KIB, 64 * KIB, 16 * KIB);
 export const CLUSTER = lane("cluster", 512 * KIB, 32 * KIB, 16 * KIB);
 export const NODES = lane("nodes", 512 * KIB, 32 * KIB, 16 * KIB);
 export const TASKS = lane("tasks", 1024 * KIB, 64 * KIB, 32 * KIB);
-export const LANES: readonly Lane[] = [CHANGES, CLUSTER, NODES, TASKS];
+export const LANES: readonly Lane[] = [CHANGES, ACCESS, CLUSTER, NODES, TASKS];
 
 export const PAGE_SELECTORS: readonly Selector[] = LANES.map(({ pages }) => pages.selector);
 
 export function laneOf({ author, type, attributes }: HistoryEvent): Lane {
+  if (attributes.access === "true") return ACCESS;
   if (author) return CHANGES;
   if (type === "task") return TASKS;
   return type === "node" && attributes["leader.new"] !== "true" ? NODES : CLUSTER;

@@ -81,7 +81,7 @@ export class LeaderTerm implements Term {
     this.#paths = new PathWatch({ store, clock, registrar: this.registrar, ping, onSilent, log });
     const onDrift = (id: string, what: string) => void recordEvent(store, (read) => driftRepair(id, what, read), log);
     const links: Pick<LinkService, "call"> = { call: (...args) => this.#links.call(...args) };
-    const nodeCalls = new NodeCalls({ store, clock, random, identity, links, log });
+    const nodeCalls = new NodeCalls({ store, clock, random, identity, links, causeOf, log });
     const context = { ...options, caller: nodeCalls, handlerOf: (path: string) => this.#handlerOf(path) };
     this.#parts = new Map(features.all.map((one) => [one, one.leader?.(context) ?? {}]));
     const proxies = [...this.#parts.values()].find((part) => part.proxies)?.proxies;

@@ -1,0 +1,46 @@
+/** Which calls to nodes the history records, and in which words. An event holds no command, argument or path. The module is pure. */
+import { type ExecInput, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
+import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
+import { taskName } from "../../model/labels/task-label.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import type { NewEvent } from "../../store/cause.js";
+import type { StoreReader } from "../../store/tables.js";
+import { hostOf } from "../events/wording.js";
+
+export interface RecordedCall<Request = never> {
+  /** Access is recorded before the node hears of it, so that none goes unrecorded; a deletion, when it has succeeded. */
+  readonly when: "before" | "after";
+  /** True where a client repeats the call for one purpose, as for each connection of a forward. An author's like events are then recorded once an hour. */
+  readonly repeats?: boolean;
+  /** @returns undefined when the call concerns nothing that exists */
+  describe(first: Request, read: StoreReader): NewEvent | undefined;
+}
+
+/** The recorded calls, by their paths. */
+export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
+  [TaskAccessService.exec.path]: {
+    when: "before",
+    describe: ({ part }: ExecInput, read) =>
+      part?.$case === "begin" ? taskAccess(read, part.value.taskId, "exec", "exec opened in") : undefined,
+  },
+  [VolumeAccessService.remove.path]: {
+    when: "after",
+    describe: ({ name, nodeId }: VolumeRemoveRequest, read) =>
+      directoryOf(name) === undefined ? volumeDeletion(read, name, nodeId) : undefined,
+  },
+};
+
+/** Describes an access to a task. @param words what was done, up to the task: "exec opened in" */
+export function taskAccess(read: StoreReader, taskId: string, action: string, words: string): NewEvent | undefined {
+  const task = read.get("task", taskId);
+  if (!task) return undefined;
+  const { id, serviceId, nodeId } = task;
+  const name = taskName(task);
+  const message = `${words} task ${name} on ${hostOf(read, nodeId)}`;
+  return { type: "task", id, action, attributes: { name }, message, serviceId, nodeId };
+}
+
+export function volumeDeletion(read: StoreReader, name: string, nodeId: string): NewEvent {
+  const message = `volume ${name} was deleted from ${hostOf(read, nodeId)} with its data`;
+  return { type: "volume", id: name, action: "destroy", attributes: { name }, message, nodeId };
+}
