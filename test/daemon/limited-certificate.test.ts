@@ -97,6 +97,9 @@ test("a limited certificate changes the images of its stack, and sees and change
   t.regex(await update("--image proxy:2 shop_proxy"), /has access to its host by bind mounts.*\nexit 1$/);
   t.regex(await update("--image web:4 shop_web", "dba.pem"), /exit 1$/);
   t.is(await image(), "web:2\nexit 0");
+  const withoutSecrets = shop("5", "env_file: absent").replace("file: key", "file: absent");
+  t.regex(await deploy((line) => pipeline(line.replace("--detach", "$& --images-only")), withoutSecrets), /exit 0$/);
+  t.is(await image(), "web:5\nexit 0");
   // A rollback would undo the administrator's change.
   t.regex(await admin("service update --detach --user nobody shop_web"), /exit 0$/);
   await until("the follower has it", async () => /nobody/.test(await pipeline("service inspect shop_web")));

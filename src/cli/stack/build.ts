@@ -7,13 +7,12 @@ import type { Connection } from "../../client/connection.js";
 import { DockerError, runDocker } from "../../client/image/push/docker-command.js";
 import { explainOlderLeader, pushedName } from "../../client/image/short-names.js";
 import { type PlannedBuild, planBuilds } from "../../stacks/deploy/build-plan.js";
-import { readLiveObjects } from "../../stacks/deploy/live-stack.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
-import type { Stack } from "../../stacks/stack.js";
 import { CommandError, UsageError } from "../failure.js";
 import { pushImage } from "../image/push-images.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
+import { type LoadedStack, readLiveStack, refuseUnset } from "./load.js";
 
 const STANDARD_ERROR = 2;
 
@@ -21,13 +20,14 @@ const STANDARD_ERROR = 2;
 export async function buildStack(
   invocation: Invocation,
   connection: Connection,
-  stack: Stack,
+  loaded: LoadedStack,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const { terminal } = invocation;
-  const [{ nodes }, live] = await Promise.all([
+  const [{ nodes }, { stack, live }] = await Promise.all([
     connection.call(ControlService.listNodes, { filters: undefined }),
-    readLiveObjects(connection, stack),
+    readLiveStack(connection, loaded),
   ]);
+  refuseUnset(stack, live);
   const { builds, warnings } = planBuilds(stack, nodes, live.services);
   printWarnings(terminal, builds.length > 0 ? warnings : ["--build has no effect: no service has build:"]);
   const images = new Map<string, ClusterImage>();

@@ -21,7 +21,7 @@ import { printWarnings } from "../render/warnings.js";
 import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readResolve, readStack } from "./load.js";
-import { driftLines, pauseLines, rightsLines } from "./plan-text.js";
+import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
 import { watchWarnings } from "./strict.js";
 import { renamedStackWarnings } from "./volumes.js";
 
@@ -75,7 +75,7 @@ const deployStack: Action = async (given) => {
   try {
     await deploy(connection, plan, live, options);
     await prune(connection, plan, flags.isSet("--prune"), options);
-    display.conclude(summary(plan.stack, display, waiting.detach));
+    display.conclude(summary(plan.stack, display, waiting.detach, flags.isSet("--images-only")));
   } catch (error) {
     if (interrupt.signal.aborted) {
       display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"`);
@@ -117,6 +117,7 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
 Examples:
   tsctl stack deploy -c compose.yaml shop
   tsctl stack deploy --build -c compose.yaml shop
+  tsctl stack deploy --build --images-only -c compose.yaml shop
   tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
   tsctl stack diff -c compose.yaml shop`,
   run: deployStack,
@@ -131,8 +132,8 @@ function refusePrivileges(rights: readonly NewRight[]): void {
   );
 }
 
-function summary(stack: string, { changes }: StackDisplay, isDetached: boolean): string {
-  if (changes.length === 0) return `nothing to change: the stack ${stack} is up to date`;
+function summary(stack: string, { changes }: StackDisplay, isDetached: boolean, isImagesOnly: boolean): string {
+  if (changes.length === 0) return upToDateText(stack, isImagesOnly);
   return isDetached ? `not waiting: "tsctl stack ps ${stack}" shows the progress` : `the stack ${stack} has converged`;
 }
 

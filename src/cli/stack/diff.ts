@@ -7,8 +7,8 @@ import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { visible } from "../render/table.js";
 import { printWarnings } from "../render/warnings.js";
-import { addStackFileFlags, addStackImageFlags, planStack, readStack } from "./load.js";
-import { driftLines, pauseLines, planJson, planText, rightsLines } from "./plan-text.js";
+import { addStackFileFlags, addStackImageFlags, planStack, readStack, unsetProblem } from "./load.js";
+import { driftLines, pauseLines, planJson, planText, rightsLines, upToDateText } from "./plan-text.js";
 import { renamedStackWarnings } from "./volumes.js";
 
 /** Implements `tsctl stack diff STACK`, which changes nothing. */
@@ -18,13 +18,22 @@ const diffStack: Action = async (invocation) => {
   const isPruned = flags.isSet("--prune");
   const stack = await readStack(invocation);
   const connection = await invocation.connect();
-  const { plan, live, warnings } = await planStack(invocation, connection, stack);
+  const ofUnset: string[] = [];
+  const { plan, live, warnings } = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
+    const problem = unsetProblem(loaded, objects);
+    if (problem) ofUnset.push(`a deployment would be refused: ${problem}`);
+    printWarnings(terminal, ofUnset);
+  });
   const ofRenaming = await renamedStackWarnings(connection, plan, live);
   printWarnings(terminal, ofRenaming);
   const rights = newRights(plan, live);
   const differs = changesAnything(plan) || plan.drift.length > 0 || (isPruned && plan.orphans.length > 0);
   if (settings.format === "json") {
-    printJson(invocation, { ...planJson(plan, isPruned), warnings: [...warnings, ...ofRenaming], newRights: rights });
+    printJson(invocation, {
+      ...planJson(plan, isPruned),
+      warnings: [...ofUnset, ...warnings, ...ofRenaming],
+      newRights: rights,
+    });
   } else {
     terminal.write(planText(plan, isPruned));
     for (const line of [...driftLines(plan), ...rightsLines(rights)]) terminal.write(`${visible(line)}\n`);
@@ -36,7 +45,7 @@ const diffStack: Action = async (invocation) => {
       const names = plan.orphans.map(({ kind, name }) => `${kind} ${name}`).join(", ");
       terminal.writeError(`not in the files, and removed only by a deployment with --prune: ${visible(names)}\n`);
     }
-    if (!differs) terminal.writeError(`nothing to change: the stack ${visible(plan.stack)} is up to date\n`);
+    if (!differs) terminal.writeError(`${visible(upToDateText(plan.stack, flags.isSet("--images-only")))}\n`);
   }
   return differs && flags.isSet("--exit-code") ? ExitCode.drift : ExitCode.success;
 };

@@ -1,6 +1,7 @@
 /** Reads the stack that a command line names, and plans its deployment. */
 
 import type { Command } from "commander";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterImage } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import type { Connection } from "../../client/connection.js";
@@ -8,6 +9,7 @@ import { ClientError } from "../../client/failure.js";
 import { previewImages } from "../../client/image/service-writes.js";
 import { findByNames } from "../../client/image/short-names.js";
 import { APPLY_FLAG } from "../../model/ignored-by-docker.js";
+import { loadImages } from "../../stacks/compose/images-only.js";
 import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
@@ -15,9 +17,11 @@ import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
 import { checkNewKeys, ignoredKeys } from "../../stacks/deploy/ignored-keys.js";
 import { type Resolve, resolveImages, withRebuilds } from "../../stacks/deploy/images.js";
 import { type LiveObjects, readLiveObjects, readMigrated } from "../../stacks/deploy/live-stack.js";
+import { withNewImages } from "../../stacks/deploy/new-images.js";
 import { chooseOwnImages, imageNames } from "../../stacks/deploy/own-images.js";
 import { type Plan, planDeployment } from "../../stacks/deploy/plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
+import { unsetChanges, unsetText } from "../../stacks/deploy/unset-variables.js";
 import type { Stack } from "../../stacks/stack.js";
 import { repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
@@ -36,12 +40,52 @@ const NAME = /^[a-zA-Z0-9](?:[-_]*[a-zA-Z0-9]+)*$/;
 export interface LoadedStack extends Stack {
   /** What the stack was read from, so that it can be read again without some keys. */
   readonly request?: StackRequest;
+  /** The variables that the files use, and that have neither a value nor a default. */
+  readonly unset?: ReadonlySet<string>;
+  /** With --images-only, makes the services from those of the cluster. Until then, the stack has none. */
+  readonly basedOn?: (services: readonly Service[]) => Stack;
 }
 
 /** Reads the files of --compose-file. Its warnings depend on the cluster, so {@link planStack} prints them. @throws UsageError with one line */
 export async function readStack(invocation: Invocation): Promise<LoadedStack> {
   const request = { ...(await readRequest(invocation)), readsBuilds: invocation.flags.build === true };
-  return { ...readOrRefuse(() => loadStack(request)), request };
+  if (invocation.flags.imagesOnly === true) return readImagesOnly(new FlagReader(invocation.flags), request);
+  const unset = new Set<string>();
+  return {
+    ...readOrRefuse(() => loadStack({ ...request, whenUnset: (name) => void unset.add(name) })),
+    request,
+    unset,
+  };
+}
+
+function readImagesOnly(flags: FlagReader, request: StackRequest): LoadedStack {
+  const other = ["--prune", "--allow-privileges", APPLY_FLAG].find((flag) => flags.isSet(flag));
+  if (other) throw new UsageError(`${other}: cannot be combined with --images-only, which changes nothing but images`);
+  const images = readOrRefuse(() => loadImages(request));
+  return { ...withNewImages({ ...images, services: [] }, []), basedOn: (services) => withNewImages(images, services) };
+}
+
+/** Reads the cluster's objects, and completes the stack with them. @throws ClientError */
+export async function readLiveStack(
+  connection: Connection,
+  loaded: LoadedStack,
+): Promise<{ readonly stack: LoadedStack; readonly live: LiveObjects }> {
+  const live = await readLiveObjects(connection, loaded);
+  return { stack: loaded.basedOn?.(live.services) ?? loaded, live };
+}
+
+/** Says what unset variables would change in running services; undefined for nothing. */
+export function unsetProblem(stack: LoadedStack, live: LiveObjects): string | undefined {
+  const { request, unset = new Set<string>() } = stack;
+  const load = (variable: string, value: string) =>
+    loadStack({ ...request!, readsBuilds: false, whenUnset: (name) => (name === variable ? value : undefined) });
+  return unsetText(unsetChanges(stack, live, [...unset], load));
+}
+
+/** @throws ClientError when an unset variable would change a running service */
+export function refuseUnset(stack: LoadedStack, live: LiveObjects): void {
+  const problem = unsetProblem(stack, live);
+  if (problem) throw new ClientError(`nothing was changed: ${problem}`);
 }
 
 /** Adds the flags that say which files a stack is made of. */
@@ -113,6 +157,10 @@ export interface PlannedStack {
 
 /** Adds the flags for how images are resolved and which keys apply. Only `deploy` passes credentials on to the nodes. */
 export function addStackImageFlags(command: Command, of: "deploy" | "diff"): void {
+  command.option(
+    "--images-only",
+    `${of === "deploy" ? "Change" : "Compare"} only the images of existing services; do not read .env, env_file, secrets or configs`,
+  );
   command.option("--resolve-image <when>", "Resolve image digests: always, changed or never (default: always)");
   command.option(
     APPLY_FLAG,
@@ -130,15 +178,15 @@ export function readResolve(flags: FlagReader): Resolve {
 export async function planStack(
   invocation: Invocation,
   connection: Connection,
-  loaded: LoadedStack,
+  given: LoadedStack,
   built: ReadonlyMap<string, ClusterImage> = new Map(),
+  checkUnset: (stack: LoadedStack, live: LiveObjects) => void = refuseUnset,
 ): Promise<PlannedStack> {
   const { terminal, settings } = invocation;
   const flags = new FlagReader(invocation.flags);
-  const [live, kept] = await Promise.all([
-    readLiveObjects(connection, loaded),
-    findByNames(connection, imageNames(loaded)),
-  ]);
+  const { stack: loaded, live } = await readLiveStack(connection, given);
+  checkUnset(loaded, live);
+  const kept = await findByNames(connection, imageNames(loaded));
   const { request } = loaded;
   const keepsIgnoring = request && !flags.isSet(APPLY_FLAG) && loaded.services.some(({ newKeys }) => newKeys);
   const ignored = keepsIgnoring ? ignoredKeys(loaded, live, await readMigrated(connection)) : [];

@@ -7,6 +7,10 @@ import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
 import { visible } from "../render/table.js";
 
+export function upToDateText(stack: string, isImagesOnly: boolean): string {
+  return `nothing to change: ${isImagesOnly ? `the images of the stack ${stack} are` : `the stack ${stack} is`} up to date`;
+}
+
 /** Returns a line for each option of a network that the cluster cannot change. */
 export function driftLines({ drift, stack }: Plan): readonly string[] {
   return drift.map(

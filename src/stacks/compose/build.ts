@@ -104,7 +104,7 @@ function located(text: string, { node: { source } }: Field): string {
 /** An argument without a value has that of the variable, and is left out if there is none. */
 function readArguments(field: Field | undefined): readonly string[] {
   return [...(field?.pairs() ?? [])].flatMap(([name, pair]) => {
-    const value = pair.value ?? pair.field.node.source.variables.get(name);
+    const value = pair.value ?? pair.field.node.source.variables.ofBareName(name);
     return value === undefined ? [] : `${name}=${value}`;
   });
 }

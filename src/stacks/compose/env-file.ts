@@ -51,7 +51,7 @@ export function readServiceEnv(
 ): Map<string, string> {
   const found = new Map<string, string>();
   const [quotedNames, commented]: [string[], string[]] = [[], []];
-  for (const { name, value = variables.get(name) } of linesOf(bytes, file, isRaw)) {
+  for (const { name, value = variables.ofBareName(name) } of linesOf(bytes, file, isRaw)) {
     if (value === undefined) continue;
     const quoted = isRaw ? null : QUOTED.exec(value);
     if (quoted) quotedNames.push(name);

@@ -18,7 +18,7 @@ export function readEnvironment(service: Field, reader: ProjectReader, notes: Co
   }
   for (const [name, { value, field }] of service.get("environment")?.pairs() ?? []) {
     if (name === "" || /[\0=]/.test(name)) throw field.error("invalid variable name");
-    env.set(name, value ?? field.node.source.variables.get(name));
+    env.set(name, value ?? field.node.source.variables.ofBareName(name));
   }
   return [...env].map(([name, value]) => (value === undefined ? name : `${name}=${value}`)).sort(compareBytes);
 }

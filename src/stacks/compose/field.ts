@@ -139,8 +139,10 @@ export class Field {
   oneOf<T>(choices: Readonly<Record<string, T>>): T | undefined {
     const text = this.text().trim().toLowerCase();
     if (text === "") return undefined;
-    if (!Object.hasOwn(choices, text)) throw this.wrong(`is not one of ${Object.keys(choices).join(", ")}`);
-    return choices[text]!;
+    if (Object.hasOwn(choices, text)) return choices[text]!;
+    const error = this.wrong(`is not one of ${Object.keys(choices).join(", ")}`);
+    error.choices = Object.keys(choices);
+    throw error;
   }
 
   /** Reads a boolean, including the spellings of YAML 1.1 such as `yes` and `off`. */

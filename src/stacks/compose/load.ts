@@ -11,7 +11,7 @@ import { Networks } from "./networks.js";
 import { StackFileError } from "./node.js";
 import { Payloads } from "./payloads.js";
 import { PublishedPorts } from "./ports.js";
-import { readStackFiles, type StackRequest } from "./request.js";
+import { readStackFiles, type StackFiles, type StackRequest } from "./request.js";
 import { readService } from "./service.js";
 import { withSidecars } from "./sidecars.js";
 import { ComposeWarnings } from "./warnings.js";
@@ -24,17 +24,15 @@ export type { StackRequest };
  * @throws StackFileError with one line that says where the error is, and what to write
  */
 export function loadStack(request: StackRequest, notes = new ComposeWarnings()): Stack {
-  const { root, variables, reader } = readStackFiles(request, notes);
-  const [first] = request.files;
+  const files = readStackFiles(request, notes);
+  const { root, variables, reader } = files;
   for (const [key, field] of root.entries()) {
     const isKnown = ROOT.read.has(key) || ROOT.ignored.has(key) || key.startsWith("x-");
     if (isKnown || !field.isMapping || !field.child("image")) continue;
     throw field.error("a service must be defined under services: indent it there");
   }
   checkKeys(root, ROOT, notes, "the file");
-  const name = request.name ?? root.get("name")?.text();
-  if (name === undefined)
-    throw new StackFileError(`${first}: the stack has no name: add name: NAME, or pass it as an argument`);
+  const name = stackName(request, files);
   const names = new StackNames(name);
   const externalVolumes = new Set<string>();
   const context: StackContext = {
@@ -50,17 +48,12 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     home: variables.get("HOME"),
   };
   const { networks, secrets, configs } = context;
-  const profiles = request.profiles ?? variables.get("COMPOSE_PROFILES")?.split(",") ?? [];
-  const services = (root.get("services")?.entries() ?? [])
-    .filter(([, service]) => isWanted(service, profiles))
-    .map(([key, service]) => {
-      const ignored = request.ignoredKeys?.filter((one) => one.service === key).map((one) => one.key);
-      const read = readService(key, service.without(ignored ?? []), { ...context, services: root.get("services") });
-      if (!read.buildKey || !request.readsBuilds) return read;
-      return { ...read, build: readBuild(service.get("build")!, key, root.get("secrets"), notes) };
-    });
-  if (services.length === 0)
-    throw new StackFileError(`${first}: no services are defined: add at least one under services:`);
+  const services = wantedServices(request, files).map(([key, service]) => {
+    const ignored = request.ignoredKeys?.filter((one) => one.service === key).map((one) => one.key);
+    const read = readService(key, service.without(ignored ?? []), { ...context, services: root.get("services") });
+    if (!read.buildKey || !request.readsBuilds) return read;
+    return { ...read, build: readBuild(service.get("build")!, key, root.get("secrets"), notes) };
+  });
   const ordered = withKnownDependencies(withSidecars(services, root.get("services")!), notes);
   const own = {
     network: networks.readUsed(),
@@ -85,6 +78,21 @@ export function loadStack(request: StackRequest, notes = new ComposeWarnings()):
     externalVolumes: [...externalVolumes],
     warnings: notes.warnings(),
   };
+}
+
+/** @throws StackFileError */
+export function stackName(request: StackRequest, { root }: StackFiles): string {
+  const name = request.name ?? root.get("name")?.text();
+  if (name !== undefined) return name;
+  throw new StackFileError(`${request.files[0]}: the stack has no name: add name: NAME, or pass it as an argument`);
+}
+
+/** Lists the services of the enabled profiles. @throws StackFileError when there is none */
+export function wantedServices(request: StackRequest, { root, variables }: StackFiles): readonly [string, Field][] {
+  const profiles = request.profiles ?? variables.get("COMPOSE_PROFILES")?.split(",") ?? [];
+  const services = (root.get("services")?.entries() ?? []).filter(([, service]) => isWanted(service, profiles));
+  if (services.length > 0) return services;
+  throw new StackFileError(`${request.files[0]}: no services are defined: add at least one under services:`);
 }
 
 function isWanted(service: Field, profiles: readonly string[]): boolean {

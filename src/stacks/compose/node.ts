@@ -45,6 +45,8 @@ export type Node = Scalar | List | Mapping;
 /** An error in a file: one line that names the file, the line, the key, the cause and what to write. */
 export class StackFileError extends ClientError {
   override readonly name = "StackFileError";
+  /** The values that would be valid, where there are only a few. */
+  choices?: readonly string[];
 }
 
 /** Returns an error at a source position. @param path the key such as `services.web.ports[0]`; empty for an error in the file as such */

@@ -49,7 +49,7 @@ function readStep(step: Field, service: string, notes: ComposeWarnings): PreStar
 export function readEnvironment(field: Field | undefined): PreStartStep["environment"] {
   if (!field) return undefined;
   const entries = [...field.pairs()].flatMap(([name, pair]) => {
-    const value = pair.value ?? pair.field.node.source.variables.get(name);
+    const value = pair.value ?? pair.field.node.source.variables.ofBareName(name);
     return value === undefined ? [] : [[name, value] as const];
   });
   return Object.fromEntries(entries.sort(([a], [b]) => compareBytes(a, b)));

@@ -6,6 +6,7 @@ import { Field } from "./field.js";
 import { mergeFiles, mergeServices } from "./merge.js";
 import { errorAt, type Mapping, type Node, StackFileError } from "./node.js";
 import { type Origin, parseYaml } from "./parse-yaml.js";
+import { PROCESS_KEY } from "./process.js";
 import { LiteralVariables, type Variables } from "./variables.js";
 import { ComposeWarnings } from "./warnings.js";
 
@@ -29,13 +30,18 @@ export interface ProjectFiles {
 const MAX_CHAIN = 20;
 const STANDARD_INPUT = "standard input";
 const SECTIONS = ["services", "networks", "volumes", "secrets", "configs"];
+/** The keys of a service that name its images, or decide whether and when it is deployed. */
+const IMAGE_KEYS = ["image", "build", "pre_start", "volumes", "extends", "profiles", "depends_on", PROCESS_KEY];
 
 export class ProjectReader {
   readonly #readFile: ReadFile;
   readonly #notes: ComposeWarnings;
   readonly #parsed = new Map<string, Mapping>();
+  readonly #imagesOnly: boolean;
 
-  constructor(readFile: ReadFile, notes = new ComposeWarnings()) {
+  /** @param imagesOnly whether to read only the keys that decide the images, and no variables of included projects */
+  constructor(readFile: ReadFile, notes = new ComposeWarnings(), imagesOnly = false) {
+    this.#imagesOnly = imagesOnly;
     this.#readFile = readFile;
     this.#notes = notes;
   }
@@ -108,7 +114,8 @@ export class ProjectReader {
     if (root?.kind !== "mapping") {
       throw new StackFileError(`${shown}: not a Compose file: it has no top-level services:`);
     }
-    const file = isBundle(root) ? composeOf(parse({ ...origin, variables: new LiteralVariables() }) as Mapping) : root;
+    const whole = isBundle(root) ? composeOf(parse({ ...origin, variables: new LiteralVariables() }) as Mapping) : root;
+    const file = this.#imagesOnly ? withImageKeys(whole) : whole;
     this.#parsed.set(key, file);
     return file;
   }
@@ -121,7 +128,7 @@ export class ProjectReader {
     const { directory: from, name: parent } = include.node.source;
     const given = include.isMapping ? include.get("project_directory")?.text() : undefined;
     const directory = given === undefined ? posix.dirname(absolutePath(first, from)) : absolutePath(given, from);
-    const variables = this.#variablesOf(include, directory, project.variables);
+    const variables = this.#imagesOnly ? project.variables : this.#variablesOf(include, directory, project.variables);
     const included = this.read({ names: paths, from, parent, directory, variables }, depth + 1);
     return addIncluded(own, included);
   }
@@ -176,6 +183,26 @@ export class ProjectReader {
 export function absolutePath(path: string, directory: string): string {
   const plain = /^\.{1,2}\\/.test(path) ? path.replaceAll("\\", "/") : path;
   return posix.resolve(directory, plain);
+}
+
+/** Leaves out the other keys before files are merged, because a merge fills in variables. */
+function withImageKeys(root: Mapping): Mapping {
+  const only = (node: Node, keys: readonly string[]): Node =>
+    node.kind === "mapping"
+      ? { ...node, entries: new Map([...node.entries].filter(([key]) => keys.includes(key))) }
+      : node;
+  const keysOf: Readonly<Record<string, readonly string[]>> = {
+    services: IMAGE_KEYS,
+    secrets: ["file", "environment"],
+  };
+  const entries = new Map(root.entries);
+  for (const name of SECTIONS) {
+    const section = entries.get(name);
+    if (section?.kind !== "mapping") continue;
+    const objects = [...section.entries].map(([key, node]) => [key, only(node, keysOf[name] ?? [])] as const);
+    entries.set(name, { ...section, entries: new Map(objects) });
+  }
+  return { ...root, entries };
 }
 
 /** Adds what a file includes to the file's own objects. @throws StackFileError when both describe an object */

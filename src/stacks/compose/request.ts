@@ -4,7 +4,7 @@ import { readDotenv } from "./env-file.js";
 import { Field } from "./field.js";
 import { StackFileError } from "./node.js";
 import { absolutePath, ProjectReader, type ReadFile } from "./project.js";
-import { Variables } from "./variables.js";
+import { Variables, type WhenUnset } from "./variables.js";
 import type { ComposeWarnings } from "./warnings.js";
 
 export interface StackRequest {
@@ -24,6 +24,9 @@ export interface StackRequest {
   readonly ignoredKeys?: readonly { readonly service: string; readonly key: string }[];
   /** Whether the content of `build` is read. Otherwise a mistake in it does not matter. */
   readonly readsBuilds?: boolean;
+  /** Whether only the keys that decide the images are read, and no `.env`. */
+  readonly imagesOnly?: boolean;
+  readonly whenUnset?: WhenUnset;
   readonly readFile: ReadFile;
 }
 
@@ -40,7 +43,7 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
   const { files, directory } = request;
   const [first] = files;
   if (first === undefined) throw new StackFileError("a Compose file is required");
-  const reader = new ProjectReader(request.readFile, notes);
+  const reader = new ProjectReader(request.readFile, notes, request.imagesOnly);
   const folder = first === "-" ? directory : posix.dirname(absolutePath(first, directory));
   const variables = readVariables(request, folder, reader, notes);
   const root = new Field(reader.read({ names: files, from: directory, directory: folder, variables }), "");
@@ -49,15 +52,15 @@ export function readStackFiles(request: StackRequest, notes: ComposeWarnings): S
 
 /** Returns the variables for the files. Those of the process take precedence over those of `.env` files. */
 export function readVariables(
-  { env, envFile, directory, name }: StackRequest,
+  { env, envFile, directory, name, imagesOnly, whenUnset }: StackRequest,
   folder: string,
   reader: ProjectReader,
   notes: ComposeWarnings,
 ): Variables {
-  const own = new Variables(env, notes.unset);
+  const own = new Variables(env, notes.unset, whenUnset);
   let found: Readonly<Record<string, string>> = {};
   const given = envFile === undefined ? undefined : [envFile].flat();
-  for (const file of given ?? [".env"]) {
+  for (const file of given ?? (imagesOnly ? [] : [".env"])) {
     const bytes = reader.readOptional(absolutePath(file, given ? directory : folder), file);
     if (!bytes && given) throw new StackFileError(`cannot read ${file}: no such file or directory`);
     // A later file wins over an earlier one, and the process over both.

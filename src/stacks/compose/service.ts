@@ -142,7 +142,7 @@ function warnOfProxyLabels(
 }
 
 /** Reads the image. A build without one is named after its service. @returns the text in the file, and the reference with a tag */
-function readImage(service: Field, fullName: string): { readonly written: string; readonly reference: string } {
+export function readImage(service: Field, fullName: string): { readonly written: string; readonly reference: string } {
   const field = service.get("image");
   if (!field) {
     if (!service.get("build")) throw service.error("the service has no image: add image: NAME");
@@ -162,7 +162,7 @@ function readLogging(field: Field | undefined, service: string, { notes }: Stack
   return { name: field.get("driver")?.text() ?? "", options: field.get("options")?.labels() ?? {} };
 }
 
-function readDependencies(field: Field | undefined): Dependency[] {
+export function readDependencies(field: Field | undefined): Dependency[] {
   if (!field) return [];
   if (!field.isMapping) {
     return [...new Set(field.texts("orOne"))].map((service) => ({ service, condition: "started", isOptional: false }));

@@ -7,6 +7,12 @@ export class VariableError extends Error {
   override readonly name = "VariableError";
 }
 
+/**
+ * Is asked about each variable that has neither a value nor a default, and may answer with a value.
+ * @param isBare whether only its name is listed, as in `environment: [NAME]`
+ */
+export type WhenUnset = (name: string, isBare: boolean) => string | undefined;
+
 /** The maximum nesting depth of default values, so that a text cannot exhaust the stack. */
 const MAX_DEPTH = 50;
 const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
@@ -14,9 +20,11 @@ const OPERATORS = [":-", ":?", ":+", "-", "?", "+"] as const;
 export class Variables {
   readonly #values: Values;
   readonly #unset: Set<string>;
+  readonly #whenUnset: WhenUnset | undefined;
 
   /** Creates a set of variables for interpolation. @param unset receives the names of variables that were used without a value */
-  constructor(values: Values, unset: Set<string>) {
+  constructor(values: Values, unset: Set<string>, whenUnset?: WhenUnset) {
+    this.#whenUnset = whenUnset;
     this.#values = values;
     this.#unset = unset;
   }
@@ -25,10 +33,15 @@ export class Variables {
     return Object.hasOwn(this.#values, name) ? this.#values[name] : undefined;
   }
 
+  /** Returns the value for a name that is listed without one, as in `environment: [NAME]`. */
+  ofBareName(name: string): string | undefined {
+    return this.get(name) ?? this.#whenUnset?.(name, true);
+  }
+
   /** Returns the same variables, with others for the names that have no value here. */
   withDefaults(defaults: Values): Variables {
     const own = Object.entries(this.#values).filter(([, value]) => value !== undefined);
-    return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset);
+    return new Variables({ ...defaults, ...Object.fromEntries(own) }, this.#unset, this.#whenUnset);
   }
 
   /** Interpolates the variables in a text. @throws VariableError */
@@ -80,7 +93,7 @@ export class Variables {
   #valueOf(name: string): string {
     const value = this.get(name);
     if (value === undefined) this.#unset.add(name);
-    return value ?? "";
+    return value ?? this.#whenUnset?.(name, false) ?? "";
   }
 }
 
@@ -96,6 +109,10 @@ export class LiteralVariables extends Variables {
 
   override get(name: string): string | undefined {
     return this.#others?.get(name);
+  }
+
+  override ofBareName(name: string): string | undefined {
+    return this.#others?.ofBareName(name);
   }
 
   override fill(text: string): string {

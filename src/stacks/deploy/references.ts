@@ -32,7 +32,7 @@ export function referencesOf(
   const payload = (kind: PayloadKind, objects: readonly Payload[]) => (fileName: string) => {
     const planned = payloads.find((one) => one.kind === kind && one.fileName === fileName);
     const name = planned?.name ?? fileName;
-    const present = planned ? planned.live : objects.find((one) => nameOf(one) === name);
+    const present = planned ? planned.live : objects.find((one) => nameOf(one) === name || one.id === name);
     return { id: present?.id ?? made.get(`${kind} ${name}`) ?? "", name };
   };
   return {

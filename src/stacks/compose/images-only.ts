@@ -1,0 +1,71 @@
+/** Reads only the images of a stack, which needs neither `.env` nor the files that services, secrets and configs name. */
+import { imageProblem, parseImage } from "../../model/image-reference.js";
+import type { StackService } from "../stack.js";
+import { readBuild } from "./build.js";
+import type { Field } from "./field.js";
+import { stackName, wantedServices } from "./load.js";
+import { StackNames } from "./names.js";
+import { PROCESS_KEY } from "./process.js";
+import { readStackFiles, type StackRequest } from "./request.js";
+import { readDependencies, readImage } from "./service.js";
+import { VariableError, type WhenUnset } from "./variables.js";
+import { ComposeWarnings } from "./warnings.js";
+
+export interface ImagesOfStack {
+  readonly name: string;
+  readonly services: readonly ImagesOfService[];
+  readonly warnings: readonly string[];
+}
+
+export interface ImagesOfService extends Pick<StackService, "name" | "dependsOn" | "buildKey" | "build"> {
+  /** The name in the cluster. */
+  readonly fullName: string;
+  /** The text in the file, and the reference with a tag; undefined for a process. */
+  readonly image: { readonly written: string; readonly reference: string } | undefined;
+  /** The image of each pre-start step; undefined for one that runs in the service's. */
+  readonly stepImages: readonly (string | undefined)[];
+  /** The images that are mounted, by their targets. */
+  readonly mountedImages: ReadonlyMap<string, string>;
+}
+
+/** @throws StackFileError, also for a variable without a value or a default */
+export function loadImages(given: StackRequest): ImagesOfStack {
+  const notes = new ComposeWarnings();
+  const whenUnset: WhenUnset = (name, isBare) => {
+    if (!isBare) throw new VariableError(`needs the variable ${name}: set it, since --images-only does not read .env`);
+    notes.warn(`the build argument ${name} is not set and is left out: --images-only does not read .env`);
+    return undefined;
+  };
+  const request = { ...given, imagesOnly: true, whenUnset };
+  const files = readStackFiles(request, notes);
+  const names = new StackNames(stackName(request, files));
+  const services = wantedServices(request, files).map(([name, service]): ImagesOfService => {
+    const fullName = names.ofService(name, service);
+    const image = service.get(PROCESS_KEY)?.flag() ? undefined : readImage(service, fullName);
+    const build = image && service.get("build");
+    return {
+      name,
+      fullName,
+      image,
+      stepImages: (service.get("pre_start")?.list() ?? []).map(readStepImage),
+      mountedImages: new Map(service.get("volumes")?.list().flatMap(readMountedImage)),
+      dependsOn: readDependencies(service.get("depends_on")),
+      ...(build && { buildKey: service.get("image") ? "named" : "alone" }),
+      ...(build && request.readsBuilds && { build: readBuild(build, name, files.root.get("secrets"), notes) }),
+    };
+  });
+  return { name: names.stack, services, warnings: notes.warnings() };
+}
+
+function readStepImage(step: Field): string | undefined {
+  const field = step.get("image");
+  const text = field?.text().trim();
+  if (text !== undefined && !parseImage(text)) throw field!.wrong(`${imageProblem(text)}`);
+  return text;
+}
+
+function readMountedImage(mount: Field): [target: string, image: string][] {
+  const type = mount.isMapping ? mount.get("type")?.node : undefined;
+  // The variables of other mounts need not be set.
+  return type?.kind === "scalar" && type.raw === "image" ? [[mount.textOf("target"), mount.textOf("source")]] : [];
+}

@@ -1,0 +1,130 @@
+/**
+ * Finds the values of running services that a deployment would change because a variable is not set. A field depends on a variable if it differs
+ * when the files are read again with some value for it. That holds wherever the variable stands: in a secret, in a volume's name, in `.env`.
+ */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { groupBy } from "../../async/get-or-add.js";
+import { pushedName } from "../../client/image/short-names.js";
+import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
+import { PRE_START_LABEL, stepsOf } from "../../model/pre-start.js";
+import { StackFileError } from "../compose/node.js";
+import { shortList } from "../compose/warnings.js";
+import { IMAGE_LABEL, type Stack } from "../stack.js";
+import { type LiveObjects, nameOf, stackOf } from "./live-stack.js";
+import { type Plan, planDeployment } from "./plan.js";
+import { namingOf, referencesOf, withIds } from "./references.js";
+import { type Fields, fieldsOf, type Naming, PARTS } from "./service-fields.js";
+
+export interface UnsetChange {
+  readonly variable: string;
+  readonly service: string;
+  readonly field: string;
+}
+
+/** Reads the files again, with a value for one variable. @throws StackFileError */
+export type LoadWith = (variable: string, value: string) => Stack;
+
+/** A number or name, a duration, a path, an address and a network mode. One of them is valid nearly anywhere. */
+const TRIAL_VALUES = ["1", "1s", "/1", "127.0.0.1", "host"];
+
+export function unsetChanges(
+  stack: Stack,
+  live: LiveObjects,
+  unset: readonly string[],
+  loadWith: LoadWith,
+): readonly UnsetChange[] {
+  if (unset.length === 0) return [];
+  const changed = changedFields(planDeployment(stack, live, new Map()), live);
+  if (changed.length === 0) return [];
+  const written = fieldsOfStack(stack);
+  return unset.flatMap((variable) => {
+    const depends = dependence(written, (value) => loadWith(variable, value));
+    return changed.filter(depends).map((one) => ({ variable, ...one }));
+  });
+}
+
+/** Describes the changes without any value; undefined when there are none. */
+export function unsetText(changes: readonly UnsetChange[]): string | undefined {
+  const [first] = changes;
+  if (!first) return undefined;
+  const texts = [...groupBy(changes, ({ variable }) => variable)].map(([variable, own]) => {
+    const fields = shortList(own.map(({ service, field }) => `${field} of service ${service}`));
+    return `the variable ${variable} is not set, which would change ${fields}`;
+  });
+  const them = texts.length === 1 ? "it" : "them";
+  return `${texts.join("; ")}; set ${them} in the environment or in .env, or set ${first.variable}= if an empty value is intended`;
+}
+
+type ServiceField = Omit<UnsetChange, "variable">;
+
+function changedFields(plan: Plan, live: LiveObjects): readonly ServiceField[] {
+  const [naming, references] = [namingOf(live), referencesOf(plan.payloads, live)];
+  const replaced = plan.payloads.filter(({ action, earlier }) => action === "create" && earlier.length > 0);
+  return plan.services.flatMap(({ name, wanted: { spec }, live: present }) => {
+    if (!present?.spec || stackOf(present) !== plan.stack) return [];
+    const before = describe(present.spec, naming);
+    const after = describe(withIds(spec, references), naming);
+    // A variable that is only listed, and that the service has never had, stays without a value.
+    const fields = differing(before, after).filter((field) => before.has(field) || after.get(field) !== "unset");
+    const ofRoutes = routeSecrets(plan.stack, spec).filter((one) => replaced.some(({ fileName }) => fileName === one));
+    return [...fields, ...ofRoutes.map((one) => `route secret ${one}`)].map((field) => ({ service: name, field }));
+  });
+}
+
+/** Returns the test whether a field depends on a variable. If no value is valid for it, every field but the image counts. */
+function dependence(
+  written: ReadonlyMap<string, Fields>,
+  load: (value: string) => Stack,
+): (one: ServiceField) => boolean {
+  const values = new Set(TRIAL_VALUES);
+  let hasLoaded = false;
+  for (const value of values) {
+    try {
+      const tried = fieldsOfStack(load(value));
+      const found = new Map([...written].map(([name, own]) => [name, differing(own, tried.get(name) ?? own)]));
+      if ([...found.values()].some(({ length }) => length > 0))
+        return ({ service, field }) => found.get(service)!.includes(field);
+      hasLoaded = true;
+    } catch (error) {
+      if (!(error instanceof StackFileError)) throw error;
+      for (const choice of error.choices ?? []) values.add(choice);
+    }
+  }
+  return ({ field }) => !hasLoaded && field !== "image";
+}
+
+/** Describes the services as the files have them, with the contents of their secrets and configs. */
+function fieldsOfStack({ name, services, secrets, configs }: Stack): ReadonlyMap<string, Fields> {
+  const payloads = groupBy([...secrets, ...configs], (spec) => nameOf({ spec }));
+  const content = (one: string) => [one, ...(payloads.get(one) ?? []).map(({ data }) => data.toString("hex"))].join();
+  const naming: Naming = { network: (one) => one, payload: (_, one) => content(one) };
+  return new Map(
+    services.map((service) => {
+      const ofRoutes = routeSecrets(name, service.spec).map((one) => [`route secret ${one}`, content(one)] as const);
+      return [nameOf(service), new Map([...describe(service.spec, naming), ...ofRoutes])];
+    }),
+  );
+}
+
+function routeSecrets(stack: string, spec: ServiceSpec): readonly string[] {
+  return secretsOfRouting(serviceRouting(spec)).flatMap((name) => [name, `${stack}_${name}`]);
+}
+
+/** Returns the fields of a service, with its images as they were written: this check comes before they are built and resolved. */
+function describe(spec: ServiceSpec, naming: Naming): Fields {
+  const fields = new Map(PARTS.flatMap((part) => [...fieldsOf(part, spec, naming)]));
+  fields.set("image", spec.annotations?.labels[IMAGE_LABEL] ?? "");
+  fields.delete(`label ${IMAGE_LABEL}`);
+  fields.delete(`label ${PRE_START_LABEL}`);
+  for (const [at, { image, environment = {}, ...rest }] of stepsOf(spec).entries()) {
+    const step = `pre_start[${at}]`;
+    if (image) fields.set(`${step} image`, pushedName(image.replace(/@.*/, "")) ?? image);
+    for (const [key, value] of Object.entries(rest)) fields.set(`${step} ${key}`, JSON.stringify(value));
+    for (const [key, value] of Object.entries(environment)) fields.set(`${step} env ${key}`, value);
+  }
+  return fields;
+}
+
+function differing(one: Fields, other: Fields): readonly string[] {
+  return [...new Set([...one.keys(), ...other.keys()])].filter((field) => one.get(field) !== other.get(field));
+}
