@@ -51,6 +51,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-software",
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
+    "cluster/port-forward",
     "cluster/primaries",
     "cluster/primaries-old-node",
     "cluster/redis-hand-over",

@@ -1,55 +1,45 @@
 /** The services of access.proto with faster codecs, since their streams carry much data: see stream-codec.ts. */
-import {
-  type CallAnswer,
-  type CallInput,
-  type ExecInput,
-  type ExecOutput,
-  NodeCallsService,
-  TaskAccessService,
-} from "./generated/tswarm/v1/access.js";
-import { streamCodec } from "./stream-codec.js";
+import { NodeCallsService, TaskAccessService } from "./generated/tswarm/v1/access.js";
+import { type StreamMessage, streamCodec } from "./stream-codec.js";
+
+interface StreamMethod<Request, Response> {
+  readonly requestSerialize: (value: Request) => Buffer;
+  readonly requestDeserialize: (bytes: Buffer) => Request;
+  readonly responseSerialize: (value: Response) => Buffer;
+  readonly responseDeserialize: (bytes: Buffer) => Response;
+}
+
+type Fields = Readonly<Record<string, number>>;
+
+/** Returns the codecs of a method. @param rest the other fields of a request that carries bytes */
+function fastCodecs<Request extends StreamMessage, Response extends StreamMessage>(
+  method: StreamMethod<Request, Response>,
+  requestFields: Fields,
+  responseFields: Fields,
+  rest: Omit<Request, "part">,
+): StreamMethod<Request, Response> {
+  const request = streamCodec({ write: method.requestSerialize, read: method.requestDeserialize }, requestFields, rest);
+  const response = streamCodec(
+    { write: method.responseSerialize, read: method.responseDeserialize },
+    responseFields,
+    {} as Omit<Response, "part">,
+  );
+  return {
+    requestSerialize: request.write,
+    requestDeserialize: request.read,
+    responseSerialize: response.write,
+    responseDeserialize: response.read,
+  };
+}
 
 const { answer } = NodeCallsService;
-const callAnswer = streamCodec<CallAnswer>(
-  { write: answer.requestSerialize, read: answer.requestDeserialize },
-  { message: 2 },
-  {},
-);
-const callInput = streamCodec<CallInput>(
-  { write: answer.responseSerialize, read: answer.responseDeserialize },
-  { message: 1 },
-  {},
-);
 
-export const NODE_CALLS = {
-  answer: {
-    ...answer,
-    requestSerialize: callAnswer.write,
-    requestDeserialize: callAnswer.read,
-    responseSerialize: callInput.write,
-    responseDeserialize: callInput.read,
-  },
-};
+export const NODE_CALLS = { answer: { ...answer, ...fastCodecs(answer, { message: 2 }, { message: 1 }, {}) } };
 
-const { exec } = TaskAccessService;
-const execInput = streamCodec<ExecInput>(
-  { write: exec.requestSerialize, read: exec.requestDeserialize },
-  { data: 3 },
-  { nodeId: "" },
-);
-const execOutput = streamCodec<ExecOutput>(
-  { write: exec.responseSerialize, read: exec.responseDeserialize },
-  { stdout: 2, stderr: 3 },
-  {},
-);
+const { exec, forward } = TaskAccessService;
 
 export const TASK_ACCESS = {
   ...TaskAccessService,
-  exec: {
-    ...exec,
-    requestSerialize: execInput.write,
-    requestDeserialize: execInput.read,
-    responseSerialize: execOutput.write,
-    responseDeserialize: execOutput.read,
-  },
+  exec: { ...exec, ...fastCodecs(exec, { data: 3 }, { stdout: 2, stderr: 3 }, { nodeId: "" }) },
+  forward: { ...forward, ...fastCodecs(forward, { data: 3 }, { data: 2 }, { nodeId: "" }) },
 };

@@ -9,7 +9,7 @@ interface Codec<T> {
   readonly read: (bytes: Buffer) => T;
 }
 
-type StreamMessage = { readonly part: { readonly $case: string; readonly value: unknown } | undefined };
+export type StreamMessage = { readonly part: { readonly $case: string; readonly value: unknown } | undefined };
 
 /**
  * Wraps a generated codec with a fast path for messages that hold only bytes.

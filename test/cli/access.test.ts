@@ -42,7 +42,6 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
   }
   t.deepEqual(await json(t, "task", "top", "web.1", "--format", "json"), [{ pid: "7", cmd: "node server.js" }]);
   for (const [argument, reason] of [
-    ["web", "service web has 2 running tasks: specify one of web.1, web.2"],
     ["old", "task web.2 is not running: it is failed"],
     ["api.2", "task api.2 is not running: it is preparing"],
     ["agent.host3", "no such task: agent.host3"],
@@ -51,6 +50,10 @@ test("a task is named by its id or a part of it, by slot, as in logs, by node, o
     const { status, stderr } = await tsctl(peer, "exec", argument, "ls");
     t.deepEqual([status, stderr], [1, `tsctl: ${reason}\n`]);
   }
+  t.like(await tsctl(peer, "task", "top", "web"), {
+    status: 1,
+    stderr: "tsctl: service web has 2 running tasks: specify one of web.1, web.2\n",
+  });
   peer.tasks = () => [];
   t.is((await tsctl(peer, "exec", "web", "ls")).stderr, "tsctl: service web has no running task\n");
 });

@@ -1,16 +1,22 @@
 /** Implements tswarm.v1.TaskAccess on the node that runs the task. */
 import { TASK_ACCESS } from "../../api/access-services.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { TaskProcessesResponse, TaskUsageRow } from "../../api/generated/tswarm/v1/access.js";
 import { failedPrecondition, notFound, unimplemented } from "../../rpc/status-error.js";
 import { type CallHandler, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";
 import { serveExec } from "./exec-call.js";
+import { serveForward } from "./forward-call.js";
 
 /**
- * Returns the handlers of the TaskAccess service: exec, resource usage and the process list.
+ * Returns the handlers of the TaskAccess service: exec, forwarded connections, resource usage and the process list.
  * @param find returns the controller of a task of this node; undefined when there is none
+ * @param tasks returns the tasks of this node
  */
-export function taskAccess(find: (taskId: string) => TaskController | undefined): readonly CallHandler[] {
+export function taskAccess(
+  find: (taskId: string) => TaskController | undefined,
+  tasks: () => readonly Task[] = () => [],
+): readonly CallHandler[] {
   const taskOf = (taskId: string): TaskController => {
     const controller = find(taskId);
     if (!controller) throw notFound(`task ${taskId} is not on this node`);
@@ -18,6 +24,10 @@ export function taskAccess(find: (taskId: string) => TaskController | undefined)
   };
   return [
     streamHandler(TASK_ACCESS.exec, (stream) => withStatusErrors(serveExec(stream, taskOf))),
+    {
+      ...streamHandler(TASK_ACCESS.forward, (stream) => withStatusErrors(serveForward(stream, taskOf, tasks))),
+      isBulk: true,
+    },
     unaryHandler(TASK_ACCESS.usage, async ({ taskIds }) => ({
       tasks: await Promise.all(taskIds.map((taskId) => usageOf(taskId, taskOf))),
     })),

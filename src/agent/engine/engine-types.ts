@@ -90,6 +90,8 @@ export interface ContainerDetails {
   readonly Name: string;
   readonly State: ContainerState;
   readonly NetworkSettings?: {
+    /** The file of the network namespace that the engine has made. */
+    readonly SandboxKey?: string;
     /** The host's ports by the container's port, such as "80/tcp". */
     readonly Ports?: Readonly<Record<string, readonly { readonly HostPort: string }[] | null>>;
   };

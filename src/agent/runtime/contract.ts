@@ -193,6 +193,8 @@ export interface TaskController {
    * @throws TaskError when the task is not running
    */
   exec?(spec: ExecSpec): Promise<ExecSession>;
+  /** Returns the file of a network namespace that the runtime itself has made for the task. @throws TaskError when the task is not running */
+  ownNamespace?(): Promise<string | undefined>;
   /** Reads what the task uses now. @throws TaskError when the task is not running */
   usage?(): Promise<TaskUsage>;
   /** Lists the task's processes. @throws TaskError when the task is not running */

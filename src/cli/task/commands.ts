@@ -7,6 +7,12 @@ export const EXEC_ENTRY: LeafEntry = {
   load: async () => (await import("./exec.js")).EXEC_COMMAND,
 };
 
+export const PORT_FORWARD_ENTRY: LeafEntry = {
+  usage: "port-forward <service|task> <[local:]port...>",
+  summary: "Forward local ports to a service or a task",
+  load: async () => (await import("./port-forward.js")).PORT_FORWARD_COMMAND,
+};
+
 /** The subcommands of `tsctl task`. */
 export const TASK_GROUP: GroupEntry = {
   name: "task",

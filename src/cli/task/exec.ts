@@ -9,7 +9,7 @@ import type { Action, Invocation } from "../invocation.js";
 import type { Terminal } from "../terminal.js";
 import { parseEnv } from "../values/pair.js";
 import { parseDirectory, parseUser } from "../values/text.js";
-import { findRunningTask } from "./running.js";
+import { findAnyTask } from "./running.js";
 
 type Call = Exchange<ExecInput, ExecOutput>;
 
@@ -31,7 +31,7 @@ const execInTask: Action = async (invocation) => {
   const dir = flags.value("--workdir", parseDirectory) ?? "";
   const user = flags.value("--user", parseUser) ?? "";
   const connection = await invocation.connect();
-  const { id: taskId, nodeId } = await findRunningTask(connection, argument);
+  const { id: taskId, nodeId } = await findAnyTask(connection, argument, terminal.writeError);
   const call = await connection.exchange(TASK_ACCESS.exec);
   const begin = {
     taskId,
@@ -63,7 +63,7 @@ export const EXEC_COMMAND: CommandDefinition = {
       .option("-w, --workdir <dir>", "Working directory (default: the task's)");
   },
   helpText: `
-TASK is an ID, an ID prefix, SERVICE.SLOT, or a SERVICE with one running task. Flags must come before TASK. Piped input is forwarded to the command; use </dev/null to prevent that.
+TASK is an ID, an ID prefix, SERVICE.SLOT, or a SERVICE, which stands for any of its running tasks. Flags must come before TASK. Piped input is forwarded to the command; use </dev/null to prevent that.
 
 The exit status is that of the command: 126 if it cannot be executed, 127 if it is not found, 128+N if signal N killed it.
 

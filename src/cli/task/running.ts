@@ -1,6 +1,6 @@
 /** Finds the running task that an argument names. */
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeStatus_State as NodeState, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Connection } from "../../client/connection.js";
 import {
   byName,
@@ -12,6 +12,7 @@ import {
   serviceName,
   taskName,
 } from "../../client/objects.js";
+import { runsWithTraffic } from "../../model/readiness.js";
 import { CommandError } from "../failure.js";
 import { taskState } from "../render/words.js";
 
@@ -40,7 +41,42 @@ export function isRunning({ status, nodeId }: Task): boolean {
   return nodeId !== "" && (state === TaskState.STARTING || state === TaskState.RUNNING);
 }
 
-async function runningTasksOf(connection: Connection, name: string): Promise<readonly Task[] | undefined> {
+/**
+ * Finds a running task as {@link findRunningTask} does, but takes any task of a service that has several.
+ * @param tell gets a line that names the chosen one
+ */
+export async function findAnyTask(
+  connection: Connection,
+  argument: string,
+  tell: (text: string) => void,
+): Promise<Task> {
+  const running = (await runningTasksOf(connection, argument)) ?? [];
+  if (running.length < 2) return running[0] ?? findRunningTask(connection, argument);
+  const task = bestTask(running, await listNodes(connection))!;
+  tell(`Using ${taskName(task)}, one of ${running.length} running tasks of ${argument}\n`);
+  return task;
+}
+
+/**
+ * Chooses among running tasks. In this order it matters that the node is up, that the task gets traffic, and that it is not about to stop.
+ * @param formerId the task that is kept while no other is better
+ */
+export function bestTask(tasks: readonly Task[], nodes: readonly Node[], formerId?: string): Task | undefined {
+  const up = new Set(nodes.filter(({ status }) => status?.state === NodeState.READY).map(({ id }) => id));
+  const merits: readonly ((task: Task) => boolean)[] = [
+    ({ nodeId }) => up.has(nodeId),
+    runsWithTraffic,
+    ({ desiredState }) => desiredState <= TaskState.RUNNING,
+    ({ id }) => id === formerId,
+  ];
+  let best = tasks;
+  for (const has of merits) if (best.some(has)) best = best.filter(has);
+  return best.toSorted((a, b) => byName(taskName(a), taskName(b)))[0];
+}
+
+/** Lists the running tasks of a service. @returns undefined when no service has this name */
+export async function runningTasksOf(connection: Connection, name: string): Promise<readonly Task[] | undefined> {
+  if (name === "") return undefined;
   const service = (await listServices(connection, { names: [name] })).find((one) => serviceName(one) === name);
   if (!service) return undefined;
   const tasks = await listTasks(connection, { serviceIds: [service.id] });
@@ -48,7 +84,7 @@ async function runningTasksOf(connection: Connection, name: string): Promise<rea
 }
 
 async function onlyTaskOf(connection: Connection, name: string): Promise<Task | undefined> {
-  const running = name === "" ? undefined : await runningTasksOf(connection, name);
+  const running = await runningTasksOf(connection, name);
   if (!running || running.length === 1) return running?.[0];
   if (running.length === 0) throw new CommandError(`service ${name} has no running task`);
   const names = running.map(taskName).sort(byName);

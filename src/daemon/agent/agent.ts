@@ -323,7 +323,7 @@ export class Agent {
     this.#reports = new AgentReports([this.host, networkReporter, usage]);
     this.#calls = new CallServer(
       [
-        ...taskAccess(assigned.controller),
+        ...taskAccess(assigned.controller, assigned.tasks),
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...[this.#reports.handler, usage.handler, this.#failures.handler, doctorAccess(options.controlSocket)],

@@ -1,5 +1,5 @@
 /** Which calls to nodes the history records, and in which words. An event holds no command, argument or path. The module is pure. */
-import { type ExecInput, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
+import { type ExecInput, type ForwardInput, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { directoryOf } from "../../model/volume-directories.js";
@@ -22,6 +22,14 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     when: "before",
     describe: ({ part }: ExecInput, read) =>
       part?.$case === "begin" ? taskAccess(read, part.value.taskId, "exec", "exec opened in") : undefined,
+  },
+  [TaskAccessService.forward.path]: {
+    when: "before",
+    repeats: true,
+    describe: ({ part }: ForwardInput, read) =>
+      part?.$case === "begin"
+        ? taskAccess(read, part.value.taskId, "port-forward", "port forward opened to")
+        : undefined,
   },
   [VolumeAccessService.remove.path]: {
     when: "after",

@@ -1,14 +1,15 @@
 /** The leader route is the connection to the manager that leads, when that is another one. */
 import type { Client } from "@grpc/grpc-js";
-import { NodeCallsService } from "../../api/generated/tswarm/v1/access.js";
+import { NodeCallsService, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
 import { ClusterImagesService, ImageContentService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { NOBODY } from "../../raft/core/member-id.js";
 import type { Raft } from "../../raft/node/raft.js";
 import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 
-/** The methods that carry the layers of images. */
+/** The methods that carry much data, such as the layers of images. */
 const BULK_METHODS: readonly string[] = [
   NodeCallsService.answer.path,
+  TaskAccessService.forward.path,
   ClusterImagesService.upload.path,
   ImageContentService.read.path,
 ];

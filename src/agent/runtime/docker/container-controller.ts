@@ -249,6 +249,10 @@ export class ContainerController implements TaskController {
     );
   }
 
+  async ownNamespace(): Promise<string | undefined> {
+    return this.#withTaskErrors(async () => (await this.#inspect()).NetworkSettings?.SandboxKey);
+  }
+
   async usage(): Promise<TaskUsage> {
     const query = { stream: "0", "one-shot": "1" };
     return this.#whileRunning(async (id) => {
