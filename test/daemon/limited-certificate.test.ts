@@ -80,6 +80,9 @@ test("a limited certificate changes the images of its stack, and sees and change
 
   t.regex(await deploy(pipeline, shop("2")), /exit 0$/);
   t.is(await image(), "web:2\nexit 0");
+  t.regex(await pipeline("stack history shop"), /^3 .* certificate ci .* detached\s+exit 0$/m);
+  t.is(await pipeline("stack history bank"), `tsctl: ${RULE}\nexit 1`);
+  t.is(await pipeline("stack rollback --yes shop"), `tsctl: ${RULE}\nexit 1`);
   t.regex(await update("--image web:3 shop_web"), /exit 0$/);
   t.regex(await pipeline("service rollback --detach shop_web"), /exit 0$/);
   t.is(await image(), "web:2\nexit 0");

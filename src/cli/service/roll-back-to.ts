@@ -1,11 +1,14 @@
-/** Implements `--to` of `tsctl service rollback`. */
+/** Implements what `tsctl service rollback` does with the history: `--to`, and the warning about releases. */
 
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Connection } from "../../client/connection.js";
+import { unlessFailed } from "../../client/failure.js";
+import { listReleases } from "../../client/history/releases.js";
 import { findRevision, listRevisions, rollBackTo } from "../../client/history/revisions.js";
 import { resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { serviceName } from "../../client/objects.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import type { Invocation } from "../invocation.js";
 import { warnOfUpdate } from "../member-warnings.js";
 import { printWarnings } from "../render/warnings.js";
@@ -40,6 +43,25 @@ export async function rollBackToRevision(
   const [before, after] = [replicasOf(service.spec), replicasOf(spec)];
   if (before !== after)
     printWarnings(terminal, [`revision ${number} also changes the replicas from ${before} to ${after}`]);
+}
+
+/** Warns when the newest release of a service's stack has changed it together with others. */
+export async function warnOfHalfRelease(
+  { terminal }: Invocation,
+  connection: Connection,
+  service: Service,
+): Promise<void> {
+  const stack = service.spec?.annotations?.labels[STACK_LABEL];
+  if (stack === undefined) return;
+  const [before, newest] = (await unlessFailed(listReleases(connection, stack)))?.releases.slice(-2) ?? [];
+  const changed = (newest?.services ?? []).filter(
+    ({ id, revision }) => !before!.services.some((one) => one.id === id && one.revision === revision),
+  );
+  const others = changed.filter(({ id }) => id !== service.id).map(({ name }) => name);
+  if (others.length === 0 || others.length === changed.length) return;
+  printWarnings(terminal, [
+    `release ${newest!.number} also changed ${others.join(", ")}: "tsctl stack rollback ${stack}" takes back all of it`,
+  ]);
 }
 
 function replicasOf(spec: ServiceSpec | undefined): number | undefined {

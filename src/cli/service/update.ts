@@ -18,7 +18,7 @@ import { resolveFor, warnOfImages } from "./image-warnings.js";
 import { refuseImageAsArgument } from "./misplaced-image.js";
 import { warnOfPorts } from "./port-warnings.js";
 import { addWaitFlags, readWaitFlags, waitForService } from "./progress/wait.js";
-import { parseRevision, rollBackToRevision } from "./roll-back-to.js";
+import { parseRevision, rollBackToRevision, warnOfHalfRelease } from "./roll-back-to.js";
 import { addChangeFlags, addForceFlag, asksForChange, readServiceUpdate } from "./spec/update.js";
 import { warnOfVolumes } from "./volume-warnings.js";
 
@@ -88,6 +88,7 @@ export const rollBackServiceCommand: Action = async (invocation) => {
   const service = await findService(connection, name);
   if (revision === undefined) await rollBack(invocation, connection, service);
   else await rollBackToRevision(invocation, connection, service, revision);
+  await warnOfHalfRelease(invocation, connection, service);
   await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: service.id });
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");

@@ -17,6 +17,16 @@ export const STACK_GROUP: GroupEntry = {
       load: async () => (await import("./diff.js")).STACK_DIFF_COMMAND,
     },
     {
+      usage: "history <stack>",
+      summary: "List the releases of a stack",
+      load: async () => (await import("./history.js")).STACK_HISTORY_COMMAND,
+    },
+    {
+      usage: "rollback <stack>",
+      summary: "Return all services of a stack to an earlier release",
+      load: async () => (await import("./rollback.js")).STACK_ROLLBACK_COMMAND,
+    },
+    {
       usage: "config [stack]",
       summary: "Print the merged Compose file, with variables interpolated",
       load: async () => (await import("./config.js")).STACK_CONFIG_COMMAND,

@@ -22,6 +22,7 @@ import { addWaitFlags, readWaitFlags } from "../service/progress/wait.js";
 import { StackDisplay } from "./display.js";
 import { addStackFileFlags, addStackImageFlags, type PlannedStack, planStack, readResolve, readStack } from "./load.js";
 import { driftLines, pauseLines, rightsLines, upToDateText } from "./plan-text.js";
+import { addMessageFlag, beginRelease, readSource, releaseOf } from "./release.js";
 import { watchWarnings } from "./strict.js";
 import { renamedStackWarnings } from "./volumes.js";
 
@@ -36,6 +37,7 @@ const deployStack: Action = async (given) => {
   }
   // A wrong value must not be found only after the builds.
   readResolve(flags);
+  const source = await readSource(invocation);
   const stack = await readStack(invocation);
   const connection = await invocation.connect();
   const built = flags.isSet("--build")
@@ -57,6 +59,7 @@ const deployStack: Action = async (given) => {
   // --strict does not count these: they are guesses, and a deployment that repairs a member must not fail for it.
   await warnOfDeployment(given, connection, plan);
   printWarnings(given.terminal, await renamedStackWarnings(connection, plan, live));
+  const finish = await beginRelease(invocation, connection, releaseOf(plan, source, flags.isSet("--prune")), display);
   const interrupt = new AbortController();
   const restore = terminal.onInterrupt(() => interrupt.abort());
   const options: DeployOptions = {
@@ -67,16 +70,15 @@ const deployStack: Action = async (given) => {
     verifyMs: changesAnything(plan) ? waiting.verifyMs : 0,
     ignoresBudget: flags.isSet("--ignore-budget"),
     ignoreOrder: flags.isFalse("--wait-order"),
-    did: (change) => display.did(change),
-    progress: (states) => display.progress(states),
-    warn: (text) => display.warn(text),
-    tell: (text) => display.tell(text),
+    ...display.reports(),
   };
   try {
     await deploy(connection, plan, live, options);
     await prune(connection, plan, flags.isSet("--prune"), options);
+    await finish("succeeded");
     display.conclude(summary(plan.stack, display, waiting.detach, flags.isSet("--images-only")));
   } catch (error) {
+    await finish(interrupt.signal.aborted ? "interrupted" : "failed");
     if (interrupt.signal.aborted) {
       display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"`);
       return ExitCode.interrupted;
@@ -110,13 +112,14 @@ export const STACK_DEPLOY_COMMAND: CommandDefinition = {
       .option("--rollback-on-failure", "Roll back the whole stack if a service fails")
       .option("--allow-privileges", "Allow an existing stack to add privileged, devices, gpus or a looser security_opt")
       .option("--no-wait-order", "Ignore depends_on and start all services at once, as docker does");
+    addMessageFlag(command);
     addBudgetFlag(command);
     addWaitFlags(command);
   },
   helpText: `
 Examples:
   tsctl stack deploy -c compose.yaml shop
-  tsctl stack deploy --build -c compose.yaml shop
+  tsctl stack deploy --build -c compose.yaml -m "new checkout" shop
   tsctl stack deploy --build --images-only -c compose.yaml shop
   tsctl stack deploy -c compose.yaml -c production.yaml --prune --rollback-on-failure shop
   tsctl stack diff -c compose.yaml shop`,

@@ -1,3 +1,4 @@
+import { withoutReleased } from "../../stacks/deploy/clean-up.js";
 import { newRights } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import type { CommandDefinition } from "../command-maker.js";
@@ -19,11 +20,13 @@ const diffStack: Action = async (invocation) => {
   const stack = await readStack(invocation);
   const connection = await invocation.connect();
   const ofUnset: string[] = [];
-  const { plan, live, warnings } = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
+  const planned = await planStack(invocation, connection, stack, undefined, (loaded, objects) => {
     const problem = unsetProblem(loaded, objects);
     if (problem) ofUnset.push(`a deployment would be refused: ${problem}`);
     printWarnings(terminal, ofUnset);
   });
+  const { live, warnings } = planned;
+  const plan = { ...planned.plan, orphans: await withoutReleased(connection, stack.name, planned.plan.orphans) };
   const ofRenaming = await renamedStackWarnings(connection, plan, live);
   printWarnings(terminal, ofRenaming);
   const rights = newRights(plan, live);

@@ -1,6 +1,6 @@
 /** Shows what a deployment does, and how far each service is. */
 
-import type { Change } from "../../stacks/deploy/deploy.js";
+import type { Change, DeployOptions } from "../../stacks/deploy/deploy.js";
 import type { ServiceState } from "../../stacks/deploy/rollout.js";
 import type { Invocation } from "../invocation.js";
 import { printJson } from "../render/list.js";
@@ -22,6 +22,16 @@ export class StackDisplay {
     this.#invocation = invocation;
     this.#isQuiet = isQuiet;
     this.#screen = invocation.terminal.isScreen && !isQuiet ? new Redraw(invocation.terminal) : undefined;
+  }
+
+  /** Returns the functions by which a deployment reports to this display. */
+  reports(): Pick<DeployOptions, "did" | "progress" | "warn" | "tell"> {
+    return {
+      did: (change) => this.did(change),
+      progress: (states) => this.progress(states),
+      warn: (text) => this.warn(text),
+      tell: (text) => this.tell(text),
+    };
   }
 
   /** Records a change that was applied, and prints it. */

@@ -25,6 +25,8 @@ export interface KeptRevision {
   readonly spec: ServiceSpec;
   /** The version that the service gave it, which tells whether its pre-start steps have passed. */
   readonly specVersion?: Version | undefined;
+  /** Whether the number is that of a release, to which the other services of the stack return too. */
+  readonly isRelease?: boolean;
 }
 
 /** @throws StatusError, FAILED_PRECONDITION when the revision needs an object that is gone */
@@ -43,11 +45,14 @@ export async function rollBackToSpec(
       serviceId,
       serviceVersion,
       revisionVersion: revision.specVersion,
+      takesOverRoutes: revision.isRelease === true,
       spec,
       stored,
     };
   });
-  await writeService(write, ({ stored, spec }, nowMs) => returnedTo(stored!, spec, revision.number, nowMs));
+  await writeService(write, ({ stored, spec }, nowMs) =>
+    returnedTo(stored!, spec, revision.number, nowMs, revision.isRelease),
+  );
 }
 
 /** Returns a revision's specification with what does not roll back: the newest credentials, a migration's hold, and forced updates. */
@@ -66,15 +71,19 @@ function keptTasks(read: StoreReader, service: Service, spec: ServiceSpec, featu
     .filter((task) => task.desiredState <= TaskState.RUNNING && !check.isDirty(task, undefined)).length;
 }
 
-/** An object that was created again under its name is another one, whose content nobody has compared. */
-function checkObjectsExist(read: StoreReader, { number, spec }: KeptRevision): void {
+/** Names what a specification needs and is gone. An object that was created again under its name is another one, whose content nobody has compared. */
+export function missingObjects(read: StoreReader, spec: ServiceSpec): readonly string[] {
   const { secrets, configs } = readWorkload(spec.task).settings;
   const networks = [...(spec.task?.networks ?? []), ...spec.networks];
-  const gone = [
+  return [
     ...secrets.filter(({ secretId }) => !read.get("secret", secretId)).map((one) => `secret ${one.secretName}`),
     ...configs.filter(({ configId }) => !read.get("config", configId)).map((one) => `config ${one.configName}`),
     ...networks.filter(({ target }) => !read.get("network", target)).map(({ target }) => `network ${target}`),
   ];
+}
+
+function checkObjectsExist(read: StoreReader, { number, spec }: KeptRevision): void {
+  const gone = missingObjects(read, spec);
   if (gone.length === 0) return;
   throw failedPrecondition(
     `cannot roll back service ${spec.annotations?.name} to revision ${number}: its ${[...new Set(gone)].join(", ")} ${gone.length > 1 ? "were" : "was"} removed since; choose another revision, or update the service`,

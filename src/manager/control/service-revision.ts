@@ -6,6 +6,7 @@ import {
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { timestampOf } from "../../api/time.js";
+import { RELEASE_ROLLBACK } from "../../model/releases.js";
 
 export function updated(service: Service, spec: ServiceSpec): Service {
   return {
@@ -28,8 +29,14 @@ export function rolledBack(service: Service, spec: ServiceSpec, nowMs: number): 
 }
 
 /** Rolls back to a revision of the history. It gets a new version, because what does not roll back makes it another specification. */
-export function returnedTo(service: Service, spec: ServiceSpec, revision: number, nowMs: number): Service {
-  const message = `manually requested rollback to revision ${revision}`;
+export function returnedTo(
+  service: Service,
+  spec: ServiceSpec,
+  revision: number,
+  nowMs: number,
+  isRelease = false,
+): Service {
+  const message = `${isRelease ? RELEASE_ROLLBACK : "manually requested rollback to revision"} ${revision}`;
   return { ...updated(service, spec), updateStatus: rollbackStatus(message, nowMs) };
 }
 

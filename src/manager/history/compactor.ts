@@ -5,6 +5,7 @@ import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { LANES, type Lane, PAGE_SELECTORS } from "./lanes.js";
+import { orphanedReleases } from "./releases.js";
 import { PAGE_BYTES, planCompaction } from "./retention.js";
 import { orphanedRevisions } from "./revision-records.js";
 
@@ -33,7 +34,7 @@ export class Compactor implements Reconciler {
     for (const { pages } of LANES) {
       this.#growth.set(pages.kind, { share: read.find("resource", "kind", pages.kind).length / NEW_PAGES });
     }
-    this.#orphans = orphanedRevisions(read);
+    this.#orphans = [...orphanedReleases(read), ...orphanedRevisions(read)];
   }
 
   noticed(events: readonly StoreEvent[]): boolean {

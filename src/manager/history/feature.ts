@@ -1,6 +1,7 @@
-/** The history of events, and the revisions of services. */
+/** The history of events, the revisions of services, and the releases of stacks. */
 
 import { HistoryService } from "../../api/generated/tswarm/v1/history.js";
+import { ReleasesService } from "../../api/generated/tswarm/v1/releases.js";
 import { controlWrite } from "../control/context.js";
 import type { Feature, MemberPart } from "../feature.js";
 import { ControlLoop } from "../loop/control-loop.js";
@@ -9,6 +10,7 @@ import { EventLog } from "./event-log.js";
 import { HistoryHandlers, rollBack } from "./history-service.js";
 import { HISTORY_KINDS } from "./lanes.js";
 import { historyRecorder } from "./recorder.js";
+import { releasesService } from "./releases-service.js";
 
 interface Member extends MemberPart {
   readonly handlers: HistoryHandlers;
@@ -35,6 +37,12 @@ export const HISTORY: Feature<ControlLoop, Member> = {
       purpose: "rolling back to a revision",
       onEveryManager: ({ handlers }) => handlers.reads,
       onLeader: (_, { control }) => ({ rollBack: controlWrite(control, rollBack) }),
+    },
+    {
+      definition: ReleasesService,
+      callers: "users",
+      reads: ["list", "planRollback"],
+      onLeader: (_, { control }) => releasesService(control),
     },
   ],
 };

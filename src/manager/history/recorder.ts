@@ -23,7 +23,8 @@ import { clipped } from "../events/wording.js";
 import type { Features } from "../feature.js";
 import { addExtension } from "../resource-records.js";
 import { EVENTS_PER_VERSION, type Lane, laneOf } from "./lanes.js";
-import { recordRevision, removeRevisions } from "./revision-records.js";
+import { forgetService } from "./releases.js";
+import { recordRevision } from "./revision-records.js";
 
 const MAX_MESSAGE_LENGTH = 1000;
 
@@ -98,7 +99,7 @@ function recordService(
 ): NewEvent | undefined {
   const time = tx.now;
   if (action === "remove") {
-    removeRevisions(tx, service.id);
+    forgetService(tx, service);
     return serviceRemoval(service);
   }
   if (!previous) return serviceCreation(service);

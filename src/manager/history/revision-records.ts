@@ -9,6 +9,7 @@ import { withoutCredentials } from "../registry-credentials.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
 import { CHANGES, HISTORY_KINDS } from "./lanes.js";
 import { recordCodec } from "./record-codec.js";
+import { keptServices } from "./release-records.js";
 import {
   type KeptRevision,
   leastNeeded,
@@ -57,6 +58,19 @@ function storedRevisions(read: StoreReader, serviceId: string): KeptRevision[] {
   }
 }
 
+export function findRevision(read: StoreReader, serviceId: string, number: number): KeptRevision | undefined {
+  return storedRevisions(read, serviceId).find(({ revision }) => revision.number === number);
+}
+
+/** Gives the present specification a record, which outlasts its service. @returns its number; 0 when it is too large */
+export function storePresentRevision(tx: RecordWriter, service: Service): number {
+  const revisions = revisionsOf(tx, service);
+  const { slot, revision } = revisions.at(-1)!;
+  if (slot !== undefined) return revision.number;
+  save(tx, service.id, revisions);
+  return findRevision(tx, service.id, revision.number) ? revision.number : 0;
+}
+
 /** Records the specification that an update has given a service, if it is new. */
 export function recordRevision(tx: RecordWriter, before: Service, service: Service, facts: RevisionFacts): void {
   const known = revisionsOf(tx, before);
@@ -78,9 +92,10 @@ export function recordRevision(tx: RecordWriter, before: Service, service: Servi
 /** Gives a record to the revisions that have none. */
 function save(tx: RecordWriter, serviceId: string, revisions: readonly KeptRevision[]): void {
   addExtension(tx, REVISIONS.kind);
+  const released = () => keptServices(tx).flatMap(({ id, revision }) => (id === serviceId ? revision : []));
   let stored = revisions.filter(({ slot }) => slot !== undefined);
   for (const { revision, specVersion } of revisions.slice(stored.length)) {
-    const replaced = stored.length >= MAX_REVISIONS ? leastNeeded(stored) : undefined;
+    const replaced = stored.length >= MAX_REVISIONS ? leastNeeded(stored, released()) : undefined;
     const record = { serviceId, slot: replaced?.slot ?? stored.length, revision, specVersion };
     if (REVISIONS.put(tx, record, MAX_REVISION_BYTES)) stored = [...stored.filter((one) => one !== replaced), record];
   }
@@ -92,8 +107,10 @@ export function removeRevisions(tx: RecordWriter, serviceId: string): void {
   }
 }
 
-/** Returns the ids of the records whose services were removed by a leader that keeps no history. */
+/** Returns the ids of the records whose services were removed, and are in no kept release. */
 export function orphanedRevisions(read: StoreReader): readonly string[] {
   const ids = read.find("resource", "kind", REVISIONS.kind).map(({ id }) => id);
-  return ids.filter((id) => !read.get("service", id.split("/")[1]!));
+  const released = new Set(keptServices(read).map(({ id }) => id));
+  const isNeeded = (serviceId: string) => released.has(serviceId) || read.get("service", serviceId) !== undefined;
+  return ids.filter((id) => !isNeeded(id.split("/")[1]!));
 }

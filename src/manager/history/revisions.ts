@@ -72,9 +72,11 @@ export function withUnrecorded(
 /**
  * Chooses the revision that a full list gives up. Those that only scaled or restarted the service go first, so that an autoscaler or a nightly
  * restart does not push out the images to which somebody may want to return.
- * @param revisions oldest first
+ * @param all oldest first
+ * @param released the numbers of the revisions that a kept release names
  */
-export function leastNeeded(revisions: readonly KeptRevision[]): KeptRevision {
+export function leastNeeded(all: readonly KeptRevision[], released: readonly number[] = []): KeptRevision {
+  const revisions = all.filter((one, at) => at >= all.length - ALWAYS_KEPT || !released.includes(one.revision.number));
   const isRoutine = ({ revision: { changes } }: KeptRevision) =>
     changes.length > 0 && changes.every(({ field }) => field === "replicas" || field === "force");
   return revisions.slice(0, -ALWAYS_KEPT).find(isRoutine) ?? revisions[0]!;

@@ -13,30 +13,36 @@ import { imageKey } from "../../model/image-key.js";
 import { PreStartError, preStartLabel, readPreStart } from "../../model/pre-start.js";
 import { taskImages } from "../../model/service-images.js";
 import type { Store } from "../../store/store.js";
+import { keptSpecs } from "../history/releases.js";
 import { unaryService } from "../unary-service.js";
 
 export function imageNeedsService(store: Store, log: Log): UntypedServiceImplementation {
   const listNamed = ({ keys }: ListNamedImagesRequest) => ({
-    images: store.view((read) => namedImages(read.all("service"), new Set(keys))),
+    images: store.view((read) => namedImages(read.all("service"), new Set(keys), keptSpecs(read))),
   });
   return unaryService(ImageNeedsService, { log }, { listNamed });
 }
 
-/** Finds the services that name each of the images. Images that none names are left out. This function is pure. */
-export function namedImages(services: Iterable<Service>, keys: ReadonlySet<string>): NamedImage[] {
+/**
+ * Finds the services that name each of the images. Images that none names are left out. This function is pure.
+ * @param released the specifications of the kept releases, which count as previous ones
+ */
+export function namedImages(
+  services: Iterable<Service>,
+  keys: ReadonlySet<string>,
+  released: readonly ServiceSpec[] = [],
+): NamedImage[] {
   const found = new Map<string, { key: string; current: string[]; previous: string[] }>();
-  for (const { id, spec, previousSpec } of services) {
-    for (const [role, one] of [
-      ["current", spec],
-      ["previous", previousSpec],
-    ] as const) {
-      for (const key of keysOf(one)) {
-        if (!keys.has(key)) continue;
-        const image = getOrAdd(found, key, () => ({ key, current: [], previous: [] }));
-        image[role].push(spec?.annotations?.name || id);
-      }
+  const add = (role: "current" | "previous", name: string, spec: ServiceSpec | undefined): void => {
+    for (const key of keysOf(spec)) {
+      if (keys.has(key)) getOrAdd(found, key, () => ({ key, current: [], previous: [] }))[role].push(name);
     }
+  };
+  for (const { id, spec, previousSpec } of services) {
+    add("current", spec?.annotations?.name || id, spec);
+    add("previous", spec?.annotations?.name || id, previousSpec);
   }
+  for (const spec of released) add("previous", spec.annotations?.name ?? "", spec);
   return [...found.values()];
 }
 

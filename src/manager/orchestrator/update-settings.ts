@@ -7,6 +7,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { durationMs } from "../../api/time.js";
 import { DEFAULT_UPDATE } from "../../model/policy-defaults.js";
+import { RELEASE_ROLLBACK } from "../../model/releases.js";
 import { progressDeadlineMs } from "./progress-deadline.js";
 
 export interface UpdateSettings {
@@ -30,7 +31,9 @@ export function updateSettings(service: Service): UpdateSettings {
   const { spec, updateStatus } = service;
   const isRollback =
     updateStatus?.state === UpdateState.ROLLBACK_STARTED || updateStatus?.state === UpdateState.ROLLBACK_PAUSED;
-  const config = (isRollback ? spec?.rollback : spec?.update) ?? DEFAULT_UPDATE;
+  // Few files have a rollback_config, and the return to a release should fail no more requests than its deployment did.
+  const ofRollback = spec?.rollback ?? (updateStatus?.message.startsWith(RELEASE_ROLLBACK) ? spec?.update : undefined);
+  const config = (isRollback ? ofRollback : spec?.update) ?? DEFAULT_UPDATE;
   return {
     parallelism: config.parallelism === 0 ? Number.POSITIVE_INFINITY : config.parallelism,
     delayMs: durationMs(config.delay, 0),

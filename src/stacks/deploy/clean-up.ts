@@ -1,6 +1,7 @@
 /** Removes objects that a stack does not need any more, after a deployment and when the whole stack is removed. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { type Connection, RpcError } from "../../client/connection.js";
+import { releasesIfAny } from "../../client/history/releases.js";
 import { listConfigs, listNetworks, listSecrets, listServices } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
 import { nameOf, stackOf } from "./live-stack.js";
@@ -9,7 +10,7 @@ import type { Plan, StackObject } from "./plan.js";
 
 /**
  * Finds what no service uses any more after a deployment: secrets and configs with an earlier content. What a rollback of a service
- * would need is still in use.
+ * or of the stack would need is still in use.
  * @param isAll whether networks, secrets and configs that are not in the file any more count, too
  */
 export async function findUnused(connection: Connection, plan: Plan, isAll: boolean): Promise<readonly StackObject[]> {
@@ -27,7 +28,22 @@ export async function findUnused(connection: Connection, plan: Plan, isAll: bool
   });
   const inUse = payloadsInUse(services.flatMap(({ spec, previousSpec }) => [spec, previousSpec]));
   const extras = isAll ? plan.orphans.filter(({ kind }) => kind !== "service") : [];
-  return [...earlier, ...extras].filter(({ id }) => !inUse.has(id));
+  return withoutReleased(
+    connection,
+    plan.stack,
+    [...earlier, ...extras].filter(({ id }) => !inUse.has(id)),
+  );
+}
+
+/** Leaves out the secrets and configs that the kept releases of a stack need. */
+export async function withoutReleased(
+  connection: Connection,
+  stack: string,
+  objects: readonly StackObject[],
+): Promise<readonly StackObject[]> {
+  if (!objects.some(({ kind }) => kind === "secret" || kind === "config")) return objects;
+  const { payloadIds } = await releasesIfAny(connection, stack);
+  return objects.filter(({ id }) => !payloadIds.includes(id));
 }
 
 /** Finds all objects of a stack, in the order in which they can be removed. */

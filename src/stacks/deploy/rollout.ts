@@ -39,6 +39,8 @@ export interface RolloutOptions extends PollOptions {
   readonly ignoresBudget?: boolean;
   /** The time for which all services must stay converged. */
   readonly verifyMs: number;
+  /** Writes a service by a rollback, in place of its specification in the plan. @returns its id */
+  restore?(service: ServicePlan): Promise<string>;
   /** Reports that a service was created or changed. */
   changed(service: { readonly id: string; readonly name: string }, action: "created" | "updated"): void;
   /** Reports how far all services are. */
@@ -161,7 +163,8 @@ export class Rollout {
         this.#checkedVersions.set(id, version);
       }
       // An earlier update that was rolled back is what the file asks for, when nothing had to be changed.
-      const progress = progressOf({ ...service, rollbackWanted: plan.action === "keep" });
+      const rollbackWanted = plan.action === "keep" || this.#options.restore !== undefined;
+      const progress = progressOf({ ...service, rollbackWanted });
       assessed.set(plan.wanted.name, { plan, view: service, progress });
     }
     if (!this.#hasBegun) {
@@ -235,7 +238,14 @@ export class Rollout {
     return next.length > 0;
   }
 
-  async #apply({ wanted, name, live, images: ofImages }: ServicePlan): Promise<string> {
+  async #apply(plan: ServicePlan): Promise<string> {
+    const { wanted, name, live, images: ofImages } = plan;
+    if (this.#options.restore) {
+      const id = await this.#options.restore(plan);
+      this.#options.changed({ id, name }, live ? "updated" : "created");
+      await this.#overrideBudget(id);
+      return id;
+    }
     // The leader has checked who has each route when the deployment is over.
     const images = { ...ofImages, takesOverRoutes: true };
     const spec = withIds(wanted.spec, this.#references);

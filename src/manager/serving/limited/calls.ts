@@ -10,6 +10,7 @@ import { FailureLogsService } from "../../../api/generated/tswarm/v1/failure_log
 import { HistoryService } from "../../../api/generated/tswarm/v1/history.js";
 import { IngressService } from "../../../api/generated/tswarm/v1/ingress.js";
 import { type CheckChangesRequest, PlannerService } from "../../../api/generated/tswarm/v1/planner.js";
+import { ReleasesService as Releases } from "../../../api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js";
 import { ServiceImagesService } from "../../../api/generated/tswarm/v1/service_images.js";
 import { VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
@@ -76,6 +77,9 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
     return found;
   }),
   checked(HistoryService.listRevisions, ({ serviceId }, scope) => scope.checkShown(serviceId)),
+  checked(Releases.begin, ({ stack }, scope) => scope.checkStack(stack)),
+  checked(Releases.finish, ({ stack }, scope) => scope.checkStack(stack)),
+  checked(Releases.list, ({ stack }, scope) => scope.checkStack(stack)),
   checked(LogsService.subscribeLogs, ({ selector }, scope) => {
     const { serviceIds = [], taskIds = [], nodeIds = [] } = selector ?? {};
     const ids = [...serviceIds, ...taskIds.map((id) => scope.read.get("task", id)?.serviceId)];

@@ -43,6 +43,11 @@ export class Scope {
     });
   }
 
+  /** Checks that the certificate is for a whole stack. @throws StatusError */
+  checkStack(stack: string): void {
+    if (this.limit.kind !== "stack" || !this.limit.names.includes(stack)) throw this.refusal();
+  }
+
   /** @throws StatusError */
   checkShown(serviceId: string | undefined): void {
     if (!this.shows(serviceId)) throw this.refusal();

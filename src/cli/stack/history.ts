@@ -1,0 +1,96 @@
+import { type Release, ReleaseOrigin, Release_State as State } from "../../api/generated/tswarm/v1/releases.js";
+import { NotFoundError } from "../../client/failure.js";
+import { listReleases } from "../../client/history/releases.js";
+import { listServices } from "../../client/objects.js";
+import { authorText } from "../../model/author.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import { isGood, KEPT_RELEASES, keptReleases } from "../../model/releases.js";
+import { formatEnum } from "../../model/text/format.js";
+import type { CommandDefinition } from "../command-maker.js";
+import type { Action } from "../invocation.js";
+import { withTemplates } from "../leaf-command.js";
+import { printList, printRemarks } from "../render/list.js";
+import { timeAgo, timestampText } from "../render/time-ago.js";
+
+const SHORT_COMMIT = 7;
+
+/** Implements `tsctl stack history STACK`. */
+const showHistory: Action = async (invocation) => {
+  const [stack = ""] = invocation.args;
+  const connection = await invocation.connect();
+  const { releases, obstacles } = await listReleases(connection, stack);
+  if (releases.length === 0 && (await listServices(connection, { labels: { [STACK_LABEL]: stack } })).length === 0)
+    throw new NotFoundError(`no such stack: ${stack}`);
+  const nowMs = invocation.terminal.now();
+  await printList(invocation, {
+    rows: releases,
+    id: ({ number }) => String(number),
+    columns: [
+      { title: "RELEASE", value: ({ number }) => String(number) },
+      { title: "CREATED", value: ({ time }) => timeAgo(time, nowMs) },
+      { title: "AUTHOR", value: ({ author }) => authorText(author) || "-" },
+      { title: "COMMIT", value: (release) => commitText(release) || "-" },
+      { title: "STATE", value: stateText },
+      { title: "MESSAGE", value: messageText },
+    ],
+    fields: { CreatedAt: ({ time }) => timestampText(time) },
+    json: (release) => releaseJson(release, obstacles[release.number]),
+  });
+  const kept = keptReleases(releases);
+  const remarks = [
+    ...(releases.length === 0
+      ? ['no release yet: the next "tsctl stack deploy" that changes a service makes one']
+      : []),
+    ...(releases.filter(isGood).length > KEPT_RELEASES
+      ? [`releases before ${kept[0]!.number} cannot be restored any more`]
+      : []),
+    ...kept.flatMap(({ number }) =>
+      obstacles[number] ? `release ${number} cannot be restored: ${obstacles[number]}` : [],
+    ),
+  ];
+  printRemarks(invocation, remarks, `tsctl stack history ${stack}`);
+};
+
+/** Defines `tsctl stack history` and its flags. */
+export const STACK_HISTORY_COMMAND: CommandDefinition = {
+  configure(command) {
+    withTemplates(command)
+      .option("-q, --quiet", "Only display release numbers")
+      .option("--no-trunc", "Do not truncate output");
+  },
+  helpText: `
+A + after a commit means that the working tree had changes.
+
+Example:
+  tsctl stack history shop`,
+  run: showHistory,
+};
+
+export function commitText({ origin }: Release): string {
+  return origin ? origin.commit.slice(0, SHORT_COMMIT) + (origin.isModified ? "+" : "") : "";
+}
+
+export function messageText({ origin, state }: Release): string {
+  if (state === State.FOUND) return "what ran before";
+  return [origin?.restores && `rollback to ${origin.restores}`, origin?.message].filter(Boolean).join(": ");
+}
+
+function stateText({ state }: Release): string {
+  return formatEnum(State, state);
+}
+
+function releaseJson(release: Release, obstacle: string | undefined): Record<string, unknown> {
+  const { number, time, author, services, origin = ReleaseOrigin.fromPartial({}) } = release;
+  return {
+    release: number,
+    created: timestampText(time),
+    author: author ?? null,
+    state: stateText(release),
+    commit: origin.commit,
+    modified: origin.isModified,
+    message: origin.message,
+    rollbackTo: origin.restores || null,
+    obstacle: obstacle ?? null,
+    services: services.map(({ name, revision }) => ({ name, revision })),
+  };
+}

@@ -1,0 +1,87 @@
+/** Describes the plan of a rollback for people and for programs. The module is pure. */
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/releases.js";
+import { changeText } from "../../client/history/describe.js";
+import { serviceRouting } from "../../model/http-routes.js";
+import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
+import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
+import { stepsOf } from "../../model/pre-start.js";
+import { portKey } from "../../model/publish-label.js";
+import { openingWarnings } from "../../model/publish-opening.js";
+import { formatEnum } from "../../model/text/format.js";
+import { readWorkload } from "../../model/workload.js";
+import { isWritten, type RollbackPlan, type RollbackStep } from "../../stacks/deploy/release-rollback.js";
+import { commitText, messageText } from "./history.js";
+
+const DATA = "Volumes and their data stay as they are: migrations are not undone.";
+
+export function rollbackLines({ release, steps }: RollbackPlan): readonly string[] {
+  const about = [commitText(release), messageText(release)].filter(Boolean).join(", ");
+  return [
+    `roll back ${release.stack} to release ${release.number}${about && ` (${about})`}`,
+    ...steps.flatMap(stepLines),
+    ...cautions(steps),
+    DATA,
+  ];
+}
+
+export function rollbackJson({ release, steps }: RollbackPlan): Record<string, unknown> {
+  const changes = steps
+    .filter(({ action }) => action !== Action.KEEP)
+    .map(({ name, action, changes: fields }) => ({
+      kind: "service",
+      name,
+      action: formatEnum(Action, action),
+      fields,
+    }));
+  return { stack: release.stack, release: release.number, changes, warnings: cautions(steps) };
+}
+
+function stepLines({ name, action, spec, changes }: RollbackStep): readonly string[] {
+  switch (action) {
+    case Action.UPDATE:
+      return [`update service ${name}`, ...changes.flatMap(changeLines)];
+    case Action.CREATE:
+      return [`create service ${name}${stepsOf(spec).length > 0 ? ": its pre-start steps run" : ""}`];
+    case Action.REMOVE:
+      return [`remove service ${name}: it is not in that release`];
+    case Action.SKIP:
+      return [`leave service ${name} as it is: it would run again`];
+    default:
+      return [];
+  }
+}
+
+/** Leaves out the label that repeats the image, and most of a digest. */
+function changeLines(change: FieldChange): readonly string[] {
+  if (change.field === `label ${STACK_IMAGE_LABEL}`) return [];
+  return [`  ${changeText(change).replace(/(sha256:\w{12})\w+/g, "$1")}`];
+}
+
+/** Names the secrets that go back, and the ports and routes that open. */
+function cautions(steps: readonly RollbackStep[]): readonly string[] {
+  return steps.filter(isWritten).flatMap(({ name, live, spec }) => {
+    const gained = (list: (spec: ServiceSpec | undefined) => readonly string[]) =>
+      list(spec).filter((one) => !list(live?.spec).includes(one));
+    return [
+      ...gained(secretsOf).map((secret) => `goes back to the earlier secret ${secret}`),
+      ...gained(portsOf).map((port) => `opens the port ${port} again`),
+      ...gained(routesOf).map((route) => `opens the route ${route} again`),
+    ]
+      .map((text) => `service ${name} ${text}`)
+      .concat(openingWarnings(live?.spec, spec!).map((text) => `service ${name}: ${text}`));
+  });
+}
+
+function secretsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return readWorkload(spec?.task).settings.secrets.map(({ secretName }) => secretName);
+}
+
+function portsOf(spec: ServiceSpec | undefined): readonly string[] {
+  return spec?.endpoint?.ports.map(portKey) ?? [];
+}
+
+function routesOf(spec: ServiceSpec | undefined): readonly string[] {
+  const routes = serviceRouting(spec)?.routes ?? [];
+  return routes.flatMap(({ hosts, paths }) => hosts.flatMap((host) => paths.map((path) => host + path)));
+}

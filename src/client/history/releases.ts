@@ -1,0 +1,39 @@
+/** Reads the releases of a stack. */
+import {
+  type ListReleasesResponse,
+  type PlanRollbackResponse,
+  ReleasesService,
+} from "../../api/generated/tswarm/v1/releases.js";
+import { type Connection, hasStatus } from "../connection.js";
+import { Status } from "../rpc/status.js";
+import { NoHistoryError } from "./support.js";
+
+export const NO_RELEASES =
+  "a manager runs Docker or an older tswarm, which keeps no releases: upgrade all managers first";
+
+/** @throws NoHistoryError, RpcError */
+export function listReleases(connection: Connection, stack: string): Promise<ListReleasesResponse> {
+  return connection.call(ReleasesService.list, { stack }).catch(explainOutdated);
+}
+
+/** @param number 0 for the release before the present one @throws NoHistoryError; RpcError when the release cannot be restored */
+export function planRollback(connection: Connection, stack: string, number: number): Promise<PlanRollbackResponse> {
+  return connection.call(ReleasesService.planRollback, { stack, number }).catch(explainOutdated);
+}
+
+/** Returns whether the managers know no releases, or do not show them to this certificate. */
+export function lacksReleases(error: unknown): boolean {
+  return hasStatus(error, Status.UNIMPLEMENTED) || hasStatus(error, Status.PERMISSION_DENIED);
+}
+
+/** As {@link listReleases}, for commands that work without releases too. */
+export function releasesIfAny(connection: Connection, stack: string): Promise<ListReleasesResponse> {
+  return listReleases(connection, stack).catch((error: unknown) => {
+    if (!lacksReleases(error)) throw error;
+    return { releases: [], obstacles: {}, payloadIds: [] };
+  });
+}
+
+function explainOutdated(error: unknown): never {
+  throw hasStatus(error, Status.UNIMPLEMENTED) ? new NoHistoryError(NO_RELEASES, error.code) : error;
+}

@@ -1,0 +1,213 @@
+/** Tests `stack history` and `stack rollback` against a real manager. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { RELEASES } from "../../src/manager/history/release-records.js";
+import { keptSpecs } from "../../src/manager/history/releases.js";
+import { REVISIONS } from "../../src/manager/history/revision-records.js";
+import { namedImages } from "../../src/manager/images/image-needs.js";
+import { imageKey } from "../../src/model/image-key.js";
+import { containerOf } from "../../src/model/workload.js";
+import { TestCluster } from "../manager/test-cluster.js";
+import { Peer } from "./peer.js";
+import { execute } from "./run.js";
+
+const DATA = "Volumes and their data stay as they are: migrations are not undone.\n";
+
+async function startShop(t: ExecutionContext) {
+  const cluster = await TestCluster.start(t, 1);
+  const folder = join(cluster.dir, "project");
+  mkdirSync(folder);
+  const tsctl = (line: string) => execute(["-s", cluster.socket, ...line.split(" ")], { PATH: process.env.PATH! });
+  const succeed = async (line: string) => {
+    const outcome = await tsctl(line);
+    t.is(outcome.status, 0, `${line}: ${outcome.stderr}`);
+    return outcome;
+  };
+  const deployLine = (services: object, flags: string, key = "one") => {
+    writeFileSync(join(folder, "key"), key);
+    const text = JSON.stringify(services);
+    const secrets = text.includes('"secrets"') ? { key: { file: "key" } } : {};
+    writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services, secrets }));
+    return `stack deploy --resolve-image never ${flags} -c ${folder}/compose.yaml shop`;
+  };
+  const all = () => cluster.manager.store.view((read) => read.all("service"));
+  return {
+    ...{ cluster, folder, tsctl, succeed, deployLine },
+    deploy: (services: object, flags = "-d", key?: string) => succeed(deployLine(services, flags, key)),
+    service: (name: string) => all().find(({ spec }) => spec?.annotations?.name === `shop_${name}`)!,
+    images: () =>
+      all()
+        .map(({ spec }) => containerOf(spec?.task)!.image)
+        .sort(),
+    history: async (template: string) =>
+      (await succeed(`stack history --format ${template} shop`)).stdout.trim().split("\n"),
+  };
+}
+
+const pair = (version: number, web: object = {}) => ({
+  web: { image: `web:${version}`, ...web },
+  worker: { image: `worker:${version}` },
+});
+
+test("a rollback shows its plan, needs consent, returns all services, and is a release", async (t) => {
+  const { deploy, tsctl, succeed, images, history } = await startShop(t);
+  const routed = { "tswarm.http.host": "shop.test", "tswarm.http.port": "80" };
+  await deploy(
+    pair(1, { secrets: ["key"], ports: ["8080:80"], environment: { A: "a" }, deploy: { labels: routed } }),
+    "-d -m first",
+  );
+  await deploy(pair(2, { secrets: ["key"], environment: { A: "hunter2" } }), "-d", "two");
+  const { stdout } = await succeed("stack rollback --dry-run shop");
+  t.regex(stdout, /^roll back shop to release 1 \(first\)\nupdate service shop_web\n {2}image: web:2 → web:1\n/);
+  t.notRegex(stdout, /hunter2/);
+  const cautions = [
+    "service shop_web goes back to the earlier secret shop_key",
+    "service shop_web opens the port 8080/tcp again",
+    "service shop_web opens the route shop.test/ again",
+  ];
+  t.true(stdout.endsWith(`${cautions.join("\n")}\n${DATA}`));
+  t.like(JSON.parse((await succeed("stack rollback --dry-run --format json shop")).stdout), {
+    release: 1,
+    warnings: cautions,
+  });
+  const unasked = await tsctl("stack rollback shop");
+  t.like(unasked, { status: 2, stdout });
+  t.regex(unasked.stderr, /nothing was changed: add --yes/);
+  t.deepEqual(images(), ["web:2", "worker:2"]);
+
+  await succeed("stack rollback -d --yes -m broken shop");
+  t.deepEqual(images(), ["web:1", "worker:1"]);
+  t.deepEqual(await history("{{.Release}},{{.Message}}"), ["1,first", "2,", "3,rollback to 1: broken"]);
+  t.regex((await succeed("service history shop_worker")).stdout, /rollback to release 1/);
+  t.regex((await tsctl("stack rollback --yes shop")).stderr, /the stack shop has no earlier release/);
+  t.regex((await tsctl("stack rollback --to 9 shop")).stderr, /the stack shop has no release 9/);
+  for (const command of ["history", "rollback"])
+    t.like(await tsctl(`stack ${command} shoe`), { status: 1, stderr: "tsctl: no such stack: shoe\n" });
+});
+
+test("a release has the commit and changes no service, and no change makes no release", async (t) => {
+  const { deploy, deployLine, succeed, folder, history, service } = await startShop(t);
+  const git = (line: string) =>
+    execFileSync("git", ["-C", folder, "-c", "user.name=a", "-c", "user.email=a@b.test", ...line.split(" ")], {
+      env: { PATH: process.env.PATH },
+    }).toString();
+  deployLine(pair(1), "");
+  for (const line of ["init -q -b main", "add .", "commit -q -m one"]) git(line);
+  const commit = git("rev-parse HEAD").slice(0, 7);
+  await deploy(pair(1));
+  const { spec, specVersion } = service("worker");
+  await deploy({ ...pair(1), web: { image: "web:2" } });
+  t.deepEqual([service("worker").spec, service("worker").specVersion], [spec, specVersion]);
+  await succeed("service scale -d shop_web=2");
+  t.regex((await deploy({ ...pair(1), web: { image: "web:2" } }, "-d -m again")).stderr, /no release for --message/);
+  t.deepEqual(await history("{{.Commit}}"), [commit, `${commit}+`]);
+  t.regex((await history("{{.Author}}"))[0]!, /^\S+ on host1$/);
+});
+
+test("services that were removed return, added ones go, and jobs do not run again", async (t) => {
+  const { cluster, deploy, succeed, images, service } = await startShop(t);
+  const job = (version: number) => ({ image: `job:${version}`, deploy: { mode: "replicated-job" } });
+  const nightly = (version: number) => ({
+    image: `nightly:${version}`,
+    deploy: { mode: "replicated-job", labels: { "tswarm.schedule": "@daily" } },
+  });
+  await deploy({ old: { image: "old:1", secrets: ["key"] }, job: job(1), nightly: nightly(1) });
+  await deploy({ added: { image: "added:2" }, job: job(2), nightly: nightly(2) }, "-d --prune");
+  await succeed(`stack diff --prune --exit-code --resolve-image never -c ${cluster.dir}/project/compose.yaml shop`);
+  await succeed("job pause shop_nightly");
+  const { jobStatus } = service("job");
+  const { stdout } = await succeed("stack rollback -d --yes shop");
+  for (const line of ["leave service shop_job as it is", "create service shop_old", "remove service shop_added"])
+    t.true(stdout.includes(line), line);
+  t.deepEqual(images(), ["job:2", "nightly:1", "old:1"]);
+  t.deepEqual(service("job").jobStatus, jobStatus);
+  t.is(service("nightly").spec!.annotations!.labels["tswarm.schedule.paused"], "true");
+  await cluster.manager.idle();
+  t.deepEqual(cluster.tasks(service("nightly").id), []);
+  await succeed("stack rollback -d --yes --to 2 shop");
+  t.deepEqual(images(), ["added:2", "job:2", "nightly:2"]);
+
+  await succeed("stack rm -d shop");
+  t.deepEqual(
+    cluster.manager.store.view((read) => [...RELEASES.all(read), ...REVISIONS.all(read)]),
+    [],
+  );
+});
+
+test("replicas go back only when a deployment has changed them", async (t) => {
+  const { deploy, succeed, service } = await startShop(t);
+  await deploy(pair(1));
+  await deploy(pair(2, { deploy: { replicas: 0 } }));
+  await succeed("service scale -d shop_worker=3");
+  await succeed("stack rollback -d --yes shop");
+  t.deepEqual(
+    ["web", "worker"].map((name) => service(name).spec!.mode!.value),
+    [{ replicas: 1 }, { replicas: 3 }],
+  );
+});
+
+test("five releases keep their revisions, images and secrets", async (t) => {
+  const { cluster, deploy, tsctl, succeed, images } = await startShop(t);
+  for (let version = 1; version <= 7; version++)
+    await deploy(pair(version, { secrets: ["key"] }), "-d --prune", `key ${version}`);
+  for (let count = 0; count < 21; count++)
+    await succeed(`service update -d --no-resolve-image --env-add N=${count} shop_web`);
+  const keys = new Set(["web:2", "web:3"].map(imageKey));
+  const named = cluster.manager.store.view((read) => namedImages(read.all("service"), keys, keptSpecs(read)));
+  t.deepEqual(named, [{ key: imageKey("web:3"), current: [], previous: ["shop_web"] }]);
+  t.notRegex((await succeed("secret ls")).stdout, /shop_key /);
+  t.regex((await tsctl("stack rollback --to 2 shop")).stderr, /cannot be restored: only the last 5 releases are kept/);
+  await succeed("secret rm shop_key.4");
+  const gone = "the secret shop_key.4 of service shop_web was removed";
+  t.is((await tsctl("stack rollback --to 4 shop")).stderr, `tsctl: release 4 of shop cannot be restored: ${gone}\n`);
+  t.is(
+    (await succeed("stack history shop")).stderr,
+    `releases before 3 cannot be restored any more\nrelease 4 cannot be restored: ${gone}\n`,
+  );
+  await succeed("stack rollback -d --yes --to 3 shop");
+  t.deepEqual(images(), ["web:3", "worker:3"]);
+});
+
+test("a failed deployment is marked and passed over, until the same one succeeds", async (t) => {
+  const { cluster, deploy, deployLine, tsctl, history, service } = await startShop(t);
+  const web = { web: { image: "web:1" } };
+  await deploy(web, "--verify 0s");
+  cluster.agents[0]!.outcome = () => TaskState.STARTING;
+  const more = { ...web, worker: { image: "worker:2" } };
+  t.is((await tsctl(deployLine(more, "--timeout 1s"))).status, 1);
+  t.deepEqual(await history("{{.State}}"), ["deployed", "failed"]);
+  t.regex((await tsctl("stack rollback --to 2 shop")).stderr, /its deployment did not succeed/);
+  await cluster.agents[0]!.report(cluster.tasks(service("worker").id)[0]!.id, TaskState.RUNNING);
+  await deploy(more, "--verify 0s");
+  t.deepEqual(await history("{{.State}}"), ["deployed", "deployed"]);
+});
+
+test("what ran before the first release can be restored, and half a rollback is pointed out", async (t) => {
+  const { deploy, succeed, history, images } = await startShop(t);
+  for (const name of ["web", "worker"])
+    await succeed(
+      `service create -d --no-resolve-image -l com.docker.stack.namespace=shop --name shop_${name} --image ${name}:0`,
+    );
+  t.regex((await succeed("stack history shop")).stderr, /^no release yet/);
+  await deploy(pair(1));
+  t.deepEqual(await history("{{.State}}"), ["found", "detached"]);
+  t.regex(
+    (await succeed("service rollback -d shop_web")).stderr,
+    /release 2 also changed shop_worker: "tsctl stack rollback shop" takes back all of it/,
+  );
+  await succeed("stack rollback -d --yes shop");
+  t.deepEqual(images(), ["web:0", "worker:0"]);
+});
+
+test("a manager without releases is named as the reason", async (t) => {
+  const peer = await Peer.start();
+  t.teardown(() => peer.stop());
+  for (const command of ["history", "rollback"]) {
+    const { status, stderr } = await execute(["-s", peer.socket, "stack", command, "shop"]);
+    t.is(status, 1);
+    t.regex(stderr, /^tsctl: .* keeps no releases: upgrade all managers first\n$/);
+  }
+});
