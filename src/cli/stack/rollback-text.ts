@@ -1,10 +1,10 @@
 /** Describes the plan of a rollback for people and for programs. The module is pure. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { ServiceRollback_Action as Action } from "../../api/generated/tswarm/v1/releases.js";
 import { changeText } from "../../client/history/describe.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { STACK_IMAGE_LABEL } from "../../model/labels/stack-labels.js";
-import type { FieldChange } from "../../api/generated/tswarm/v1/history.js";
 import { stepsOf } from "../../model/pre-start.js";
 import { portKey } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
