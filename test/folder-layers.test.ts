@@ -177,7 +177,11 @@ const MANAGER: readonly Folder[] = [
   { folder: "rehearsal", imports: `${CORE} ca`, reason: "a rehearsal gets a root of its own" },
   { folder: "tmpfs-owners", imports: CORE, reason: "this feature needs no other" },
   { folder: "cluster-images", imports: `${CORE} history`, reason: "an image is kept while a revision names it" },
-  { folder: "images", imports: `${CORE} cluster-images`, reason: "a tag may name an image that the cluster keeps" },
+  {
+    folder: "images",
+    imports: `${CORE} cluster-images history`,
+    reason: "a tag may name an image that the cluster keeps, and nodes keep the images of releases",
+  },
   { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
   { folder: "notifications", imports: `${CORE} ingress`, reason: "requests leave the cluster as those of ACME do" },
   {
