@@ -183,7 +183,11 @@ const MANAGER: readonly Folder[] = [
     reason: "a tag may name an image that the cluster keeps, and nodes keep the images of releases",
   },
   { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
-  { folder: "notifications", imports: `${CORE} ingress`, reason: "requests leave the cluster as those of ACME do" },
+  {
+    folder: "notifications",
+    imports: `${CORE} ingress history`,
+    reason: "requests leave the cluster as those of ACME do, and the diagnosis reads the history",
+  },
   {
     folder: "volumes backups pre-start",
     imports: `${CORE} schedules ingress cluster-images`,

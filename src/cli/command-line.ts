@@ -5,6 +5,7 @@ import { ClientError } from "../client/failure.js";
 import { stackOf } from "../log/stack-trace.js";
 import type { Perform } from "./command-maker.js";
 import { buildCommandTree, loadCommands } from "./command-tree.js";
+import { changesCluster, contextNotice } from "./context/notice.js";
 import { alternativeToCommand, alternativeToOption, translateDockerArguments } from "./docker-compatibility.js";
 import { CommandError, ExitCode } from "./failure.js";
 import type { Action } from "./invocation.js";
@@ -69,6 +70,14 @@ async function perform(
     [],
     sshSettings(terminal, command.parent?.name() === "completion"),
   );
+  let isTargetNamed = !changesCluster(command);
+  const nameTarget = (): void => {
+    const notice = isTargetNamed ? undefined : contextNotice(settings, terminal.env);
+    isTargetNamed = true;
+    if (notice) terminal.writeError(`tsctl: ${visible(notice)}\n`);
+  };
+  // Without named hosts, an upgrade logs in to the managers of the context by itself.
+  if (command.name() === "upgrade" && command.args.length === 0) nameTarget();
   try {
     const result = await action({
       terminal,
@@ -76,8 +85,14 @@ async function perform(
       typed,
       args: command.args,
       flags: command.opts(),
-      connect: () => connections.manager(),
-      connectNode: () => connections.node(),
+      connect: () => {
+        nameTarget();
+        return connections.manager();
+      },
+      connectNode: () => {
+        nameTarget();
+        return connections.node();
+      },
       nodeInfo: () => connections.nodeInfo(),
     });
     // The output of "debug" describes only one manager, and is always up to date.

@@ -17,6 +17,8 @@ export interface Settings {
   readonly socket: SocketAddress;
   /** The credentials that tsctl and a manager on another host present to each other. */
   readonly tls?: TlsSettings | undefined;
+  /** The name of the context in use; absent when --socket or a variable has the address. */
+  readonly context?: string;
   /** The flags as they were typed. */
   readonly given: { readonly socket?: string | undefined; readonly certificate?: string | undefined };
   /** Whether names are shown instead of the ids of other objects. */
@@ -48,7 +50,7 @@ export function addGlobalFlags(command: Command): Command {
     .optionsGroup("Global options:")
     .option(
       "-s, --socket <address>",
-      `Manager to connect to: a socket, ssh://USER@HOST or HOST:PORT (env: TSWARM_HOST; default: ${DEFAULT_CONTROL_SOCKET})`,
+      `Manager to connect to: a socket, ssh://USER@HOST or HOST:PORT; separate several with commas (env: TSWARM_HOST; default: ${DEFAULT_CONTROL_SOCKET})`,
     )
     .option("--certificate <file>", "Client certificate for HOST:PORT (env: TSWARM_CERTIFICATE)")
     .option("--context <name>", "Name of the context to use (env: TSWARM_CONTEXT)")
@@ -111,7 +113,7 @@ interface Target {
 function readTarget(
   { context, ...given }: Target,
   env: Readonly<Record<string, string | undefined>>,
-): Pick<Settings, "socket" | "tls" | "given"> {
+): Pick<Settings, "socket" | "tls" | "given" | "context"> {
   if (context !== undefined && given.socket !== undefined) {
     throw new UsageError("--context cannot be combined with --socket");
   }
@@ -132,9 +134,10 @@ function readTarget(
   const name = context ?? (env.TSWARM_CONTEXT || contexts.current || DEFAULT_CONTEXT);
   const where = context === undefined ? (env.TSWARM_CONTEXT ? "TSWARM_CONTEXT" : "the current context") : "--context";
   const found = contextNamed(contexts, name, where);
-  if (!found) return { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given };
+  if (!found)
+    return { socket: parseSocketAddress(DEFAULT_CONTROL_SOCKET, "--socket"), tls: undefined, given, context: name };
   const tls = found.certificate === undefined ? undefined : clientTls(found.certificate, `context ${name}`);
-  return { socket: parseSocketAddress(addressesOf(found).join(","), `context ${name}`), tls, given };
+  return { socket: parseSocketAddress(addressesOf(found).join(","), `context ${name}`), tls, given, context: name };
 }
 
 /** Returns the socket of this node's daemon, which is beside its manager's. @throws UsageError when the manager is not on this host */

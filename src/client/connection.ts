@@ -20,6 +20,8 @@ export interface UnaryMethod<Request, Response> {
 export interface Connection {
   /** The address as a person would write it. */
   readonly address: string;
+  /** Whether several managers were named, so that another one takes over when this one fails. */
+  readonly hasOthers?: boolean;
   /**
    * Makes a unary call.
    * @param timeoutMs overrides the limit of `--timeout`
@@ -188,8 +190,9 @@ export function openConnection(
   let stateVersion: string | undefined;
   return {
     get address() {
-      return address.kind === "ssh" ? channel.where : formatSocketAddress(address);
+      return address.kind === "unix" ? formatSocketAddress(address) : channel.where;
     },
+    hasOthers: address.kind === "ssh" ? address.hosts.length > 1 : address.kind === "tcp" && !!address.fallbacks,
     get staleMs() {
       return staleMs;
     },
@@ -284,6 +287,7 @@ function unreachable({ code, message, stage }: ConnectError, server: Server): Un
     return new UnreachableError(`the server at ${where} is not tswarmd: ${message}${hints.address}`);
   switch (code) {
     case "ESSH":
+    case "ENOMANAGER":
       return new UnreachableError(message);
     case "ENOENT":
     case "ECONNREFUSED":

@@ -35,6 +35,11 @@ export function patientConnection(
   return Object.create(connection, { call: { value: call } }) as Connection;
 }
 
+/** Returns a connection on which a wait goes on with the next manager, if there is one. It is only for calls that change nothing. */
+export function withFailover(connection: Connection, options: PollOptions): Connection {
+  return connection.hasOthers ? patientConnection(connection, options) : connection;
+}
+
 function isTemporary(error: unknown): boolean {
   if (error instanceof RpcError) return TEMPORARY.has(error.code);
   return error instanceof ClientError && !(error instanceof DeniedError);

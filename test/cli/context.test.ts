@@ -1,9 +1,9 @@
 /** Tests contexts, which are in a file of the user that may contain anything. */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { temporaryDirectory } from "../temporary-directory.js";
-import { execute } from "./run.js";
+import { execute, start } from "./run.js";
 
 function person(t: ExecutionContext) {
   const folder = temporaryDirectory(t);
@@ -42,7 +42,61 @@ test("a context that an earlier release has saved with an invalid address can be
   t.deepEqual(await tsctl(["context", "rm", "--force", "old"]), { status: 0, text: "old\n" });
 });
 
+test("eight commands at once lose no context", async (t) => {
+  const { folder, file } = person(t);
+  const names = [..."abcdefgh"];
+  const runAll = async (words: (name: string) => readonly string[]) => {
+    const outcomes = await Promise.all(names.map((name) => start(words(name), { TSWARM_CONFIG: folder }).outcome));
+    for (const { status, stderr } of outcomes) t.is(status, 0, stderr);
+    return Object.keys(JSON.parse(readFileSync(file, "utf8")).contexts).sort();
+  };
+  t.deepEqual(await runAll((name) => ["context", "create", name, "-s", join(folder, name)]), names);
+  t.deepEqual(await runAll((name) => ["context", "rm", name]), []);
+});
+
+test("the lock of a command that was killed stops no other", async (t) => {
+  const { folder, file, tsctl } = person(t);
+  writeFileSync(`${file}.lock`, "");
+  utimesSync(`${file}.lock`, 0, 0);
+  t.is((await tsctl(["context", "create", "a", "-s", join(folder, "a")])).status, 0);
+});
+
+test("a command that changes something names the context when there are several", async (t) => {
+  const { folder } = person(t);
+  const firstLine = async (line: string, env = {}) => {
+    const { stdout, stderr } = await execute(line.split(" "), { TSWARM_CONFIG: folder, ...env });
+    t.notRegex(stdout, /using/);
+    return stderr.split("\n")[0]!;
+  };
+  await firstLine(`context create staging -s ${folder}/staging`);
+  await firstLine("context use staging");
+  t.regex(await firstLine("service rm web"), /Cannot connect/);
+  await firstLine(`context create production -s ${folder}/production`);
+  for (const line of [
+    "service rm web",
+    "stack rm shop",
+    "join-token --rotate worker",
+    "cluster client-certificate --revoke ci",
+  ])
+    t.is(await firstLine(line), "tsctl: using context staging", line);
+  t.is(await firstLine("network create a", { TSWARM_CONTEXT: "production" }), "tsctl: using context production");
+  t.is(
+    await firstLine("network create a", { TSWARM_HOST: `${folder}/x` }),
+    `tsctl: using ${folder}/x from TSWARM_HOST`,
+  );
+  for (const line of [
+    "service ls",
+    "why",
+    "join-token worker",
+    "cluster client-certificate",
+    `-s ${folder}/x service rm web`,
+  ])
+    t.regex(await firstLine(line), /Cannot connect/, line);
+});
+
 for (const [title, args, expected] of [
+  ["a manager without a port", ["-s", "a:2377,b", "node", "ls"], /"b" is neither a socket path .* nor HOST:PORT/],
+  ["two kinds of addresses", ["-s", "a:2377,ssh://b", "node", "ls"], /use ssh:\/\/ for all managers or for none/],
   ["no address", ["context", "create", "x"], /^tsctl: --socket is required/],
   [
     "no certificate",

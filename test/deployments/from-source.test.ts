@@ -140,6 +140,10 @@ slowTest("a pipeline builds its stack, but its names do not stand for those of a
   await bed.succeed(`${DEPLOY} --build ${asPipeline}`);
   t.is(await versionOf("shop_worker"), "v3");
   t.regex((await bed.succeed(DEPLOY)).stderr, /nothing to change/);
+  bed.write({ "web/version": "v4" });
+  await bed.succeed(`${DEPLOY} --build --images-only ${asPipeline}`);
+  t.deepEqual([await versionOf("shop_web"), await versionOf("shop_worker")], ["v4", "v4"]);
+  t.regex((await bed.succeed(DEPLOY)).stderr, /nothing to change/);
   await bed.succeed("docker tag base:1 localhost:1/proxy:3");
   await bed.succeed(`tsctl image push localhost:1/proxy:3 ${asPipeline}`);
   const { stderr } = await bed.run("tsctl service create --name proxy --replicas 0 --image localhost:1/proxy:3");

@@ -9,6 +9,7 @@ import { formatUnlockKey, makeKek } from "../../security/at-rest/unlock-key.js";
 import { StateArchiveError, writeStateArchive } from "../../store/state-archive.js";
 import { addRunFlags, runBackup } from "../backup-target/run.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { exposedKeyWarnings } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
@@ -26,6 +27,7 @@ const writeBackup: Action = async (invocation) => {
   printWarnings(terminal, bareWordWarnings(args[0] ?? ""));
   if (!controlAvailable) throw new CommandError("no manager is running on this node: run the backup on a manager");
   const key = keyFile === undefined ? makeKek() : await keyFromFile(keyFile);
+  if (keyFile !== undefined) printWarnings(terminal, exposedKeyWarnings(resolve(keyFile), terminal.env));
   await checkReplaceable(target, keyFile);
   const connection = await invocation.connect();
   const scratch = await folderBeside(target);

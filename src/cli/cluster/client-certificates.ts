@@ -14,6 +14,7 @@ import {
 } from "../../model/labels/client-labels.js";
 import { makeCsr } from "../../security/pki/csr.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
+import { exposedKeyWarnings } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action, Invocation } from "../invocation.js";
@@ -91,6 +92,7 @@ async function issue(invocation: Invocation, name: string, flags: FlagReader) {
   } finally {
     closeSync(descriptor);
   }
+  printWarnings(terminal, exposedKeyWarnings(file, terminal.env));
   const address = await managerAddress(connection);
   if (limit) printWarnings(terminal, await limitWarnings(connection, limit));
   if (settings.format === "json")

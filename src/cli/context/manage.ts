@@ -8,12 +8,10 @@ import { addListFlags, printList } from "../render/list.js";
 import { parseSocketAddress } from "../socket-address.js";
 import { readPem } from "../values/bounded-file.js";
 import { addressesOf, contextNamed, DEFAULT_CONTEXT, readContexts } from "./contexts.js";
-import { checkContextName, sshContext, writeContexts } from "./save.js";
+import { changeContexts, checkContextName, sshContext } from "./save.js";
 
 const createContext: Action = async ({ args: [name = ""], settings: { given }, terminal }) => {
   checkContextName(name);
-  const known = readContexts(terminal.env);
-  if (Object.hasOwn(known.contexts, name)) throw new UsageError(`context ${name} already exists: remove it first`);
   if (given.socket === undefined)
     throw new UsageError("--socket is required: specify ssh://USER@HOST, the manager's HOST:PORT or a local socket");
   const address = parseSocketAddress(given.socket, "--socket");
@@ -25,8 +23,16 @@ const createContext: Action = async ({ args: [name = ""], settings: { given }, t
       '--certificate is required for a remote manager: run "tsctl cluster client-certificate NAME" there to create one',
     );
   }
-  const context = address.kind === "ssh" ? sshContext(address.hosts) : { socket: given.socket, ...certificate };
-  writeContexts(terminal.env, { ...known, contexts: { ...known.contexts, [name]: context } });
+  // Earlier releases read only the first address of a context, and fail at a list there.
+  const [socket = "", ...fallbacks] = address.kind === "tcp" ? given.socket.split(",") : [given.socket];
+  const context =
+    address.kind === "ssh"
+      ? sshContext(address.hosts)
+      : { socket, ...(fallbacks.length > 0 && { fallbacks }), ...certificate };
+  changeContexts(terminal.env, (known) => {
+    if (Object.hasOwn(known.contexts, name)) throw new UsageError(`context ${name} already exists: remove it first`);
+    return { ...known, contexts: { ...known.contexts, [name]: context } };
+  });
   terminal.write(`${name}\n`);
   terminal.writeError(`Run "tsctl context use ${name}" to make it the current context.\n`);
 };
@@ -37,7 +43,7 @@ export const CONTEXT_CREATE_COMMAND: CommandDefinition = {
     command.addHelpText(
       "after",
       `
---socket is the manager's address. With ssh://, several managers may follow each other, separated by commas. For HOST:PORT, --certificate is a file that "tsctl cluster client-certificate" created there.
+--socket is the manager's address. Several managers may follow each other, separated by commas. For HOST:PORT, --certificate is a file that "tsctl cluster client-certificate" created there.
 
 Examples:
   tsctl context create shop -s ssh://root@host1,ssh://root@host2
@@ -72,9 +78,10 @@ const listContexts: Action = async (invocation) => {
 export const CONTEXT_LS_COMMAND: CommandDefinition = { configure: addListFlags, run: listContexts };
 
 const useContext: Action = async ({ args: [name = ""], terminal }) => {
-  const known = readContexts(terminal.env);
-  contextNamed(known, name, "context use");
-  writeContexts(terminal.env, { ...known, current: name === DEFAULT_CONTEXT ? "" : name });
+  changeContexts(terminal.env, (known) => {
+    contextNamed(known, name, "context use");
+    return { ...known, current: name === DEFAULT_CONTEXT ? "" : name };
+  });
   terminal.write(`${name}\n`);
   const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].find((one) => terminal.env[one]);
   if (overriding) terminal.writeError(`${overriding} is set and overrides the current context\n`);
@@ -92,17 +99,18 @@ export const CONTEXT_SHOW_COMMAND: CommandDefinition = { run: showContext };
 
 const removeContexts: Action = async (invocation: Invocation) => {
   const { args, terminal } = invocation;
-  const known = readContexts(terminal.env);
   const isForced = new FlagReader(invocation.flags).has("--force");
-  for (const name of args) {
-    if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
-    contextNamed(known, name, "context rm");
-    if (name === known.current && !isForced) {
-      throw new UsageError(`context ${name} is in use: run "tsctl context use default" first, or use --force`);
+  changeContexts(terminal.env, (known) => {
+    for (const name of args) {
+      if (name === DEFAULT_CONTEXT) throw new UsageError("the default context cannot be removed");
+      contextNamed(known, name, "context rm");
+      if (name === known.current && !isForced) {
+        throw new UsageError(`context ${name} is in use: run "tsctl context use default" first, or use --force`);
+      }
     }
-  }
-  const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));
-  writeContexts(terminal.env, { current: args.includes(known.current) ? "" : known.current, contexts });
+    const contexts = Object.fromEntries(Object.entries(known.contexts).filter(([name]) => !args.includes(name)));
+    return { current: args.includes(known.current) ? "" : known.current, contexts };
+  });
   for (const name of args) terminal.write(`${name}\n`);
 };
 

@@ -13,6 +13,7 @@ import {
   type Environment,
   readContexts,
 } from "./contexts.js";
+import { takeLock } from "./lock.js";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,62}$/;
 
@@ -29,27 +30,44 @@ export function sshContext(managers: readonly SshSocket[]): Context {
 /** Creates or replaces the context for these managers, and makes it the current one. @throws CommandError */
 export function saveSshContext(env: Environment, name: string, managers: readonly SshSocket[]): void {
   checkContextName(name);
-  const { contexts } = readContexts(env);
-  const nodes = contexts[name]?.nodes;
-  const context = { ...sshContext(managers), ...(nodes && { nodes }) };
-  writeContexts(env, { current: name, contexts: { ...contexts, [name]: context } });
+  changeContexts(env, ({ contexts }) => {
+    const nodes = contexts[name]?.nodes;
+    return { current: name, contexts: { ...contexts, [name]: { ...sshContext(managers), ...(nodes && { nodes }) } } };
+  });
 }
 
-/** Adds the SSH addresses of nodes, by their IDs, to a context that exists. @throws CommandError */
+/** Adds the SSH addresses of nodes, by their IDs, to a context, unless it was removed meanwhile. @throws CommandError */
 export function saveNodeHosts(env: Environment, name: string, hosts: readonly (readonly [string, SshHost])[]): void {
-  const known = readContexts(env);
-  const context = known.contexts[name]!;
-  const nodes = { ...context.nodes, ...Object.fromEntries(hosts.map(([id, host]) => [id, sshUrl(host)])) };
-  writeContexts(env, { ...known, contexts: { ...known.contexts, [name]: { ...context, nodes } } });
+  changeContexts(env, (known) => {
+    const context = known.contexts[name];
+    if (!context) return known;
+    const nodes = { ...context.nodes, ...Object.fromEntries(hosts.map(([id, host]) => [id, sshUrl(host)])) };
+    return { ...known, contexts: { ...known.contexts, [name]: { ...context, nodes } } };
+  });
+}
+
+/** Reads, changes and writes the file while no other command does. @throws CommandError, and what `change` throws */
+export function changeContexts(env: Environment, change: (known: Contexts) => Contexts): void {
+  const release = withFile(env, (file) => takeLock(`${file}.lock`));
+  try {
+    writeContexts(env, change(readContexts(env)));
+  } finally {
+    release();
+  }
 }
 
 /** Replaces the file atomically, so that it is never written only in part. @throws CommandError */
 export function writeContexts(env: Environment, contexts: Contexts): void {
+  const text = `${JSON.stringify(contexts, null, 2)}\n`;
+  withFile(env, (file) => replaceFileSync(file, text, { temporary: `${file}.${process.pid}` }));
+}
+
+function withFile<T>(env: Environment, write: (file: string) => T): T {
   const file = contextsFile(env);
   if (file === undefined) throw new CommandError("cannot locate the contexts file: set HOME or TSWARM_CONFIG");
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    replaceFileSync(file, `${JSON.stringify(contexts, null, 2)}\n`, { temporary: `${file}.${process.pid}` });
+    return write(file);
   } catch (error) {
     throw new CommandError(`cannot write the contexts file: ${(error as Error).message}`);
   }

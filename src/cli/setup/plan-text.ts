@@ -18,7 +18,8 @@ function missing({ installsTswarm, programs }: HostPlan): string[] {
   return [...(installsTswarm ? ["tswarm"] : []), ...programs.map((program) => PROGRAM_NAMES[program]!)];
 }
 
-export function planText(plan: SetupPlan, options: SetupOptions, context: string): string {
+/** @param former the context that is the current one so far, if that is another */
+export function planText(plan: SetupPlan, options: SetupOptions, context: string, former?: string): string {
   const on = (wanted: (host: HostPlan) => boolean, text: (names: string) => string) => {
     const names = plan.hosts.filter(wanted).map(({ facts }) => facts.label);
     return names.length > 0 ? [text(names.join(", "))] : [];
@@ -57,7 +58,7 @@ export function planText(plan: SetupPlan, options: SetupOptions, context: string
       : plan.hasProxy
         ? "Wait for the HTTPS proxy."
         : "Leave the HTTPS proxy off: --email ADDRESS enables it.",
-    `Save the context ${context}, and make it the current one.`,
+    `Save the context ${context}, and make it the current one${former ? ` in place of ${former}` : ""}.`,
   ];
   const list = steps.flatMap((step) => wrap(`- ${visible(step)}`, WIDTH));
   const warnings = plan.warnings.length > 0 ? `\nWarnings:\n${problemsText(plan.warnings)}` : "";

@@ -107,7 +107,9 @@ async function planAndApply(
       plan.hosts.map((host) => (host.installsTswarm ? packageOf(host.facts) : undefined)),
     );
     printWarnings(terminal, [...new Set(packages.flatMap((one) => one?.warning ?? []))]);
-    terminal.writeError(`\n${planText(plan, options, context.name)}\n`);
+    const { current } = readContexts(terminal.env);
+    const former = current === "" || current === context.name ? undefined : current;
+    terminal.writeError(`\n${planText(plan, options, context.name, former)}\n`);
     if (!request.isDryRun) {
       await confirmOnTerminal(invocation);
       const hosts = plan.hosts.map((host, at) => ({
@@ -116,13 +118,20 @@ async function planAndApply(
         file: packages[at]?.path,
         show: (text: string) => progress.show(host.facts.label, text),
       }));
-      await applySetup({
+      const applying = applySetup({
         ...{ invocation, plan, options, hosts, progress },
         saveContext(managers, ids) {
           saveSshContext(terminal.env, context.name, [...managers.map(({ login }) => login.host), ...context.kept]);
           const nodes = [...ids].flatMap(([{ login }, id]) => (id === "" ? [] : [[id, login.host] as const]));
           saveNodeHosts(terminal.env, context.name, nodes);
         },
+      });
+      // The context is saved early, so a setup that fails may have switched it too.
+      await applying.finally(() => {
+        if (!former || readContexts(terminal.env).current !== context.name) return;
+        printWarnings(terminal, [
+          `the current context is now ${context.name}: "tsctl context use ${former}" switches back`,
+        ]);
       });
       const overriding = ["TSWARM_HOST", "SWARM_SOCKET", "TSWARM_CONTEXT"].filter((name) => terminal.env[name]);
       printWarnings(

@@ -8,19 +8,27 @@ import { DockerError, runDocker } from "../../client/image/push/docker-command.j
 import { explainOlderLeader, pushedName } from "../../client/image/short-names.js";
 import { type PlannedBuild, planBuilds } from "../../stacks/deploy/build-plan.js";
 import { checkConflicts } from "../../stacks/deploy/preconditions.js";
+import { buildContextWarning } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { pushImage } from "../image/push-images.js";
 import type { Invocation } from "../invocation.js";
 import { printWarnings } from "../render/warnings.js";
+import type { Terminal } from "../terminal.js";
 import { type LoadedStack, readLiveStack, refuseUnset } from "./load.js";
 
 const STANDARD_ERROR = 2;
 
-/** Nothing is pushed until every build has succeeded. @returns the images by their full names @throws ClientError */
+/**
+ * Nothing is pushed until every build has succeeded.
+ * @param unwatched gets the warnings that --strict does not count
+ * @returns the images by their full names
+ * @throws ClientError
+ */
 export async function buildStack(
   invocation: Invocation,
   connection: Connection,
   loaded: LoadedStack,
+  unwatched: Terminal = invocation.terminal,
 ): Promise<ReadonlyMap<string, ClusterImage>> {
   const { terminal } = invocation;
   const [{ nodes }, { stack, live }] = await Promise.all([
@@ -35,6 +43,7 @@ export async function buildStack(
   // What would refuse the deployment anyway does so before the builds, which may take long.
   checkConflicts(stack, live);
   builds.forEach(checkContext);
+  printWarnings(unwatched, certificateWarnings(invocation, builds));
   await connection.call(ClusterImagesService.list, { names: namesOf(builds[0]!) }).catch(explainOlderLeader);
   const help = await runDocker(["build", "--help"], { env: terminal.env });
   const hasBuildx = help.includes("--load");
@@ -45,6 +54,17 @@ export async function buildStack(
     for (const name of names) images.set(name, image);
   }
   return images;
+}
+
+/** A pipeline usually writes its certificate into its checkout, where `COPY . .` finds it. */
+function certificateWarnings({ settings, terminal }: Invocation, builds: readonly PlannedBuild[]): readonly string[] {
+  const file = settings.given.certificate ?? terminal.env.TSWARM_CERTIFICATE;
+  if (!file) return [];
+  const warnings = builds.flatMap(({ build: { context, args } }) => {
+    const dockerfile = args.find((one) => one.startsWith("--file=/"))?.slice("--file=".length);
+    return buildContextWarning(file, context, dockerfile) ?? [];
+  });
+  return [...new Set(warnings)];
 }
 
 function namesOf({ tags }: PlannedBuild): readonly string[] {

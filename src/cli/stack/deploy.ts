@@ -41,7 +41,7 @@ const deployStack: Action = async (given) => {
   const stack = await readStack(invocation);
   const connection = await invocation.connect();
   const built = flags.isSet("--build")
-    ? await (await import("./build.js")).buildStack(invocation, connection, stack)
+    ? await (await import("./build.js")).buildStack(invocation, connection, stack, given.terminal)
     : undefined;
   const planned = await planStack(invocation, connection, stack, built);
   const { plan, live } = planned;

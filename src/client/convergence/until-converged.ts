@@ -7,6 +7,7 @@ import { atMostOneSetting, namesVolumes } from "../../model/volume-use.js";
 import type { Connection } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { listNodes, listTasks, nodeName, serviceName } from "../objects.js";
+import { withFailover } from "../patient-connection.js";
 import { type PollOptions, poll } from "../poll.js";
 import { assess, isUpdating } from "./assess.js";
 import { FailedAttempts } from "./failed-attempts.js";
@@ -45,7 +46,7 @@ export async function untilConverged(
   const attempts = new FailedAttempts();
   const stops = new StopWatch();
   const attempt = async () => {
-    const seen = await view(connection, awaited, nodeNames);
+    const seen = await view(withFailover(connection, polling), awaited, nodeNames);
     const progress = assess(seen);
     // A task may fail and be replaced between two polls.
     if (attempts.note(seen)) convergedAtMs = undefined;

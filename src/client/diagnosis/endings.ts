@@ -39,6 +39,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   certificate: "its certificate has no fault any more",
   "backup-fault": "its backups have no fault any more",
   "backup-stuck": "no backup keeps its services stopped",
+  "client-certificate": "no client certificate that is in use is about to expire",
   "notification-failed": "no notification target fails any more",
 };
 

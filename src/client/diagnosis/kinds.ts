@@ -3,6 +3,7 @@
 import { anonymousProblems } from "./anonymous-problems.js";
 import { backupProblems } from "./backup-problems.js";
 import { budgetProblems } from "./budget-problems.js";
+import { clientProblems } from "./client-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { memoryKillProblems, rollbackProblems } from "./event-problems.js";
 import { imageProblems } from "./image-problems.js";
@@ -81,6 +82,7 @@ export const KINDS = table({
   "jobs-paused": { inCluster: restoredScheduleProblems },
   "image-copies": { inCluster: imageProblems },
   "notification-failed": { inCluster: notificationProblems },
+  "client-certificate": { inCluster: clientProblems },
   "volume-started-empty": { inCluster: emptyVolumeProblems },
   "move-stuck": { inCluster: moveProblems },
   "move-failed": { isEvent: true },

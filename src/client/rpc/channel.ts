@@ -8,7 +8,7 @@ import { createConnection } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { AUTHOR_KEY } from "../../model/author.js";
-import { formatSocketAddress, type SocketAddress, sshAddress } from "../socket-address.js";
+import { formatSocketAddress, type SocketAddress, sshAddress, type TcpAddress } from "../socket-address.js";
 import type { ManagerDialer, SshSettings } from "../ssh/manager-dialer.js";
 import { CallFailure, ConnectError } from "./errors.js";
 import { MessageReader, readMessage, writeMessage } from "./framing.js";
@@ -25,6 +25,13 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
 export const LEADERLESS_TRAILER = "tswarm-leaderless-ms";
 /** A call with a short answer, which every release has. */
 const PROBE_PATH = "/docker.swarmkit.v1.Control/ListClusters";
+const PING_TIMEOUT_MS = 2000;
+const CONNECT_FAILURES: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ETIMEDOUT: "no answer",
+  ENOTFOUND: "unknown host",
+  EHOSTUNREACH: "no route to the host",
+};
 
 /** The credentials for a connection. Without roots any certificate is accepted: then the permissions of the socket protect it. */
 export interface TlsSettings {
@@ -59,17 +66,23 @@ export interface Exchange {
 export class Channel {
   #session: Promise<ClientHttp2Session> | undefined;
   #dialer: ManagerDialer | undefined;
+  /** Of several TCP addresses, that of the latest connection. */
+  #reached: TcpAddress | undefined;
+  readonly #choices: readonly TcpAddress[] = [];
 
   constructor(
     private readonly address: SocketAddress,
     private readonly tls: TlsSettings = {},
     private readonly ssh: SshSettings & { readonly timeoutMs?: number } = {},
-  ) {}
+  ) {
+    if (address.kind !== "tcp" || !address.fallbacks) return;
+    this.#choices = [{ kind: "tcp", host: address.host, port: address.port }, ...address.fallbacks];
+  }
 
   /** The address as a person would write it; of several hosts the one that was reached. */
   get where(): string {
     const host = this.#dialer?.host;
-    return formatSocketAddress(host ? sshAddress([host]) : this.address);
+    return formatSocketAddress(host ? sshAddress([host]) : (this.#reached ?? this.address));
   }
 
   /**
@@ -80,11 +93,17 @@ export class Channel {
   async call(path: string, message: Uint8Array, timeoutMs: number, author?: string): Promise<UnaryResponse> {
     const deadlineMs = performance.now() + timeoutMs;
     const session = await this.#connected(timeoutMs);
-    // A login may have waited for a person.
-    const leftMs = this.#dialer ? timeoutMs : Math.max(1, Math.ceil(deadlineMs - performance.now()));
+    // A login may have waited for a person, and the choice of a manager for other hosts.
+    const leftMs = this.#dialer || this.#reached ? timeoutMs : Math.max(1, Math.ceil(deadlineMs - performance.now()));
     const stream = begin(session, path, leftMs, author);
     stream.end(writeMessage(message));
-    return answerOf(stream, leftMs);
+    const answer = answerOf(stream, leftMs);
+    if (!this.#reached) return answer;
+    return answer.catch(async (error: unknown) => {
+      // A host that has lost its power closes no connection.
+      if (error instanceof CallFailure && error.code === Status.DEADLINE_EXCEEDED) await dropIfSilent(session);
+      throw error;
+    });
   }
 
   /**
@@ -151,6 +170,7 @@ export class Channel {
 
   async #open(timeoutMs: number): Promise<ClientHttp2Session> {
     const { address, tls, ssh } = this;
+    if (this.#choices.length > 0) return this.#openFirst(ssh.timeoutMs ?? timeoutMs);
     if (address.kind !== "ssh") {
       const target = address.kind === "unix" ? { path: address.path } : { host: address.host, port: address.port };
       return openSession(createConnection(target), tls, timeoutMs);
@@ -159,6 +179,26 @@ export class Channel {
     const handshake = (stream: Duplex, ms: number) => openSession(stream, {}, ms);
     this.#dialer ??= new ManagerDialer(address.hosts, { handshake, problemOf }, ssh.timeoutMs ?? timeoutMs, ssh);
     return this.#dialer.dial();
+  }
+
+  async #openFirst(timeoutMs: number): Promise<ClientHttp2Session> {
+    const { chooseManager } = await import("./choose-manager.js");
+    const reached = await chooseManager<TcpAddress>({
+      hosts: this.#choices,
+      previous: this.#reached,
+      timeoutMs,
+      nameOf: formatSocketAddress,
+      connect: (one, ms) =>
+        openSession(createConnection({ host: one.host, port: one.port }), this.tls, ms).catch(
+          ({ code, message, stage }: ConnectError) =>
+            `${formatSocketAddress(one)}: ${stage === "tls" ? message : (CONNECT_FAILURES[code] ?? code)}`,
+        ),
+      problemOf,
+      onSkip: this.ssh.onSkip,
+    });
+    if (typeof reached === "string") throw new ConnectError("ENOMANAGER", reached, "connect");
+    this.#reached = reached.host;
+    return reached.session;
   }
 
   /** Closes a connection that may be broken; the next call opens a new one. */
@@ -180,6 +220,18 @@ export class Channel {
  */
 function release(one: ClientHttp2Stream | ClientHttp2Session): void {
   setImmediate(() => one.destroy());
+}
+
+/** Ends a session whose server does not answer a ping, so that the next call looks for another manager. */
+function dropIfSilent(session: ClientHttp2Session): Promise<void> {
+  return new Promise((resolve) => {
+    if (session.destroyed) return resolve();
+    const timer = setTimeout(() => session.destroy(), PING_TIMEOUT_MS);
+    session.ping(() => {
+      clearTimeout(timer);
+      resolve();
+    });
+  });
 }
 
 /** Begins a call. @throws CallFailure when the server has disconnected meanwhile */

@@ -2,6 +2,7 @@
 import type { Answers, ClusterSnapshot } from "../cluster-snapshot.js";
 import type { Target, Unanswered } from "../diagnosis/explanation.js";
 import { BACKUPS } from "./backups.js";
+import { EXPIRING_CLIENTS } from "./expiring-clients.js";
 import { IMAGES } from "./images.js";
 import { INGRESS } from "./ingress.js";
 import { NOTIFICATIONS } from "./notifications.js";
@@ -23,6 +24,7 @@ const SOURCES: { readonly [Name in SourceName]-?: Source<NonNullable<Answers[Nam
   notifications: NOTIFICATIONS,
   silences: SILENCES,
   strategy: STRATEGY,
+  expiringClients: EXPIRING_CLIENTS,
   reports: REPORTS,
 };
 

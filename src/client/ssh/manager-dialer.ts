@@ -2,6 +2,7 @@
 import type { ClientHttp2Session } from "node:http2";
 import { Duplex } from "node:stream";
 import { DEFAULT_CONTROL_SOCKET } from "../../model/local-sockets.js";
+import { chooseManager, type Reached } from "../rpc/choose-manager.js";
 import { ConnectError } from "../rpc/errors.js";
 import type { SshSocket } from "../socket-address.js";
 import { lastLine, SshError, SudoError } from "./failure.js";
@@ -25,8 +26,6 @@ export interface Protocol {
   problemOf(session: ClientHttp2Session, timeoutMs: number): Promise<string>;
 }
 
-/** The time that a host has for each step, while another one remains to be tried. */
-const NEXT_HOST_MS = 5000;
 /** Commands that wait for a manager try several times a second, and firewalls ban a client that logs in so often. */
 const LOGIN_PAUSE_MS = 6000;
 
@@ -39,11 +38,6 @@ echo ENOENT >&2`;
 /** Succeeds when the user may not open the socket, or may not see whether it exists. */
 const IS_DENIED = `p=$1; until [ -e "$p" ]; do p=$(dirname "$p"); done
 if [ "$p" = "$1" ]; then [ ! -w "$p" ]; else [ ! -x "$p" ]; fi`;
-
-interface Reached {
-  readonly host: SshSocket;
-  readonly session: ClientHttp2Session;
-}
 
 export class ManagerDialer {
   /** The host of the latest connection. */
@@ -85,40 +79,22 @@ export class ManagerDialer {
     return performance.now() < this.#dialedAtMs + LOGIN_PAUSE_MS;
   }
 
-  async #choose(): Promise<Reached> {
-    // The host whose connection has just ended is tried last.
-    const first = this.host ? this.hosts.indexOf(this.host) + 1 : 0;
-    const hosts = [...this.hosts.slice(first), ...this.hosts.slice(0, first)];
-    const problems: string[] = [];
-    let withoutLeader: Reached | undefined;
-    for (const host of hosts) {
-      const timeoutMs = host === hosts.at(-1) && !withoutLeader ? this.timeoutMs : NEXT_HOST_MS;
-      try {
-        const session = await this.#connect(host, timeoutMs);
-        const problem = hosts.length > 1 ? await this.protocol.problemOf(session, timeoutMs) : "";
-        if (problem === "") {
-          withoutLeader?.session.close();
-          for (const line of problems) this.settings.onSkip?.(`using ${formatSshHost(host)} instead of ${line}`);
-          return { host, session };
-        }
-        problems.push(`${formatSshHost(host)}: ${problem}`);
-        if (withoutLeader) session.close();
-        withoutLeader ??= { host, session };
-      } catch (error) {
-        if (!(error instanceof SshError)) {
-          withoutLeader?.session.close();
+  async #choose(): Promise<Reached<SshSocket>> {
+    const reached = await chooseManager({
+      hosts: this.hosts,
+      previous: this.host,
+      timeoutMs: this.timeoutMs,
+      nameOf: formatSshHost,
+      connect: (host, timeoutMs) =>
+        this.#connect(host, timeoutMs).catch((error: unknown) => {
+          if (error instanceof SshError) return error.message;
           throw error;
-        }
-        problems.push(error.message);
-      }
-    }
-    // It can still show its last state, or be unlocked.
-    if (withoutLeader) return withoutLeader;
-    throw new ConnectError(
-      "ESSH",
-      `${hosts.length > 1 ? "no manager answers: " : ""}${problems.join("; ")}`,
-      "connect",
-    );
+        }),
+      problemOf: this.protocol.problemOf,
+      onSkip: this.settings.onSkip,
+    });
+    if (typeof reached === "string") throw new ConnectError("ESSH", reached, "connect");
+    return reached;
   }
 
   /** @throws SshError */

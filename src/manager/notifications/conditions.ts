@@ -64,6 +64,7 @@ function lacksSource(snapshot: ClusterSnapshot, { id, kind, subject, unchecked }
     const checksLess = (reportOf(snapshot, node.id)?.unchecked.length ?? 0) > unchecked;
     return isSilent(node.id) || (checksLess && id !== groupId(subject, "reachability"));
   }
+  if (kind === "client-certificate") return !snapshot.expiringClients;
   if (kind === "notification-failed") return !snapshot.notifications;
   const tasks = subject.kind === "service" ? (tasksByService.get(subject.id) ?? []).filter(isWanted) : undefined;
   return (tasks?.map(({ nodeId }) => nodeId) ?? [...nodes.keys()]).some(isSilent) || leaderGaps(snapshot).length > 0;

@@ -1,11 +1,13 @@
 /** Lets the leader take the snapshot that `tsctl why` takes. The calls stay in this process, so no task is encoded or copied. */
 import { Metadata, status } from "@grpc/grpc-js";
 import { ControlService as Control } from "../../api/generated/docker/swarmkit/v1/control.js";
+import { type HistoryEventsRequest, HistoryService } from "../../api/generated/tswarm/v1/history.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
 import { type Connection, RpcError } from "../../client/connection.js";
 import type { CallContextSource } from "../../rpc/server-call.js";
 import type { Kind } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";
+import { keptEvents } from "../history/kept-events.js";
 
 type Answer = (error: { readonly code: number; readonly details: string } | null, response: unknown) => void;
 type Handler = (call: CallContextSource & { readonly request: unknown }, answer: Answer) => void;
@@ -18,7 +20,7 @@ const LISTS = new Map<string, Kind>([
   [Control.listNetworks.path, "network"],
 ]);
 
-/** It serves whole lists of objects, the nodes' reports, and the unary calls of features. */
+/** It serves whole lists of objects, the nodes' reports, the kept events, and the unary calls of features. */
 export function ownConnection({ store, caller, handlerOf }: LeaderContext): Connection {
   const refuse = (): never => {
     throw new RpcError("the leader cannot make this call to itself", status.UNIMPLEMENTED);
@@ -36,6 +38,15 @@ export function ownConnection({ store, caller, handlerOf }: LeaderContext): Conn
       ),
     );
   };
-  const calls = { call: call as Connection["call"], stream: refuse, exchange: refuse, close() {} };
+  async function* stream({ path }: { readonly path: string }, request: HistoryEventsRequest): AsyncIterable<unknown> {
+    if (path !== HistoryService.events.path || request.follow) refuse();
+    yield { events: store.view((read) => keptEvents(read, request)), caughtUp: true };
+  }
+  const calls = {
+    call: call as Connection["call"],
+    stream: stream as Connection["stream"],
+    exchange: refuse,
+    close() {},
+  };
   return { address: "this manager", staleMs: 0, stateVersion: undefined, ...calls };
 }

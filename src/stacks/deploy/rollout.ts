@@ -8,6 +8,7 @@ import { StopWatch } from "../../client/convergence/unstopped.js";
 import type { Progress, ServiceView } from "../../client/convergence/view.js";
 import { ClientError } from "../../client/failure.js";
 import { writeNewService } from "../../client/image/service-writes.js";
+import { withFailover } from "../../client/patient-connection.js";
 import { type PollOptions, pollOrFail } from "../../client/poll.js";
 import type { Dependency, StackService } from "../stack.js";
 import { checkService, checkSpec } from "./concurrent-changes.js";
@@ -125,7 +126,7 @@ export class Rollout {
     await pollOrFail(
       this.#options,
       async () => {
-        const view = await readStackView(this.#connection, this.#stack);
+        const view = await readStackView(withFailover(this.#connection, this.#options), this.#stack);
         const assessed = this.#assess(view);
         this.#checkFailures(assessed);
         states = this.#statesOf(assessed);

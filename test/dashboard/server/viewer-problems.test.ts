@@ -85,6 +85,7 @@ const CLUSTERS: fc.Arbitrary<ClusterObjects> = fc
       notifications: [NotificationTarget.fromPartial({ name: "team", error: deliveryError })],
       silences: [Silence.fromPartial({ scope: { problem: "node-down" }, until: { seconds: NOW_MS } })],
       strategy: "spread",
+      expiringClients: [{ name: "ci", expiresMs: NOW_MS, usedMs: 0 }],
       reports: new Map([[idOf("h1"), { report: HealthReport.fromPartial(report), askedMs: 0, answeredMs: 0 }]]),
     };
   });
