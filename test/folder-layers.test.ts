@@ -115,7 +115,7 @@ const MANAGER: readonly Folder[] = [
   { folder: "docker-forms.ts", imports: "loop orchestrator", reason: "it only rewrites tasks that are up to date" },
   { folder: "dispatcher", imports: "ca orchestrator", reason: "sessions carry what others have decided" },
   { folder: "link", imports: "allocator dispatcher", reason: "links relay rows and calls without knowing their use" },
-  { folder: "access", imports: "link", reason: "calls to nodes are piped without being decoded" },
+  { folder: "access", imports: "link events", reason: "calls to nodes are piped and recorded, whatever they do" },
   {
     folder: "control",
     imports: "autolock events allocator ca orchestrator",

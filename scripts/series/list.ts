@@ -56,6 +56,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/primaries-old-node",
     "cluster/redis-hand-over",
     "cluster/rehearsal",
+    "cluster/retire",
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/task-churn",

@@ -227,7 +227,7 @@ export function openConnection(
     async exchange(method) {
       const { path, requestSerialize, responseDeserialize } = method;
       const fail = async (error: unknown) => failed(error, path, defaultTimeoutMs);
-      const call = await channel.exchange(path, defaultTimeoutMs).catch(async (error) => {
+      const call = await channel.exchange(path, defaultTimeoutMs, ownAuthor).catch(async (error) => {
         throw await fail(error);
       });
       async function* responses() {

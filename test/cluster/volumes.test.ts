@@ -76,4 +76,25 @@ async function sparesNamedVolumes(t: ExecutionContext, cluster: Cluster): Promis
   cluster.control(["volume", "pin", "rows", "--node", "host2"]);
   t.is(await worker.docker("volume rm --force rows"), "rows");
   t.notRegex(cluster.control(["volume", "ls"]), /rows/, "the pin is forgotten, and not reported as missing");
+  await recordsAccess(t, cluster, manager);
+}
+
+/** What docker does on a manager is in the history, without its arguments. */
+async function recordsAccess(t: ExecutionContext, cluster: Cluster, manager: DockerCliUser): Promise<void> {
+  await manager.docker(`run --detach --name box --network none --volume box:/data ${IMAGE} sleep 1000000`);
+  t.is(await manager.docker("exec box echo password"), "password");
+  await manager.docker("rm --force box");
+  await manager.docker("volume rm box");
+  for (const role of ["worker", "manager"]) await manager.docker(`swarm join-token --quiet ${role}`);
+  const events = cluster.control(["events", "--until", "0s"]).split("\n");
+  const accesses = events.filter((line) => line.includes("access=true") && line.includes("on host1"));
+  t.deepEqual(
+    accesses.map((line) => /message=([^,)]*)/.exec(line)?.[1]),
+    [
+      "volume other was deleted from host1 with its data",
+      "exec opened in container box on host1",
+      "volume box was deleted from host1 with its data",
+      "the join tokens were read",
+    ],
+  );
 }

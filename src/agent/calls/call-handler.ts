@@ -29,13 +29,13 @@ export interface CallHandler {
 /** Builds the handler of a method with one request and one response. */
 export function unaryHandler<Request, Response>(
   { path, requestDeserialize, responseSerialize }: CallMethod<Request, Response>,
-  answer: (request: Request) => Promise<Response>,
+  answer: (request: Request, over: AbortSignal) => Promise<Response>,
 ): CallHandler {
   return {
     path,
-    async serve({ requests, send }) {
+    async serve({ requests, send, over }) {
       for await (const bytes of requests) {
-        await send(responseSerialize(await answer(requestDeserialize(bytes))));
+        await send(responseSerialize(await answer(requestDeserialize(bytes), over)));
         return;
       }
     },

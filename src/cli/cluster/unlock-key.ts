@@ -1,12 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
 import type { Connection } from "../../client/connection.js";
+import { recordAccess } from "../../client/history/record-access.js";
 import { currentCluster } from "../../client/objects.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
 
@@ -30,6 +32,7 @@ export const unlockKey: Action = async (invocation) => {
     if (!isQuiet && !asJson) terminal.write("Successfully rotated manager unlock key.\n\n");
   }
   const key = await fetchUnlockKey(connection, since);
+  printWarnings(terminal, await recordAccess(connection, { $case: "key", value: "unlock" }));
   if (asJson) printJson(invocation, { unlockKey: key });
   else terminal.write(isQuiet ? `${key}\n` : unlockAdvice(key));
 };

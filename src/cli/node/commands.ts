@@ -38,10 +38,15 @@ export const NODE_GROUP: GroupEntry = {
       load: async () => (await import("./update.js")).NODE_UPDATE_COMMAND,
     },
     {
+      usage: "retire <node>",
+      summary: "Move everything off a running node, and remove it",
+      load: async () => (await import("./retire.js")).NODE_RETIRE_COMMAND,
+    },
+    {
       usage: "rm <node...>",
       aliases: ["remove"],
       summary: "Remove one or more nodes from the swarm",
-      details: "A node must be down, and a manager must be demoted first",
+      details: 'A node must be down, and a manager must be demoted first; "tsctl node retire" removes a running node',
       load: async () => (await import("./remove.js")).NODE_RM_COMMAND,
     },
   ],

@@ -3,6 +3,7 @@ import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmk
 import { strandedByRemoval } from "../../client/nodes/stranded.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import type { CommandDefinition } from "../command-maker.js";
+import { forgetNode } from "../context/forget-node.js";
 import { removeAction } from "../remove.js";
 import { printWarnings } from "../render/warnings.js";
 
@@ -14,6 +15,7 @@ export const removeNodes = removeAction(async (connection, argument, flags, term
   if (force || node.status?.state !== NodeState.READY)
     printWarnings(terminal, await strandedByRemoval(connection, node));
   await connection.call(ControlService.removeNode, { nodeId: node.id, force });
+  printWarnings(terminal, forgetNode(terminal.env, node.id));
   return { id: node.id, name: nodeName(node) };
 });
 

@@ -4,6 +4,7 @@ import { isPublicAddress } from "../../model/public-address.js";
 import { counted } from "../../model/text/format.js";
 import { compareVersions, releaseOf } from "../../packages/version.js";
 import type { Problem } from "../hosts/problems.js";
+import { lostNodeCommands } from "../node/retire-plan.js";
 import { advertised, chooseAddresses, familyOf, inFamily, namedAddress } from "./addresses.js";
 import { encryptionProblems, managerFamilyProblems } from "./family-checks.js";
 import { hostProblems, hostWarnings, PROGRAM_NAMES, packageOf } from "./host-checks.js";
@@ -202,9 +203,13 @@ function identityProblem(
       return `it belongs to a cluster: name a manager of that cluster first to add the other hosts to it, or ${leave}`;
     return `it belongs to a cluster of which no running manager was named: name one first, or ${leave}`;
   }
+  const namesake = nodes.find(({ hostname }) => hostname === host.hostname);
+  if (namesake && !namesake.isReady) {
+    const commands = lostNodeCommands(host.hostname, namesake.isManager);
+    return `the cluster has a node ${host.hostname} that is down: if this host replaces it, first run ${commands}`;
+  }
   const twin =
-    before.find(({ hostname }) => hostname === host.hostname)?.label ??
-    nodes.find(({ hostname }) => hostname === host.hostname)?.id.replace(/^/, "the node ");
+    before.find(({ hostname }) => hostname === host.hostname)?.label ?? (namesake && `the node ${namesake.id}`);
   return twin && `${twin} is also called ${host.hostname}: run "hostnamectl set-hostname NAME" on ${host.label}`;
 }
 

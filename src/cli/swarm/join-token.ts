@@ -1,11 +1,13 @@
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
+import { recordAccess } from "../../client/history/record-access.js";
 import { currentCluster, listNodes, readManagerStatus } from "../../client/objects.js";
 import { changeCluster } from "../cluster/change.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
+import { printWarnings } from "../render/warnings.js";
 import { oneOf } from "../values/amount.js";
 
 /** Implements `tsctl join-token worker|manager`. */
@@ -20,6 +22,7 @@ export const joinToken: Action = async (invocation) => {
   if (flags.rotate === true && !isQuiet && !asJson) terminal.write(`Successfully rotated ${role} join token.\n\n`);
   const token = cluster.rootCa?.joinTokens?.[role];
   if (!token) throw new CommandError("permission denied: a read-only certificate cannot read join tokens");
+  printWarnings(terminal, await recordAccess(connection, { $case: "key", value: role }));
   if (isQuiet) {
     terminal.write(`${token}\n`);
     return;

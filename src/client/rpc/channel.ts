@@ -133,8 +133,8 @@ export class Channel {
    * @param timeoutMs the timeout of the connection only
    * @throws ConnectError, CallFailure
    */
-  async exchange(path: string, timeoutMs: number): Promise<Exchange> {
-    const stream = begin(await this.#connected(timeoutMs), path);
+  async exchange(path: string, timeoutMs: number, author?: string): Promise<Exchange> {
+    const stream = begin(await this.#connected(timeoutMs), path, undefined, author);
     return {
       messages: messagesOf(stream),
       get isBlocked() {

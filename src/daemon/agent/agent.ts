@@ -60,6 +60,7 @@ import { expandTask } from "../../model/task-template.js";
 import { runtimeName } from "../../model/workload.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import { agentContainers } from "./agent-containers.js";
+import { departureAccess } from "./agent-departure.js";
 import { describeAgent, templateNodeOf } from "./agent-description.js";
 import { doctorAccess } from "./agent-doctor.js";
 import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
@@ -327,6 +328,7 @@ export class Agent {
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
         ...[this.#reports.handler, usage.handler, this.#failures.handler, doctorAccess(options.controlSocket)],
+        departureAccess(options.controlSocket),
         ...clusterImages.handlers,
         ...this.proxy.handlers,
         ...this.#transfers.handlers,

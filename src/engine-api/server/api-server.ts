@@ -68,7 +68,9 @@ const OPTIONS: ServerOptions = {
 
 /** Paths that are never proxied to the engine: it would answer for, or even create, a swarm of its own. */
 const CLUSTER_PATHS = /^\/(swarm|nodes|services|tasks|secrets|configs)(\/|$)/;
-const WRITES_TO_CLUSTER = /^\/(swarm|nodes|services|secrets|configs|networks)(\/|$)/;
+/** The paths of the changes that the history records, and of the reads that it records. */
+const RECORDED_WRITES = /^\/(swarm|nodes|services|secrets|configs|networks|volumes|containers\/[^/]+\/exec)(\/|$)/;
+const RECORDED_READS = /^\/swarm(\/|$)/;
 const UNKNOWN_AUTHOR: AuthorName = { kind: "user", name: "" };
 
 export class ApiServer {
@@ -183,8 +185,8 @@ export class ApiServer {
     if (target.path === "/_ping") return this.#options.ping.answer(method, response);
     const match = this.#router.find(method, target.path);
     if (match) {
-      const isChange = method !== "GET" && WRITES_TO_CLUSTER.test(target.path);
-      const author = isChange ? this.#authorOf(request.socket, guard) : undefined;
+      const isRecorded = (method === "GET" ? RECORDED_READS : RECORDED_WRITES).test(target.path);
+      const author = isRecorded ? this.#authorOf(request.socket, guard) : undefined;
       // The body is read first, so that a slow sender does not occupy one of the concurrency slots.
       if (method !== "GET") await body.text();
       const call = serverCall(request, target, match.params, body, client, await author);

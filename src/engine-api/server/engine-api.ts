@@ -4,6 +4,7 @@ import { type Batches, openConnection } from "../../client/connection.js";
 import { CallBatcher } from "../../client/rpc/call-batches.js";
 import type { Route } from "../route.js";
 import { swarmRoutes } from "../swarm/routes.js";
+import { AccessReports, type NamedContainer } from "./access-reports.js";
 import { ApiServer } from "./api-server.js";
 import { AttachedNetworks } from "./attached/attached-networks.js";
 import { attachedRoutes } from "./attached/routes.js";
@@ -36,9 +37,7 @@ export interface EngineApi {
   /** Returns the authenticator of clients that connect by TCP. */
   clients(options: Pick<ClientAuthenticatorOptions, "server" | "units">): ClientAuthenticator;
   /** Returns the labels and the name of a container of the engine; undefined when it has no such container. @throws ApiError */
-  container(
-    id: string,
-  ): Promise<{ readonly name: string; readonly labels: Readonly<Record<string, string>> } | undefined>;
+  container(id: string): Promise<NamedContainer | undefined>;
   close(): Promise<void>;
 }
 
@@ -69,13 +68,15 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   const ofNode = new NodeNetworks(engine, () => node);
   const merged = [...systemRoutes(backends), ...networkRoutes(backends, ofNode), ...eventRoutes(backends)];
   const isMerged = (route: Route) => merged.some(({ method, path }) => method === route.method && path === route.path);
+  const reports = new AccessReports(manager, facts, log);
   const server = new ApiServer({
     routes: [
       ...merged,
       ...cluster
         .filter((route) => !isMerged(route))
         .map((route) => (MEMBERSHIP.test(route.path) ? facts.changedBy(route) : route)),
-      ...volumeRoutes(engine, () => node, log),
+      ...volumeRoutes(engine, () => node, log, reports),
+      reports.execRoute((id) => inspectContainer(engine, id)),
       ...containerRoutes(
         engine,
         [...attachedRoutes(backends, networks), ...viewRoutes(backends, ofNode)],
@@ -89,25 +90,24 @@ export function openEngineApi({ controlSocket, nodeSocket, engineSocket, log }: 
   return {
     server,
     clients: (options) => new ClientAuthenticator({ ...options, facts, manager }),
-    async container(id) {
-      const { status, body } = await engine.request({
-        method: "GET",
-        url: `/containers/${id}/json`,
-        timeoutMs: INSPECT_TIMEOUT_MS,
-      });
-      if (status !== 200) return undefined;
-      const { Name, Config } = body as {
-        readonly Name: string;
-        readonly Config: { readonly Labels?: Record<string, string> | null };
-      };
-      return { name: Name.replace(/^\//, ""), labels: Config.Labels ?? {} };
-    },
+    container: (id) => inspectContainer(engine, id),
     close: async () => {
       await server.close();
       manager.close();
       node.close();
     },
   };
+}
+
+async function inspectContainer(engine: EngineProxy, id: string): Promise<NamedContainer | undefined> {
+  const url = `/containers/${id}/json`;
+  const { status, body } = await engine.request({ method: "GET", url, timeoutMs: INSPECT_TIMEOUT_MS });
+  if (status !== 200) return undefined;
+  const { Name, Config } = body as {
+    readonly Name: string;
+    readonly Config: { readonly Labels?: Record<string, string> | null };
+  };
+  return { name: Name.replace(/^\//, ""), labels: Config.Labels ?? {} };
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Which calls to nodes the history records, and in which words. An event holds no command, argument or path. The module is pure. */
 import { type ExecInput, type ForwardInput, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
-import { taskName } from "../../model/labels/task-label.js";
+import { taskLabel } from "../../model/labels/task-label.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -43,7 +43,7 @@ export function taskAccess(read: StoreReader, taskId: string, action: string, wo
   const task = read.get("task", taskId);
   if (!task) return undefined;
   const { id, serviceId, nodeId } = task;
-  const name = taskName(task);
+  const name = taskLabel(task);
   const message = `${words} task ${name} on ${hostOf(read, nodeId)}`;
   return { type: "task", id, action, attributes: { name }, message, serviceId, nodeId };
 }

@@ -17,18 +17,19 @@ export class AccessRecorder {
   }
 
   /**
-   * Resolves when the event is committed or lost; it never rejects.
-   * @param repeats whether to leave the event out if the same author had the same one within an hour
+   * Resolves when the events are committed or lost; it never rejects.
+   * @param repeats whether to leave them out if the same author had the same ones within an hour
    */
-  async record(event: NewEvent | undefined, cause: Cause | undefined, repeats = false): Promise<void> {
+  async record(events: readonly NewEvent[], cause: Cause | undefined, repeats = false): Promise<void> {
     const { store, clock, log } = this.#options;
-    if (!event) return;
+    if (events.length === 0) return;
     if (repeats) {
-      const key = JSON.stringify([cause?.author, event.message]);
+      const key = JSON.stringify([cause?.author, events[0]!.message]);
       if (clock.now() - (this.#recordedAt.get(key) ?? -Infinity) < QUIET_MS) return;
       if (this.#recordedAt.size >= MAX_REMEMBERED) this.#recordedAt.clear();
       this.#recordedAt.set(key, clock.now());
     }
-    await recordEvent(store, () => ({ ...event, attributes: { ...event.attributes, access: "true" } }), log, cause);
+    const marked = events.map((event) => ({ ...event, attributes: { ...event.attributes, access: "true" } }));
+    await recordEvent(store, () => marked, log, cause);
   }
 }

@@ -8,6 +8,7 @@ import { TASK_ACCESS } from "../../api/access-services.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { CallAnswer } from "../../api/generated/tswarm/v1/access.js";
 import { AccessLogService } from "../../api/generated/tswarm/v1/access_log.js";
+import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
 import { FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.js";
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
@@ -50,6 +51,7 @@ export const NODE_SERVICES: readonly ServiceDefinition[] = [
   AccessLogService,
   FailureLogsService,
   NodeReportsService,
+  NodeDepartureService,
   UsageHistoryService,
 ];
 
@@ -170,7 +172,7 @@ export class NodeCalls implements NodeCaller, StreamingCaller {
   async #record(method: Method, first: Buffer, caller: IncomingCall, cause: Cause | undefined): Promise<void> {
     const { when, repeats, describe } = RECORDED_CALLS[method.path]!;
     const event = this.#options.store.view((read) => describe(readRequest(method, first) as never, read));
-    const record = () => this.#recorder.record(event, cause, repeats);
+    const record = () => this.#recorder.record(event ? [event] : [], cause, repeats);
     if (when === "before") await record();
     else caller.beforeSuccess(record);
   }

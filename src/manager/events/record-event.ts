@@ -9,12 +9,12 @@ import { isTermOver } from "../write-error.js";
 /** Records something that has changed no object. It never rejects: the event is lost when this manager stops leading meanwhile. */
 export async function recordEvent(
   store: Store,
-  describe: (read: StoreReader) => NewEvent,
+  describe: (read: StoreReader) => NewEvent | readonly NewEvent[],
   log: Log,
   cause: Cause = {},
 ): Promise<void> {
   try {
-    await store.update(() => undefined, { ...cause, events: [store.view(describe)] });
+    await store.update(() => undefined, { ...cause, events: [store.view(describe)].flat() });
   } catch (error) {
     if (!isTermOver(error)) log(`history: an event could not be recorded: ${(error as Error).message}`, "warning");
   }

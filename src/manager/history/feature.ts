@@ -11,6 +11,7 @@ import { HistoryHandlers, rollBack } from "./history-service.js";
 import { HISTORY_KINDS } from "./lanes.js";
 import { historyRecorder } from "./recorder.js";
 import { releasesService } from "./releases-service.js";
+import { recordAccess } from "./reported-access.js";
 
 interface Member extends MemberPart {
   readonly handlers: HistoryHandlers;
@@ -36,7 +37,10 @@ export const HISTORY: Feature<ControlLoop, Member> = {
       reads: ["events", "listRevisions"],
       purpose: "rolling back to a revision",
       onEveryManager: ({ handlers }) => handlers.reads,
-      onLeader: (_, { control }) => ({ rollBack: controlWrite(control, rollBack) }),
+      onLeader: (_, { control }) => ({
+        rollBack: controlWrite(control, rollBack),
+        recordAccess: recordAccess(control),
+      }),
     },
     {
       definition: ReleasesService,

@@ -111,6 +111,11 @@ const CASES: Readonly<Record<string, Case>> = {
     cluster("Ab"),
     /the node b is also called b/,
   ],
+  "a reinstalled host with the name of a dead manager": [
+    [leader, fresh("b")],
+    { ...cluster("AB"), nodes: cluster("AB").nodes.map((node) => ({ ...node, isReady: node.id === "a" })) },
+    /^b: .* node b that is down: if this host replaces it, first run "tsctl node demote b" and "tsctl node rm --force b"$/,
+  ],
   "a Docker swarm": [
     [fresh("a", { isInDockerSwarm: true, listeners: leader.listeners })],
     undefined,

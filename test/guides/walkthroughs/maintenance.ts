@@ -44,8 +44,7 @@ export const MAINTENANCE: Walkthrough = {
     { at: "poweroff", skip: NO_REBOOT, before: onAll(STOP), after: onAll(`systemctl restart docker; ${START}`) },
     { at: "tsctl unlock", answers: [["key", "cat unlock.key"]], repeat: true, after: { host2: UNLOCK, host3: UNLOCK } },
     { at: "tsctl why", repeat: true, check: IS_WHOLE },
-    { at: "node ps", check: `${IS_WHOLE} && ${isEmpty("host3")}` },
-    { at: "node rm", repeat: true },
+    { at: "node retire", check: { host3: "tsctl info | grep -i inactive" } },
     { at: "apt purge", answers: CONFIRM, check: `${IS_WHOLE} && ! tsctl node ls | grep host3` },
   ],
 };

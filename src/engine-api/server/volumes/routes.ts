@@ -5,6 +5,7 @@ import { ClientError } from "../../../client/failure.js";
 import { ApiError, type ApiReply } from "../../route.js";
 import { filtersOf } from "../../swarm/filters.js";
 import { isOn } from "../../swarm/query.js";
+import type { AccessReports } from "../access-reports.js";
 import { versionOf } from "../attached/attached-networks.js";
 import { bodyOf } from "../backends.js";
 import type { EngineProxy } from "../engine-proxy.js";
@@ -27,8 +28,13 @@ const SIZES_TIMEOUT_MS = 30_000;
 const LIST_FILTERS = ["dangling", "name", "driver", "label"];
 
 /** Returns the routes that remove, prune and list dangling volumes. @param node the daemon of this node, which asks the leader */
-export function volumeRoutes(engine: EngineProxy, node: () => Connection, log: (line: string) => void): ServerRoute[] {
-  const volumes = new GuardedVolumes(engine, node, log);
+export function volumeRoutes(
+  engine: EngineProxy,
+  node: () => Connection,
+  log: (line: string) => void,
+  reports?: AccessReports,
+): ServerRoute[] {
+  const volumes = new GuardedVolumes(engine, node, log, reports);
   return [
     { method: "GET", path: "/volumes", handle: (call) => volumes.list(call) },
     { method: "DELETE", path: "/volumes/{name}", handle: (call) => volumes.remove(call) },
@@ -41,6 +47,7 @@ class GuardedVolumes {
     private readonly engine: EngineProxy,
     private readonly node: () => Connection,
     private readonly log: (line: string) => void,
+    private readonly reports: AccessReports | undefined,
   ) {}
 
   /** Lists volumes. One that the cluster needs does not count as dangling. */
@@ -71,7 +78,7 @@ class GuardedVolumes {
       }
     }
     bodyOf(await this.engine.request({ method: "DELETE", url: call.url, timeoutMs: REMOVAL_TIMEOUT_MS }));
-    await this.#forget([name]);
+    await this.#forget(call, [name]);
     return { status: 204 };
   }
 
@@ -89,7 +96,7 @@ class GuardedVolumes {
             version,
             new Set(volumes.map(({ Name }) => Name).filter((name) => !needed.has(name))),
           );
-    await this.#forget(report.VolumesDeleted ?? []);
+    await this.#forget(call, report.VolumesDeleted ?? []);
     return { status: 200, body: report };
   }
 
@@ -146,8 +153,9 @@ class GuardedVolumes {
   }
 
   /** Tells the cluster of removals. When that fails the pins stay, and tasks report their volumes as missing instead of starting empty. */
-  async #forget(names: readonly string[]): Promise<void> {
+  async #forget(call: ServerCall, names: readonly string[]): Promise<void> {
     if (names.length === 0) return;
+    await this.reports?.volumesDeleted(call, names);
     try {
       await this.node().call(LocalVolumeNeedsService.forgetCopies, { names });
     } catch (error) {

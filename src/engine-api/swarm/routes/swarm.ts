@@ -1,5 +1,6 @@
 import { CAService } from "../../../api/generated/docker/swarmkit/v1/ca.js";
 import { ControlService } from "../../../api/generated/docker/swarmkit/v1/control.js";
+import { recordAccess } from "../../../client/history/record-access.js";
 import { currentCluster } from "../../../client/objects.js";
 import { asObject, valueAt } from "../convert/codec.js";
 import { readClusterSpec, swarmToJson } from "../convert/swarm.js";
@@ -7,10 +8,11 @@ import type { Handlers } from "../handlers.js";
 import { booleanOf, versionOf } from "../query.js";
 
 export const swarmHandlers: Handlers = {
-  "GET /swarm": async (cluster, call) => ({
-    status: 200,
-    body: swarmToJson(await currentCluster(cluster.manager()), call.version),
-  }),
+  "GET /swarm": async (cluster, call) => {
+    const body = swarmToJson(await currentCluster(cluster.manager()), call.version);
+    await recordAccess(cluster.manager(), { $case: "key", value: "both" });
+    return { status: 200, body };
+  },
 
   "POST /swarm/update": async (cluster, call) => {
     const clusterVersion = versionOf(call, "swarm");
@@ -37,6 +39,7 @@ export const swarmHandlers: Handlers = {
 
   "GET /swarm/unlockkey": async (cluster) => {
     const { unlockKey } = await cluster.manager().call(CAService.getUnlockKey, {});
+    if (unlockKey.length > 0) await recordAccess(cluster.manager(), { $case: "key", value: "unlock" });
     return { status: 200, body: { UnlockKey: keyText(unlockKey) } };
   },
 };

@@ -1,0 +1,95 @@
+/** Decides whether a node can be retired, and says what that will do. The module is pure. */
+import type { Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import {
+  NodeRole,
+  NodeStatus_State as NodeState,
+  RaftMemberStatus_Reachability as Reachability,
+  TaskState,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
+import { attempt } from "../../async/attempt.js";
+import { nameList } from "../../client/name-list.js";
+import { nodeName, serviceName } from "../../client/objects.js";
+import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { counted } from "../../model/text/format.js";
+
+export interface RetirementFacts {
+  readonly node: Node;
+  readonly nodes: readonly Node[];
+  readonly services: readonly Service[];
+  /** The tasks of the node. */
+  readonly tasks: readonly Task[];
+  /** The volumes that are pinned to the node. */
+  readonly volumes: readonly string[];
+  /** Whether this command can reach the cluster only through the node's own manager. */
+  readonly isOnlyWayIn: boolean;
+}
+
+export const isManager = ({ spec, managerStatus }: Node): boolean =>
+  spec?.desiredRole === NodeRole.MANAGER || managerStatus !== undefined;
+export const isDown = ({ status }: Node): boolean => status?.state === NodeState.DOWN;
+/** Tells whether a task may have processes on its node. */
+export const isAlive = ({ status }: Task): boolean => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
+
+/** Returns why the node cannot be retired; undefined if it can. */
+export function retirementRefusal(facts: RetirementFacts): string | undefined {
+  const { node, nodes, services, tasks, volumes, isOnlyWayIn } = facts;
+  const name = nodeName(node) || node.id;
+  const others = nodes.filter(({ id }) => id !== node.id);
+  if (others.length === 0) return `${name} is the only node: to end the cluster, run "tsctl leave --force" on it`;
+  if (isDown(node)) {
+    // A node that has left in an interrupted run is drained, and holds nothing.
+    if (node.spec?.availability === Availability.DRAIN && !isManager(node) && volumes.length === 0) return undefined;
+    return `${name} is down, so its volumes cannot move and it cannot leave: start it, or if it is lost for good, run ${lostNodeCommands(name, isManager(node))}`;
+  }
+  const managers = others.filter(isManager);
+  if (isManager(node) && managers.length === 0) {
+    return `${name} is the only manager: first run "tsctl node promote NODE" for another node`;
+  }
+  const absent = managers.filter(({ managerStatus }) => managerStatus?.reachability !== Reachability.REACHABLE);
+  if (isManager(node) && absent.length * 2 >= managers.length) {
+    return `the other managers would have no majority without ${name}: first bring back or remove ${nameList(absent.map(nodeName))}`;
+  }
+  if (isOnlyWayIn) return `this command reaches the cluster only through ${name}: run it against another manager`;
+  const takers = others.filter(
+    ({ spec, status }) => status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE,
+  );
+  const running = new Set(tasks.filter(isAlive).map(({ serviceId }) => serviceId));
+  const stuck = services.filter(
+    (service) =>
+      running.has(service.id) &&
+      service.spec?.mode?.$case === "replicated" &&
+      !takers.some((one) => fits(service, one)),
+  );
+  if (stuck.length === 0) return undefined;
+  return `no other active node can run ${nameList(stuck.map(serviceName))}: add a node, change the constraints, or scale to 0`;
+}
+
+/** Returns the commands that remove a node that will not come back. */
+export function lostNodeCommands(name: string, isManager: boolean): string {
+  return `${isManager ? `"tsctl node demote ${name}" and ` : ""}"tsctl node rm --force ${name}"`;
+}
+
+/** Returns the steps, and what the operator has to do around them. */
+export function retirementText({ node, nodes, tasks, volumes }: RetirementFacts): readonly string[] {
+  const name = nodeName(node) || node.id;
+  if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`];
+  const alive = tasks.filter(isAlive);
+  const attached = alive.filter(({ serviceId }) => serviceId === "").length;
+  const managers = nodes.filter(isManager).length - 1;
+  return [
+    `${name} will be retired:`,
+    ...volumes.map(
+      (volume) => `- volume ${volume} moves to another node; its service stops for the last part of the copy`,
+    ),
+    `- it is drained of ${counted(alive.length - attached, "task")}`,
+    ...(attached > 0 ? [`- ${counted(attached, "container")} of "docker run" will lose the cluster's networks`] : []),
+    ...(isManager(node) ? [`- it is demoted, which leaves ${counted(managers, "manager")}`] : []),
+    "- it leaves the cluster, and no longer answers on published ports: take it out of your DNS records first",
+  ];
+}
+
+function fits({ spec }: Service, node: Node): boolean {
+  const constraints = attempt(() => parseConstraints(spec?.task?.placement?.constraints ?? []));
+  return constraints !== undefined && nodeMatches(constraints, node);
+}

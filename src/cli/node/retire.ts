@@ -1,0 +1,183 @@
+/** Implements `tsctl node retire NODE`. Each step begins from the cluster as it is, so the same command continues a run that has stopped. */
+import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
+import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
+import { type Connection, hasStatus } from "../../client/connection.js";
+import { ClientError } from "../../client/failure.js";
+import { nameList } from "../../client/name-list.js";
+import { changeNode } from "../../client/nodes/change-node.js";
+import {
+  findNode,
+  listNodes,
+  listServices,
+  listTasks,
+  nodeName,
+  readManagerStatus,
+  taskName,
+} from "../../client/objects.js";
+import { type PollOptions, pollOrFail } from "../../client/poll.js";
+import { Status } from "../../client/rpc/status.js";
+import { listPins } from "../../client/volumes/pins.js";
+import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
+import { heldBy } from "../../client/volumes/volume-states.js";
+import { addBudgetFlag } from "../budget-flag.js";
+import type { CommandDefinition } from "../command-maker.js";
+import { forgetNode } from "../context/forget-node.js";
+import { CommandError } from "../failure.js";
+import { confirmOnTerminal } from "../hosts/confirm.js";
+import type { Action, Invocation } from "../invocation.js";
+import { printChanged } from "../render/list.js";
+import { visible } from "../render/table.js";
+import { printWarnings } from "../render/warnings.js";
+import { wrap } from "../render/wrap.js";
+import { followOperation, tell } from "../volume/follow-operation.js";
+import { drainWithVolumes } from "./move-volumes.js";
+import { isAlive, isDown, isManager, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
+import { waitForMembers } from "./wait-for-members.js";
+
+/** The time limit of a demotion and of leaving, which take seconds. Tasks stop as slowly as their services allow. */
+const STEP_TIMEOUT_MS = 120_000;
+
+/** The leader would wait longer for a node that has left already. The leaving goes on without the call. */
+const ASK_TIMEOUT_MS = 3000;
+
+const retireNode: Action = async (invocation) => {
+  const { terminal } = invocation;
+  const connection = await invocation.connect();
+  const node = await findNode(connection, invocation.args[0]!);
+  const name = nodeName(node) || node.id;
+  const facts = await observe(invocation, connection, node);
+  const refusal = retirementRefusal(facts);
+  if (refusal) throw new CommandError(`${refusal}; nothing was changed`);
+  if (!isDown(node)) await checkDeparture(connection, node);
+  for (const line of retirementText(facts)) {
+    terminal.writeError(`${wrap(visible(line), terminal.columns()).join("\n")}\n`);
+  }
+  // The drain repeats these, but the operator has to see them before the question.
+  const isDryRun = invocation.flags.dryRun === true;
+  if (isDryRun || (terminal.input.isTerminal && invocation.flags.yes !== true)) {
+    printWarnings(terminal, await leftByDrain(connection, node, true));
+  }
+  if (isDryRun) return;
+  await confirmOnTerminal(invocation);
+  if (!isDown(node)) {
+    await drainWithVolumes(invocation, connection, node, (spec) => ({ ...spec, availability: Availability.DRAIN }));
+    await waitForMembers(invocation, connection, node);
+  }
+  const outcome = () => `${name} is drained, and the same command continues`;
+  await followOperation(invocation, connection, outcome, async (reader, options) => {
+    const step = { ...options, waitTimeoutMs: options.waitTimeoutMs ?? STEP_TIMEOUT_MS };
+    await checkNoVolumes(reader, node);
+    if (!isDown(node)) await waitForTasks(invocation, reader, node, options);
+    if (isManager(node)) await demote(invocation, connection, reader, node, step);
+    await leave(invocation, connection, reader, node, step);
+    await connection.call(ControlService.removeNode, { nodeId: node.id, force: false });
+  });
+  printWarnings(terminal, forgetNode(terminal.env, node.id));
+  const managers = facts.nodes.filter(isManager).length - 1;
+  if (isManager(node) && managers % 2 === 0) {
+    printWarnings(terminal, [
+      `${managers} managers survive no more failures than ${managers - 1}: run "tsctl node promote NODE" for another node`,
+    ]);
+  }
+  tell(invocation, `${name} was removed; its volumes and the old copies of moved ones are still on its disk`);
+  printChanged(invocation, [{ id: node.id, name }], "name");
+};
+
+/** Defines `tsctl node retire` and its flags. */
+export const NODE_RETIRE_COMMAND: CommandDefinition = {
+  configure(command) {
+    command.option("--dry-run", "Show the plan, but change nothing").option("-y, --yes", "Do not ask");
+    addBudgetFlag(command);
+  },
+  helpText: `
+Moves the node's volumes, drains it, demotes it, lets it leave, and removes it from the cluster and from your contexts. No data is deleted from its host. For a dead host, use "tsctl node rm --force".
+
+Example:
+  tsctl node retire host3`,
+  run: retireNode,
+};
+
+async function observe({ settings }: Invocation, connection: Connection, node: Node): Promise<RetirementFacts> {
+  const [nodes, services, tasks, pins, answering] = await Promise.all([
+    listNodes(connection),
+    listServices(connection),
+    listTasks(connection, { nodeIds: [node.id] }),
+    listPins(connection),
+    readManagerStatus(connection),
+  ]);
+  const { socket } = settings;
+  const isAnswering = socket.kind === "tcp" ? socket.host === node.status?.addr : answering?.nodeId === node.id;
+  const isOnlyWayIn = isAnswering && !(socket.kind === "ssh" && socket.hosts.length > 1);
+  return { node, nodes, services, tasks, volumes: heldBy(node.id, pins).map(({ name }) => name), isOnlyWayIn };
+}
+
+/** @throws CommandError when the node could be drained, but not told to leave */
+async function checkDeparture(connection: Connection, node: Node): Promise<void> {
+  try {
+    await connection.call(NodeDepartureService.leave, { nodeId: node.id, checkOnly: true });
+  } catch (error) {
+    if (!hasStatus(error, Status.UNIMPLEMENTED)) throw error;
+    throw new CommandError(
+      `${nodeName(node)} or a manager runs a release that cannot retire a node: run "tsctl upgrade" first; nothing was changed`,
+    );
+  }
+}
+
+/** A pin without a service may name a volume that is gone, but one that a service uses has stayed for its siblings' sake. */
+async function checkNoVolumes(connection: Connection, node: Node): Promise<void> {
+  const held = heldBy(node.id, await listPins(connection)).filter(({ services }) => services.length > 0);
+  if (held.length === 0) return;
+  throw new ClientError(`${nameList(held.map(({ name }) => name))} must move first: add a node, or move it by hand`);
+}
+
+async function waitForTasks(invocation: Invocation, connection: Connection, node: Node, options: PollOptions) {
+  let told = "";
+  const attempt = async () => {
+    const tasks = await listTasks(connection, { nodeIds: [node.id] });
+    const left = nameList(tasks.filter((task) => task.serviceId !== "" && isAlive(task)).map(taskName));
+    if (left === "") return true;
+    if (isDown(await findNode(connection, node.id)))
+      throw new ClientError("the node went down before its tasks stopped");
+    if (left !== told) tell(invocation, `waiting for ${left} to stop`);
+    told = left;
+    return undefined;
+  };
+  await pollOrFail(options, attempt, (time) => `${told} did not stop within ${time} (--timeout)`);
+}
+
+/** @param reader outlasts the end of the manager that answers, which may be the node's own */
+async function demote(
+  invocation: Invocation,
+  writer: Connection,
+  reader: Connection,
+  node: Node,
+  options: PollOptions,
+) {
+  tell(invocation, `demoting ${nodeName(node)}`);
+  await changeNode(writer, await findNode(reader, node.id), (spec) => ({ ...spec, desiredRole: NodeRole.WORKER }));
+  const attempt = async () => {
+    const current = await findNode(reader, node.id);
+    return current.role === NodeRole.WORKER && !isManager(current) ? true : undefined;
+  };
+  await pollOrFail(options, attempt, (time) => `the node is still a manager after ${time}`);
+}
+
+async function leave(invocation: Invocation, writer: Connection, reader: Connection, node: Node, options: PollOptions) {
+  if (!isDown(node)) tell(invocation, `${nodeName(node)} is leaving`);
+  let reason = "";
+  const attempt = async () => {
+    if (isDown(await findNode(reader, node.id))) return true;
+    // Success cuts the call off. A node refuses while its manager is still stopping.
+    await writer
+      .call(NodeDepartureService.leave, { nodeId: node.id, checkOnly: false }, ASK_TIMEOUT_MS)
+      .catch((error: unknown) => {
+        if (!(error instanceof ClientError)) throw error;
+        reason = error.message;
+      });
+    return undefined;
+  };
+  await pollOrFail(options, attempt, (time) => `the node has not left within ${time}: ${reason}`);
+}
