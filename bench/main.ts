@@ -38,6 +38,7 @@ const GROUPS = [
   "volume-move",
   "database-move",
   "backup",
+  "port-forward",
   "migrate",
   "engine-api",
   "dashboard",

@@ -114,9 +114,15 @@ export function descriptorFrom(address: string): number {
 }
 
 /** Connects a socket. From now on its descriptor belongs to the returned connection. */
-export function connectOver(fd: number, to: { readonly address: string; readonly port: number }): TcpSocket {
+export function connectOver(
+  fd: number,
+  to: { readonly address: string; readonly port: number },
+  options: Pick<ServerOpts, "allowHalfOpen" | "highWaterMark"> = {},
+): TcpSocket {
   // Without `manualStart`, Node would start to read at once, and reading from a socket that is not connected ends it.
-  const connection = new TcpSocket({ fd, readable: true, writable: true, manualStart: true } as { fd: number });
+  const connection = new TcpSocket({ ...options, fd, readable: true, writable: true, manualStart: true } as {
+    fd: number;
+  });
   return connection.connect({ host: to.address, port: to.port });
 }
 

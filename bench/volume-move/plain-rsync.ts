@@ -1,34 +1,29 @@
 /** Copies a folder between two hosts with plain rsync, over ssh and to an rsync daemon. */
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { startSshds } from "../sshd.js";
 
-/** Where scripts/bench.sh unpacks Debian's packages. */
-const BUILD = resolve(import.meta.dirname, "../..");
-const SSH_PORT = 2222;
 const DAEMON_PORT = 8730;
 
 export class PlainRsync {
   readonly #cluster: Cluster;
   readonly #folder: string;
+  readonly #sshConfig: string;
 
   /** Starts the servers on every host; they end with the cluster. */
   static async start(cluster: Cluster): Promise<PlainRsync> {
-    const rsync = new PlainRsync(cluster);
+    const rsync = new PlainRsync(cluster, await startSshds(cluster));
     for (const { name, address } of cluster.hosts) await rsync.#serve(name, address);
     return rsync;
   }
 
-  private constructor(cluster: Cluster) {
+  private constructor(cluster: Cluster, sshConfig: string) {
+    this.#sshConfig = sshConfig;
     this.#cluster = cluster;
     this.#folder = join(cluster.directory, "rsync");
     mkdirSync(this.#path("copy"), { recursive: true });
-    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", this.#path("key")]);
-    const accounts = "root:*:0:0::/:/bin/sh\nsshd:*:65533:65534::/run/sshd:/usr/sbin/nologin\n";
-    writeFileSync(this.#path("passwd"), accounts);
-    writeFileSync(this.#path("known_hosts"), `* ${readFileSync(this.#path("key.pub"), "utf8")}`);
     const module = `[copy]\npath = ${this.#path("copy")}\nread only = no\nuid = 0\ngid = 0\n`;
     writeFileSync(this.#path("rsyncd.conf"), `reverse lookup = no\nlog file = /dev/null\n${module}`);
   }
@@ -36,10 +31,9 @@ export class PlainRsync {
   /** Copies a folder, and writes the copy to the disk as a move does. @returns the seconds that this has taken */
   async seconds(by: "ssh" | "daemon", data: string, from: string, to: string): Promise<number> {
     const { address } = this.#cluster.host(to);
-    const known = `-o UserKnownHostsFile=${this.#path("known_hosts")}`;
     const target =
       by === "ssh"
-        ? [`--rsh=ssh -F none -p ${SSH_PORT} -i ${this.#path("key")} ${known}`, `${address}:${this.#path("copy")}/data`]
+        ? [`--rsh=ssh -F ${this.#sshConfig}`, `${address}:${this.#path("copy")}/data`]
         : [`rsync://${address}:${DAEMON_PORT}/copy/data`];
     const began = performance.now();
     await this.#run(from, ["rsync", "--archive", `${data}/`, ...target]);
@@ -51,24 +45,11 @@ export class PlainRsync {
   }
 
   async #serve(host: string, address: string): Promise<void> {
-    const libraries = join(BUILD, "libwrap0/usr/lib");
-    const settings = [
-      ...[`ListenAddress=${address}:${SSH_PORT}`, `AuthorizedKeysFile=${this.#path("key.pub")}`],
-      ...["StrictModes=no", "PasswordAuthentication=no", "PidFile=none"],
-    ];
-    // sshd needs an account and a folder of its own, which the machine does not have without the package.
-    const setup = 'mount --bind "$0" /etc/passwd; mount -t tmpfs -o mode=755 run /run; mkdir /run/sshd; exec "$@"';
-    this.#cluster.spawn(host, [
-      ...["unshare", "--mount", "sh", "-ec", setup, this.#path("passwd")],
-      ...["env", `LD_LIBRARY_PATH=${join(libraries, readdirSync(libraries)[0]!)}`],
-      ...[join(BUILD, "openssh-server/usr/sbin/sshd"), "-D", "-f", "/dev/null", "-h", this.#path("key")],
-      ...settings.flatMap((setting) => ["-o", setting]),
-    ]);
     const listen = [`--address=${address}`, `--port=${DAEMON_PORT}`];
     this.#cluster.spawn(host, ["rsync", "--daemon", "--no-detach", ...listen, `--config=${this.#path("rsyncd.conf")}`]);
-    await this.#cluster.until(`sshd and rsync listen on ${host}`, () => {
+    await this.#cluster.until(`rsync listens on ${host}`, () => {
       const listeners = this.#cluster.run(host, ["ss", "--tcp", "--listening", "--numeric"]);
-      return [SSH_PORT, DAEMON_PORT].every((port) => listeners.includes(`${address}:${port}`));
+      return listeners.includes(`${address}:${DAEMON_PORT}`);
     });
   }
 

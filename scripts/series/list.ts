@@ -33,8 +33,10 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   soak: [
     "agent/volumes/transfer-upgrade",
     "backups/*",
+    "cluster/access-old-node",
     "cluster/address-change",
     "cluster/at-most-one",
+    "cluster/copy",
     "cluster/identity-rotation",
     "cluster/identity-storm",
     "cluster/ipv6",
@@ -141,7 +143,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "packaging/system-updates",
     "packaging/upgrade",
   ],
-  "2b5ef5b7": ["cluster/primaries-old-node", "packaging/upgrade"],
+  "2b5ef5b7": ["cluster/access-old-node", "cluster/primaries-old-node", "packaging/upgrade"],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */

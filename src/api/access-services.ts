@@ -36,10 +36,11 @@ const { answer } = NodeCallsService;
 
 export const NODE_CALLS = { answer: { ...answer, ...fastCodecs(answer, { message: 2 }, { message: 1 }, {}) } };
 
-const { exec, forward } = TaskAccessService;
+const { exec, forward, copy } = TaskAccessService;
 
 export const TASK_ACCESS = {
   ...TaskAccessService,
   exec: { ...exec, ...fastCodecs(exec, { data: 3 }, { stdout: 2, stderr: 3 }, { nodeId: "" }) },
   forward: { ...forward, ...fastCodecs(forward, { data: 3 }, { data: 2 }, { nodeId: "" }) },
+  copy: { ...copy, ...fastCodecs(copy, { data: 3 }, { data: 1 }, { nodeId: "" }) },
 };

@@ -1,5 +1,12 @@
 /** Joins a TCP connection to a stream of messages, with back-pressure and half-close in both directions. */
 import type { Socket } from "node:net";
+import { pause } from "./timeout.js";
+
+/** A message costs much more than its bytes on its way through a cluster, so a socket gathers up to this much for one. */
+export const RELAY_SOCKET_OPTIONS = { allowHalfOpen: true, highWaterMark: 256 * 1024 } as const;
+/** After a read of this size more is likely to follow: PostgreSQL, for one, writes its results in parts of 8 KiB. */
+const BULK_BYTES = 8192;
+const GATHER_MS = 2;
 
 export type RelayedPart =
   | { readonly $case: "data"; readonly value: Buffer }
@@ -9,7 +16,7 @@ type Message = { readonly part: { readonly $case: string; readonly value: unknow
 
 /**
  * Resolves when both directions have ended, and closes the socket. After a failure it is reset, so that its peer does not take a part for the whole.
- * @param socket allows half-open connections
+ * @param socket has {@link RELAY_SOCKET_OPTIONS}
  * @throws the error of the socket or of the messages
  */
 export async function relaySocket(
@@ -18,7 +25,10 @@ export async function relaySocket(
   send: (part: RelayedPart) => Promise<void>,
 ): Promise<void> {
   const read = async () => {
-    for await (const value of socket.iterator({ destroyOnReturn: false })) await send({ $case: "data", value });
+    for await (const value of socket.iterator({ destroyOnReturn: false })) {
+      await send({ $case: "data", value });
+      if (value.length >= BULK_BYTES && value.length < RELAY_SOCKET_OPTIONS.highWaterMark) await pause(GATHER_MS);
+    }
     await send({ $case: "dataEnd", value: {} });
   };
   try {

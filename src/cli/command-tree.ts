@@ -32,7 +32,7 @@ import { CONFIG_GROUP, SECRET_GROUP } from "./payload/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
-import { EXEC_ENTRY, PORT_FORWARD_ENTRY, TASK_GROUP } from "./task/commands.js";
+import { CP_ENTRY, EXEC_ENTRY, PORT_FORWARD_ENTRY, TASK_GROUP } from "./task/commands.js";
 import { VOLUME_GROUP } from "./volume/commands.js";
 
 /** The top-level commands, by their headings in the help. */
@@ -46,6 +46,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     TASK_GROUP,
     EXEC_ENTRY,
     PORT_FORWARD_ENTRY,
+    CP_ENTRY,
     NETWORK_GROUP,
     INGRESS_GROUP,
     VOLUME_GROUP,

@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import type { Socket } from "node:net";
 import { namespacePath } from "../../../netns/index.js";
-import { connectTcp } from "../../../netns/sockets.js";
+import { connectOver, tcpDescriptor } from "../../../netns/sockets.js";
 import { sandboxNamespace } from "../../../overlay/names.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ForwardInput, ForwardOutput } from "../../api/generated/tswarm/v1/access.js";
-import { relaySocket, resetSocket } from "../../async/socket-relay.js";
+import { RELAY_SOCKET_OPTIONS, relaySocket, resetSocket } from "../../async/socket-relay.js";
 import { abortable } from "../../async/timeout.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import { taskLabel } from "../../model/labels/task-label.js";
@@ -68,8 +68,8 @@ async function connect(namespace: number, task: Task, port: number): Promise<Soc
     const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS);
     let socket: Socket | undefined;
     try {
-      socket = connectTcp(namespace, { address, port }).on("error", () => {});
-      socket.allowHalfOpen = true;
+      socket = connectOver(tcpDescriptor(namespace, address), { address, port }, RELAY_SOCKET_OPTIONS);
+      socket.on("error", () => {});
       await once(socket, "connect", { signal });
       return socket.setNoDelay();
     } catch (error) {

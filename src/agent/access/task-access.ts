@@ -5,11 +5,12 @@ import type { TaskProcessesResponse, TaskUsageRow } from "../../api/generated/ts
 import { failedPrecondition, notFound, unimplemented } from "../../rpc/status-error.js";
 import { type CallHandler, streamHandler, unaryHandler } from "../calls/call-handler.js";
 import { type TaskController, TaskError } from "../runtime/contract.js";
+import { findPath, serveCopy } from "./copy-call.js";
 import { serveExec } from "./exec-call.js";
 import { serveForward } from "./forward-call.js";
 
 /**
- * Returns the handlers of the TaskAccess service: exec, forwarded connections, resource usage and the process list.
+ * Returns the handlers of the TaskAccess service: exec, forwarded connections, copies, resource usage and the process list.
  * @param find returns the controller of a task of this node; undefined when there is none
  * @param tasks returns the tasks of this node
  */
@@ -28,6 +29,8 @@ export function taskAccess(
       ...streamHandler(TASK_ACCESS.forward, (stream) => withStatusErrors(serveForward(stream, taskOf, tasks))),
       isBulk: true,
     },
+    { ...streamHandler(TASK_ACCESS.copy, (stream) => withStatusErrors(serveCopy(stream, taskOf))), isBulk: true },
+    unaryHandler(TASK_ACCESS.findPath, ({ taskId, path }) => withStatusErrors(findPath(taskOf(taskId), path))),
     unaryHandler(TASK_ACCESS.usage, async ({ taskIds }) => ({
       tasks: await Promise.all(taskIds.map((taskId) => usageOf(taskId, taskOf))),
     })),

@@ -4,14 +4,14 @@
  */
 
 import { Agent, type ClientRequest, type IncomingMessage, request as openRequest } from "node:http";
-import type { Duplex } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 import { PHRASE } from "../../model/sentences.js";
 import { jsonOf } from "../../model/text/decode.js";
 import { ReadCoalescer } from "../concurrency.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
 
 export interface EngineRequest {
-  readonly method?: "GET" | "POST" | "PUT" | "DELETE";
+  readonly method?: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";
   /** The path without the API's version, such as "/containers/json". */
   readonly path: string;
   /** The parameters of the query; undefined ones are left out. */
@@ -19,7 +19,7 @@ export interface EngineRequest {
   /** A body that is sent as JSON. */
   readonly body?: unknown;
   /** A tar archive that is sent as it is, in place of a JSON body. */
-  readonly archive?: Uint8Array;
+  readonly archive?: Uint8Array | Readable;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
   /** The timeout for the complete answer, or for the beginning of a stream. Default: 60 s. */
@@ -180,7 +180,7 @@ export class EngineClient {
         host: "docker",
         ...(content && {
           "content-type": content === archive ? "application/x-tar" : "application/json",
-          "content-length": content.length,
+          ...(content instanceof Readable ? {} : { "content-length": content.length }),
         }),
         ...headers,
       },
@@ -189,7 +189,8 @@ export class EngineClient {
     const begun = () => clearTimeout(timer);
     call.on("response", begun).on("upgrade", begun).on("close", begun);
     call.on("error", (error: NodeJS.ErrnoException) => reject(this.#reason(error, signal)));
-    call.end(content);
+    if (content instanceof Readable) content.on("error", (error) => call.destroy(error)).pipe(call);
+    else call.end(content);
     return call;
   }
 

@@ -6,6 +6,7 @@
 import type { Readable, Writable } from "node:stream";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { GenericResource, PluginDescription, PortConfig } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { TaskPath } from "../../api/generated/tswarm/v1/access.js";
 import type { Clock } from "../clock.js";
 import type { TaskLogs } from "./task-logs.js";
 
@@ -145,6 +146,14 @@ export interface ProcessTable {
   readonly rows: readonly (readonly string[])[];
 }
 
+/** The files that a running task sees, as tar archives. Paths are absolute and clean. Each method throws TaskError, and ends when its signal is aborted. */
+export interface TaskArchives {
+  find(path: string): Promise<TaskPath>;
+  /** Packs a file or a folder, which is the archive's first entry. */
+  pack(path: string, send: (data: Buffer) => Promise<void>, signal: AbortSignal): Promise<void>;
+  unpack(folder: string, archive: Readable, signal: AbortSignal): Promise<void>;
+}
+
 /** A volume without a name, which belongs to its task. */
 export interface AnonymousVolume {
   /** Where the task has it mounted. */
@@ -193,6 +202,8 @@ export interface TaskController {
    * @throws TaskError when the task is not running
    */
   exec?(spec: ExecSpec): Promise<ExecSession>;
+  /** Gives access to the task's files. @throws TaskError when the task is not running */
+  archives?(): Promise<TaskArchives>;
   /** Returns the file of a network namespace that the runtime itself has made for the task. @throws TaskError when the task is not running */
   ownNamespace?(): Promise<string | undefined>;
   /** Reads what the task uses now. @throws TaskError when the task is not running */

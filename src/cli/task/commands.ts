@@ -13,6 +13,12 @@ export const PORT_FORWARD_ENTRY: LeafEntry = {
   load: async () => (await import("./port-forward.js")).PORT_FORWARD_COMMAND,
 };
 
+export const CP_ENTRY: LeafEntry = {
+  usage: "cp <source> <destination>",
+  summary: "Copy files between a task and this machine",
+  load: async () => (await import("./copy.js")).CP_COMMAND,
+};
+
 /** The subcommands of `tsctl task`. */
 export const TASK_GROUP: GroupEntry = {
   name: "task",

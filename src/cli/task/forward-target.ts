@@ -57,6 +57,8 @@ export class ForwardTarget {
 
   async #choose(): Promise<Task> {
     const { connection, service, named } = this;
+    // A task without a service has no successor.
+    if (named?.serviceId === "") return named;
     const [running = [], nodes] = await Promise.all([runningTasksOf(connection, service), listNodes(connection)]);
     const isSuccessor = ({ slot, nodeId }: Task) => slot === named?.slot && (slot !== 0 || nodeId === named.nodeId);
     const task = bestTask(running.filter(named ? isSuccessor : runsWithTraffic), nodes, this.#formerId);

@@ -1,6 +1,7 @@
 /** Reads the ports of `tsctl port-forward`, and listens on them at this machine's loopback. */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { RELAY_SOCKET_OPTIONS } from "../../async/socket-relay.js";
 import { CommandError, UsageError } from "../failure.js";
 
 export interface PortPair {
@@ -37,7 +38,7 @@ export async function listenOnLoopback(
 ): Promise<number> {
   let port = local;
   for (const host of ["127.0.0.1", "::1"]) {
-    const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => accept(socket, port));
+    const server = createServer({ ...RELAY_SOCKET_OPTIONS, noDelay: true }, (socket) => accept(socket, port));
     try {
       await once(server.listen({ host, port }), "listening");
       servers.push(server);

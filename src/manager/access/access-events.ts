@@ -1,5 +1,10 @@
 /** Which calls to nodes the history records, and in which words. An event holds no command, argument or path. The module is pure. */
-import { type ExecInput, type ForwardInput, TaskAccessService } from "../../api/generated/tswarm/v1/access.js";
+import {
+  type CopyInput,
+  type ExecInput,
+  type ForwardInput,
+  TaskAccessService,
+} from "../../api/generated/tswarm/v1/access.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { directoryOf } from "../../model/volume-directories.js";
@@ -29,6 +34,13 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     describe: ({ part }: ForwardInput, read) =>
       part?.$case === "begin"
         ? taskAccess(read, part.value.taskId, "port-forward", "port forward opened to")
+        : undefined,
+  },
+  [TaskAccessService.copy.path]: {
+    when: "before",
+    describe: ({ part }: CopyInput, read) =>
+      part?.$case === "begin"
+        ? taskAccess(read, part.value.taskId, "copy", `copy of files opened ${part.value.toTask ? "to" : "from"}`)
         : undefined,
   },
   [VolumeAccessService.remove.path]: {

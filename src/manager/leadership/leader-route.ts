@@ -10,6 +10,7 @@ import type { ProxyTarget } from "../../rpc/proxy/call-proxy.js";
 const BULK_METHODS: readonly string[] = [
   NodeCallsService.answer.path,
   TaskAccessService.forward.path,
+  TaskAccessService.copy.path,
   ClusterImagesService.upload.path,
   ImageContentService.read.path,
 ];

@@ -37,6 +37,7 @@ import {
   type ProcessTable,
   payloadData,
   type StartedTask,
+  type TaskArchives,
   type TaskController,
   TaskError,
   type TaskExit,
@@ -44,6 +45,7 @@ import {
   type TaskUsage,
 } from "../contract.js";
 import { secretValues } from "../secret-values.js";
+import { containerArchives } from "./container-archives.js";
 import { containerConfig, hostPorts } from "./container-config.js";
 import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
@@ -247,6 +249,10 @@ export class ContainerController implements TaskController {
     return this.#whileRunning((id, firstPid) =>
       execInContainer(this.#deps.client, id, spec, (root) => listedCommand(this.#files.commandsFolder, root, firstPid)),
     );
+  }
+
+  async archives(): Promise<TaskArchives> {
+    return this.#whileRunning(async (id) => containerArchives(this.#deps.client, id, this.#task));
   }
 
   async ownNamespace(): Promise<string | undefined> {

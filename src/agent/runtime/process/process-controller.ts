@@ -18,6 +18,7 @@ import {
   type ProcessTable,
   payloadData,
   type StartedTask,
+  type TaskArchives,
   type TaskController,
   TaskError,
   type TaskExit,
@@ -28,6 +29,7 @@ import { describeExit, describeStop, LOST_SUPERVISOR_STATUS } from "../exit-stat
 import { secretValues } from "../secret-values.js";
 import { type CgroupPlan, planCgroups } from "./cgroup-plan.js";
 import { taskEnvironment } from "./environment.js";
+import { processArchives } from "./exec/process-archives.js";
 import { TaskCommands } from "./exec/task-commands.js";
 import type { ForkServer } from "./fork-server.js";
 import { checkHost, type HostFacts, readUserNames } from "./host-check.js";
@@ -213,6 +215,10 @@ export class ProcessController implements TaskController {
 
   exec(spec: ExecSpec): Promise<ExecSession> {
     return this.#commands.start(spec);
+  }
+
+  async archives(): Promise<TaskArchives> {
+    return processArchives((spec) => this.exec(spec), this.#task.label);
   }
 
   async usage(): Promise<TaskUsage> {

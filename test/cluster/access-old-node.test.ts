@@ -1,0 +1,23 @@
+/** Tests what `port-forward` and `cp` say of a manager and a node of 0.3.0. */
+import test from "ava";
+import { releasedBuild } from "./released-build.js";
+import { withCluster } from "./with-cluster.js";
+
+test("a manager or a node of 0.3.0 is named in one line", async (t) => {
+  await withCluster(t, "ao", { hosts: ["host1", "host2"], build: releasedBuild("2b5ef5b7") }, async (cluster) => {
+    cluster.control("service create --name db --constraint node.hostname==host2 -- sleep 9999".split(" "));
+    const assertRefused = (who: string) => {
+      for (const args of [
+        ["port-forward", "db", ":80"],
+        ["cp", "db:/etc/hosts", cluster.directory],
+      ]) {
+        const stderr = `tsctl: ${who} an older tswarm without ${args[0]}: upgrade it\n`;
+        t.like(cluster.outcome(args), { status: 1, stdout: "", stderr });
+      }
+    };
+    assertRefused("a manager runs Docker or");
+    await cluster.install("host1");
+    await cluster.untilReady();
+    assertRefused("the node of db.1 runs");
+  });
+});
