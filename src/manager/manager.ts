@@ -10,7 +10,6 @@ import { DEFAULT_DATA_PATH_PORT } from "../model/data-path.js";
 import { systemClock as steadyClock } from "../raft/node/clock.js";
 import { RaftError } from "../raft/node/raft.js";
 import { localAdmission } from "../rpc/admission.js";
-import type { CertificateSubject } from "../rpc/peer-certificate.js";
 import { failedPrecondition, permissionDenied } from "../rpc/status-error.js";
 import { SERVER_OPTIONS } from "../rpc/transport-options.js";
 import { LogLockedError } from "../security/at-rest/unlock-key.js";
@@ -26,7 +25,8 @@ import type { Store } from "../store/store.js";
 import { advertisedAddress, listeningAddress, portOf } from "./address.js";
 import { unlockKeyOf } from "./autolock/cluster-key.js";
 import type { ClusterDefaults } from "./bootstrap.js";
-import { isClient, KnownClients } from "./clients/known-clients.js";
+import { expelFormerPeers } from "./clients/expulsion.js";
+import { KnownClients } from "./clients/known-clients.js";
 import type { Features } from "./feature.js";
 import { FEATURES } from "./features.js";
 import { listenTcp, listenUnix } from "./listener.js";
@@ -309,7 +309,12 @@ export class Manager implements ServingManager {
     member.raft.onRemoved(() => this.#removed());
     member.raft.onFailure((error) => this.#fail(error));
     this.#certificate.follow(member.store);
-    this.#endRevocationWatch = this.#disconnectRevoked(member.store);
+    this.#endRevocationWatch = expelFormerPeers({
+      store: member.store,
+      nodes: knownNodes(() => member.store),
+      clients: this.#clients,
+      expel: (isOut) => this.#remote?.expel(isOut),
+    });
     if (member.decidesAlone) await member.settled(FIRST_TERM_TIMEOUT_MS);
   }
 
@@ -321,14 +326,6 @@ export class Manager implements ServingManager {
       throw new ManagerStartError(`${stateDir} already contains a cluster: use another directory for a new one`);
     }
     return newCluster({ request, defaults: this.#defaults, random, nowMs: clock.now(), features: this.features });
-  }
-
-  /** Closes the connections of nodes at once when the cluster has removed them. */
-  #disconnectRevoked(store: Store): () => void {
-    const nodes = knownNodes(() => store);
-    const isRevoked = (certificate: CertificateSubject) =>
-      isClient(certificate) ? !this.#clients.isKnown(certificate) : nodes.isRemoved(certificate.nodeId);
-    return store.watch([{ kind: "cluster" }], () => this.#remote?.expel(isRevoked));
   }
 
   #removed(): void {

@@ -3,13 +3,14 @@
  * unit. Only a manager knows which certificates were revoked.
  */
 import type { Server } from "node:https";
-import type { TLSSocket } from "node:tls";
+import type { Certificate, TLSSocket } from "node:tls";
 import type { Cluster } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { currentCluster } from "../../client/objects.js";
 import type { AuthorName } from "../../model/author.js";
 import { clientCertificates } from "../../model/labels/client-labels.js";
 import { ApiError } from "../route.js";
+import { endWithAccess } from "./end-with-access.js";
 import type { NodeInfoCache } from "./node-info-cache.js";
 import type { Access } from "./read-only.js";
 
@@ -31,6 +32,7 @@ const CACHED_FOR_MS = 500;
 
 export class ClientAuthenticator {
   readonly #options: ClientAuthenticatorOptions;
+  readonly #admitted = new WeakSet<TLSSocket>();
   #cluster: Promise<Cluster> | undefined;
   #roots = "";
 
@@ -61,10 +63,20 @@ export class ClientAuthenticator {
     server.setSecureContext(this.tls);
   }
 
-  /** Returns the access level that the client's certificate grants. @throws ApiError for a certificate that is not a client's, or not any more */
+  /**
+   * Returns the access level that the client's certificate grants. The connection is closed when the certificate stops being valid.
+   * @throws ApiError for a certificate that is not a client's, or not any more
+   */
   async authenticate(socket: TLSSocket): Promise<Access> {
+    const subject = socket.getPeerCertificate().subject ?? {};
+    const access = await this.#accessOf(subject);
+    if (!this.#admitted.has(socket)) endWithAccess(socket, () => this.#accessOf(subject));
+    this.#admitted.add(socket);
+    return access;
+  }
+
+  async #accessOf({ O: organization, OU: unit, CN: id }: Partial<Certificate>): Promise<Access> {
     const { facts, units } = this.#options;
-    const { O: organization, OU: unit, CN: id } = socket.getPeerCertificate().subject ?? {};
     const isReadOnly = unit === units.readOnly;
     if (!isReadOnly && unit !== units.full)
       throw new ApiError(

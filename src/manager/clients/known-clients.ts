@@ -29,6 +29,13 @@ export class KnownClients {
     return this.#find(certificate) !== undefined;
   }
 
+  /** Lists the common names of the certificates that are valid now. */
+  validIds(): readonly string[] {
+    const [cluster] = this.#store()?.view((read) => read.all("cluster")) ?? [];
+    const all = clientCertificates(cluster?.spec?.annotations?.labels);
+    return all.filter(({ expiresMs }) => expiresMs > this.#clock.now()).map(({ id }) => id);
+  }
+
   #find({ nodeId: id, organization, organizationalUnit }: CertificateSubject): ClientCertificate | undefined {
     const [cluster] = this.#store()?.view((read) => read.all("cluster")) ?? [];
     return clientCertificates(cluster?.spec?.annotations?.labels).find(

@@ -3,12 +3,10 @@ import { type Client, type ClientDuplexStream, type StatusObject, status } from 
 import test, { type ExecutionContext } from "ava";
 import { AUTHORIZATION_RULES } from "../../../src/api/generated/authorization-rules.js";
 import { NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { ClientCertificatesService } from "../../../src/api/generated/tswarm/v1/client.js";
 import { openChannel } from "../../../src/rpc/client-call.js";
-import { makeCsr } from "../../../src/security/pki/csr.js";
-import { TlsIdentity } from "../../../src/security/tls/tls-identity.js";
 import { skipVerifyCredentials } from "../../../src/security/transport.js";
 import { agentIdentity } from "../../manager/admitted-nodes.js";
+import { clientIdentity } from "../../manager/client-identity.js";
 import { nodeId, TestCluster } from "../../manager/test-cluster.js";
 import { sourceText } from "../../sources.js";
 
@@ -19,16 +17,6 @@ const REFUSALS: readonly status[] = [status.PERMISSION_DENIED, status.UNAUTHENTI
 /** These streams stay open and silent when they are accepted, so an answer to a later call tells that they were. */
 const SILENT = /\/(?:ListenSubscriptions|Events)$/;
 const ANSWERED_TO_ALL = "/docker.swarmkit.v1.CA/GetRootCACertificate";
-
-async function clientIdentity(cluster: TestCluster, name: "client" | "reader" | "limited"): Promise<TlsIdentity> {
-  const { csrPem, keyPem } = makeCsr();
-  const expiry = { seconds: 15 * 365 * 86_400, nanos: 0 };
-  const request = { name, csr: Buffer.from(csrPem), readOnly: name === "reader", expiry };
-  const { certificate, roots } = await (name === "limited"
-    ? cluster.call(ClientCertificatesService.issueLimited, { ...request, stack: "shop", services: [] })
-    : cluster.call(ClientCertificatesService.issue, request));
-  return new TlsIdentity({ certificatePem: certificate.toString(), keyPem, rootPem: roots.toString() });
-}
 
 async function connect(t: ExecutionContext, cluster: TestCluster, role: Role): Promise<Client> {
   if (role === "socket") return cluster.client;
