@@ -1,7 +1,9 @@
 /** What a feature of the manager can declare. The core knows only the smaller interfaces that this one extends. */
 
 import type { Client, UntypedServiceImplementation as Handlers, ServiceDefinition } from "@grpc/grpc-js";
-import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import type { StoredImageName } from "../api/generated/tswarm/v1/cluster_images.js";
 import type { Author } from "../api/generated/tswarm/v1/history.js";
 import type { Exposition } from "../model/metrics/exposition.js";
 import type { Raft } from "../raft/node/raft.js";
@@ -97,6 +99,10 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   member?(context: MemberContext): Member;
   /** Returns tasks such as the feature is about to run on a node, which may fetch their images beforehand. */
   expectedTasks?(read: StoreReader, nodeId: string): readonly Task[];
+  /** Returns the names of the images that the feature keeps. */
+  imageNames?(read: StoreReader): readonly StoredImageName[];
+  /** Returns the specifications to which the feature can return a service. */
+  earlierSpecs?(read: StoreReader, service: Service): readonly (ServiceSpec | undefined)[];
   /** Returns the history's events for a change of the feature's records. */
   events?(change: RecordChange, tx: Transaction): NewEvent | readonly NewEvent[] | undefined;
   /** Adds the feature's series to a manager's metrics. */

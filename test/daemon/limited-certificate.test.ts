@@ -97,6 +97,10 @@ test("a limited certificate changes the images of its stack, and sees and change
     await deploy(pipeline, shop("4").replace("hello", "bye")),
     /nothing was changed: the config \S+ would be created/,
   );
+  t.regex(
+    await deploy(pipeline, shop("4").replace("image: web:4", "image: db:2")),
+    /nothing was changed: service shop_web would run db:2, an image of service bank_db, which is not covered/,
+  );
   t.regex(await update("--image proxy:2 shop_proxy"), /has access to its host by bind mounts.*\nexit 1$/);
   t.regex(await update("--image web:4 shop_web", "dba.pem"), /exit 1$/);
   t.is(await image(), "web:2\nexit 0");

@@ -1,7 +1,6 @@
 /** Follows `post_start` and `pre_stop` from a Compose file to the nodes that may run them, and to what clients show. */
 import test from "ava";
 import { Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { viewerTask } from "../../src/dashboard/server/hidden-values.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { whyNotOnDocker } from "../../src/model/docker-limits.js";
@@ -10,6 +9,7 @@ import { hostAccessOf } from "../../src/model/host-access.js";
 import { HookError, hasHooks, hooksOf, hookText, readHooks } from "../../src/model/lifecycle-hooks.js";
 import { drainAllowanceMs } from "../../src/model/service-traffic.js";
 import { specChanges } from "../../src/model/spec-changes.js";
+import { viewerTask } from "../../src/model/viewer-forms.js";
 import { ignoredKeys } from "../../src/stacks/deploy/ignored-keys.js";
 import { deployed, EMPTY, shop } from "./deploy/shop.js";
 

@@ -1,4 +1,5 @@
 import type { IngressStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { viewerIngress } from "../../model/viewer-forms.js";
 import { INGRESS_UNKNOWN, routesOf } from "../diagnosis/routes.js";
 import { unlessFailed } from "../failure.js";
 import { getIngress } from "../ingress/status.js";
@@ -12,11 +13,7 @@ declare module "../cluster-snapshot.js" {
 
 export const INGRESS: Source<IngressStatus> = {
   ask: ({ connection, timeoutMs = LEADER_TIMEOUT_MS }) => unlessFailed(getIngress(connection, timeoutMs)),
-  // The URLs of a CA and of a DNS provider may hold a token.
-  forViewer: ({ settings, ...status }) => ({
-    ...status,
-    settings: settings && { ...settings, acmeDirectory: "", dns: undefined },
-  }),
+  forViewer: viewerIngress,
   gap(snapshot, target) {
     const { all, byService } = routesOf(snapshot);
     const isRouted =

@@ -1,8 +1,9 @@
 import { type ListPinsResponse, VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { viewerPins } from "../../model/viewer-forms.js";
 import type { Connection } from "../connection.js";
 import { unlessFailed } from "../failure.js";
 import { NO_PINS, unlessOutdated } from "../volumes/pins.js";
-import { LEADER_TIMEOUT_MS, type Source, whole } from "./source.js";
+import { LEADER_TIMEOUT_MS, type Source } from "./source.js";
 
 declare module "../cluster-snapshot.js" {
   interface Answers {
@@ -12,7 +13,7 @@ declare module "../cluster-snapshot.js" {
 
 export const PINS: Source<ListPinsResponse> = {
   ask: ({ connection, timeoutMs }) => askForPins(connection, timeoutMs),
-  forViewer: whole,
+  forViewer: viewerPins,
   gap: ({ pins }) => !pins && { source: "volumes", reason: "no leader of tswarm has answered" },
   // The list also names the services of each volume, and the managers that are too old.
   outdatedBy: () => ["node", "service", "tswarm.volume-pin", "tswarm.volume-move"],

@@ -1,6 +1,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ScheduleStatus } from "../../api/generated/tswarm/v1/schedules.js";
 import { hasSchedule, ON_SCHEDULE } from "../../model/schedules/labels.js";
+import { viewerSchedule } from "../../model/viewer-forms.js";
 import { findSchedules } from "../jobs/calls.js";
 import { concernedServices, IN_USE_MS, type Source, UNUSED_MS } from "./source.js";
 
@@ -12,9 +13,7 @@ declare module "../cluster-snapshot.js" {
 
 export const SCHEDULES: Source<readonly ScheduleStatus[]> = {
   ask: ({ connection, timeoutMs }) => findSchedules(connection, [], timeoutMs),
-  // The reason of a run under way is its task's error, as the node has sent it.
-  forViewer: (statuses) =>
-    statuses.map((status) => ({ ...status, active: status.active.map((run) => ({ ...run, reason: "" })) })),
+  forViewer: (statuses) => statuses.map(viewerSchedule),
   gap: (snapshot, target) =>
     concernedServices(snapshot, target).some((one) => asksForRuns(one) && !snapshot.schedules.has(one.id)) && {
       source: "schedules",

@@ -11,8 +11,18 @@ import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
 import type { Connection } from "../../client/connection.js";
+import {
+  viewerCluster,
+  viewerConfig,
+  viewerMove,
+  viewerPins,
+  viewerRevision,
+  viewerService,
+  viewerTask,
+  viewerVolume,
+} from "../../model/viewer-forms.js";
 import type { Role } from "../protocol.js";
-import { viewerConfig, viewerEvent, viewerRevision, viewerService, viewerTask, viewerVolume } from "./hidden-values.js";
+import { viewerEvent } from "./hidden-values.js";
 
 type Filter = (response: unknown) => unknown;
 
@@ -36,21 +46,15 @@ const READS: ReadonlyMap<string, Filter> = new Map([
   read(ControlService.getTask, ({ task }) => ({ task: task && viewerTask(task) })),
   read(ControlService.listConfigs, ({ configs }) => ({ configs: configs.map(viewerConfig) })),
   read(ControlService.getConfig, ({ config }) => ({ config: config && viewerConfig(config) })),
-  read(ControlService.listClusters, ({ clusters }) => ({
-    clusters: clusters.map(({ rootCa, spec, ...cluster }) => ({
-      ...cluster,
-      rootCa: rootCa && { ...rootCa, joinTokens: undefined },
-      spec: spec && { ...spec, taskDefaults: undefined },
-    })),
-  })),
+  read(ControlService.listClusters, ({ clusters }) => ({ clusters: clusters.map(viewerCluster) })),
   read(HistoryService.events, (response) => ({ ...response, events: response.events.map(viewerEvent) })),
   read(HistoryService.listRevisions, ({ revisions }) => ({ revisions: revisions.map(viewerRevision) })),
   // Docker's nodes attach the environment variables that `--log-opt env` names.
   read(LogsService.subscribeLogs, ({ messages }) => ({ messages: messages.map((line) => ({ ...line, attrs: [] })) })),
   read(FailureLogsService.get),
   read(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
-  read(VolumePinsService.listPins),
-  read(VolumePinsService.getMove),
+  read(VolumePinsService.listPins, viewerPins),
+  read(VolumePinsService.getMove, (response) => ({ ...response, move: response.move && viewerMove(response.move) })),
   read(TaskAccessService.usage),
   read(UsageHistoryService.get),
   read(InspectorService.observe),

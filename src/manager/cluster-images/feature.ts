@@ -7,6 +7,7 @@ import { imageEvents } from "./image-events.js";
 import { referencesOf } from "./image-uses.js";
 import { imagesService } from "./images-service.js";
 import { Keeper } from "./keeper.js";
+import { NAMES } from "./records.js";
 import { contentService, uploadHandler } from "./transfers.js";
 
 export const CLUSTER_IMAGES: Feature<Keeper> = {
@@ -20,6 +21,7 @@ export const CLUSTER_IMAGES: Feature<Keeper> = {
     { paths: ["create", "update"], verify: refuseMissingImage },
   ],
   leader: (context) => new Keeper(context),
+  imageNames: (read) => NAMES.all(read),
   events: imageEvents,
   rpcs: [
     {

@@ -12,6 +12,7 @@ import { HISTORY_KINDS } from "./lanes.js";
 import { historyRecorder } from "./recorder.js";
 import { releasesService } from "./releases-service.js";
 import { recordAccess } from "./reported-access.js";
+import { revisionsOf } from "./revision-records.js";
 
 interface Member extends MemberPart {
   readonly handlers: HistoryHandlers;
@@ -19,6 +20,7 @@ interface Member extends MemberPart {
 
 export const HISTORY: Feature<ControlLoop, Member> = {
   hiddenKinds: HISTORY_KINDS,
+  earlierSpecs: (read, service) => revisionsOf(read, service).map(({ revision }) => revision?.spec),
   member({ store, raft, features, control, log }) {
     store.record(historyRecorder(log, features));
     const eventLog = new EventLog(store, raft.status().machine.lastIndex, log);

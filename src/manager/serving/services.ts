@@ -37,6 +37,7 @@ import { type LeaderRetryHooks, withLeaderRetry } from "./leader-retry.js";
 import { limitedHost } from "./limited/limited-host.js";
 import { type LocalManagerHost, localManagerService } from "./local-manager-service.js";
 import { type Phase, refusalOf, refusing } from "./phase.js";
+import { readerHost } from "./reader-host.js";
 import { readerCalls, readerControl, refusedToReaders } from "./reader-services.js";
 import type { ServedMember } from "./served-member.js";
 import { withSwarmctlCalls } from "./swarmctl-calls.js";
@@ -115,8 +116,9 @@ export class Services {
    * Adds the services for people elsewhere with a client certificate, whose calls count as this manager's own.
    * @param isReader true when they may only read
    */
-  addForClients(server: ServiceHost, isReader: boolean): void {
+  addForClients(host: ServiceHost, isReader: boolean): void {
     const manager = this.#manager;
+    const server = isReader ? readerHost(host) : host;
     const serve = (definition: ServiceDefinition, pick: HandlerPicker): RawService =>
       add(server, this.#waiting(this.#service(definition, pick, this.#own)));
     serve(ControlService, (member) => (isReader ? readerControl(member.reads) : controlHere(member)));
@@ -135,7 +137,7 @@ export class Services {
   addForLimitedClients(server: ServiceHost): void {
     const manager = this.#manager;
     this.addForClients(
-      limitedHost(server, () => manager.member?.store, manager.log),
+      limitedHost(server, () => manager.member?.store, manager.features, manager.log),
       false,
     );
   }

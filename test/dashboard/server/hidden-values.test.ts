@@ -7,16 +7,11 @@ import { HistoryEvent, Revision } from "../../../src/api/generated/tswarm/v1/his
 import { Repository } from "../../../src/api/generated/tswarm/v1/restic.js";
 import { ScheduleStatus } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
-import {
-  viewerEvent,
-  viewerRevision,
-  viewerService,
-  viewerSnapshot,
-  viewerTask,
-} from "../../../src/dashboard/server/hidden-values.js";
+import { viewerEvent, viewerSnapshot } from "../../../src/dashboard/server/hidden-values.js";
 import { runEvent, targetEvent } from "../../../src/manager/backups/backup-events.js";
 import { serviceUpdate } from "../../../src/manager/events/service-events.js";
 import { specChanges } from "../../../src/model/spec-changes.js";
+import { viewerRevision, viewerService, viewerTask } from "../../../src/model/viewer-forms.js";
 import type { NewEvent } from "../../../src/store/cause.js";
 import type { StoreReader } from "../../../src/store/tables.js";
 import { overview, run, status } from "../../client/diagnosis/sample-backups.js";

@@ -68,9 +68,10 @@ export async function callApi(api: DnsApi, { method, path, authorization, body }
   }
 }
 
-/** Describes a refusal without the credential, which a server may repeat: everybody who may read the status sees the text. */
-export function refusalText({ credential }: DnsApi, status: number, detail: string): string {
-  const forms = [Buffer.from(credential).toString("base64"), credential.replace(/^[^:]*:/, "")].filter(Boolean);
+/** Describes a refusal without the credential and the endpoint's path, which a server may repeat: everybody who may read the status sees the text. */
+export function refusalText({ credential, endpoint }: DnsApi, status: number, detail: string): string {
+  const path = new URL(endpoint).pathname.slice(1);
+  const forms = [Buffer.from(credential).toString("base64"), credential.replace(/^[^:]*:/, ""), path].filter(Boolean);
   const text = oneLine(
     forms.reduce((rest, form) => rest.replaceAll(form, "***"), detail),
     MAX_DETAIL_LENGTH,

@@ -52,7 +52,7 @@ function checkedDomain(text: string): string {
   throw invalidArgument(`DNS domain ${quoted(text)} is not a name such as example.com, in ASCII`);
 }
 
-/** Everybody who may read the settings sees the URL. */
+/** The URL is stored with the settings, so a password belongs in the secret. */
 function checkedEndpoint(text: string): string {
   const url = text.length <= MAX_URL_LENGTH && URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.href !== url.origin + url.pathname) {

@@ -13,10 +13,18 @@ import { type CheckChangesRequest, PlannerService } from "../../../api/generated
 import { ReleasesService as Releases } from "../../../api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../api/generated/tswarm/v1/schedules.js";
 import { ServiceImagesService } from "../../../api/generated/tswarm/v1/service_images.js";
-import { VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
+import { type CheckServiceRequest, VolumePinsService } from "../../../api/generated/tswarm/v1/volume_pins.js";
 import { VolumeAccessService } from "../../../api/generated/tswarm/v1/volumes.js";
+import { otherChanges } from "../../../model/image-change.js";
+import {
+  viewerCluster,
+  viewerIngress,
+  viewerPins,
+  viewerSchedule,
+  viewerVolume,
+  withoutDefaults,
+} from "../../../model/viewer-forms.js";
 import { failedPrecondition, StatusError } from "../../../rpc/status-error.js";
-import { withoutTokens } from "../reader-services.js";
 import type { Scope } from "./scope.js";
 
 /** A rule without either function allows the call as it is. Both throw a StatusError. */
@@ -34,13 +42,21 @@ type Method<Request, Response> = Pick<
 type Entry = readonly [path: string, rule: CallRule];
 
 /** The request is encoded again, so that a newer leader gets no field that this manager has not seen. */
+function replaced<Request>(
+  method: Method<Request, unknown>,
+  replace: (request: Request, scope: Scope) => NoInfer<Request>,
+): Entry {
+  return [
+    method.path,
+    { checked: (bytes, scope) => method.requestSerialize(replace(method.requestDeserialize(bytes), scope)) },
+  ];
+}
+
 function checked<Request>(method: Method<Request, unknown>, check: (request: Request, scope: Scope) => void): Entry {
-  const rule: CallRule["checked"] = (bytes, scope) => {
-    const request = method.requestDeserialize(bytes);
+  return replaced(method, (request, scope) => {
     check(request, scope);
-    return method.requestSerialize(request);
-  };
-  return [method.path, { checked: rule }];
+    return request;
+  });
 }
 
 function shown<Request, Response>(
@@ -52,20 +68,36 @@ function shown<Request, Response>(
   return [method.path, { shown: (response, scope) => show(decoded(response), scope) }];
 }
 
-/** These show names and states of the whole cluster, but no environment, config or log. */
+function both([path, first]: Entry, [, second]: Entry): Entry {
+  return [path, { ...first, ...second }];
+}
+
+/** The dashboard's viewers see these whole: names and states, but no environment, option, config or log. */
 const OPEN = [
   ...[Control.getNode, Control.listNodes, Control.getNetwork, Control.listNetworks],
-  ...[Control.listServiceStatuses, Control.getExtension, IngressService.getIngress],
-  ...[SchedulesService.listSchedules, SchedulesService.listRuns],
-  ...[VolumePinsService.listPins, VolumePinsService.checkService, VolumeAccessService.list],
-  ...[Images.list, Images.upload],
+  ...[Control.listServiceStatuses, Control.getExtension, Images.list, Images.upload],
 ];
 
 export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   ...OPEN.map(({ path }): Entry => [path, {}]),
-  shown(Control.listClusters, ({ clusters }) => ({ clusters: clusters.map(withoutTokens) })),
+  shown(Control.listClusters, ({ clusters }) => ({ clusters: clusters.map(viewerCluster) })),
+  shown(IngressService.getIngress, viewerIngress),
+  shown(VolumePinsService.listPins, viewerPins),
+  both(
+    // Only the leader may make a node look at the directories of its host.
+    replaced(VolumeAccessService.list, (request) => ({ ...request, directories: undefined })),
+    shown(VolumeAccessService.list, (response) => ({ ...response, volumes: response.volumes.map(viewerVolume) })),
+  ),
+  shown(SchedulesService.listSchedules, (response, scope) => ({
+    ...response,
+    schedules: response.schedules.map((one) => (scope.shows(one.serviceId) ? one : viewerSchedule(one))),
+  })),
+  checked(SchedulesService.listRuns, ({ serviceId }, scope) => scope.checkShown(serviceId)),
+  replaced(VolumePinsService.checkService, withoutGuesses),
   shown(Control.listServices, ({ services }, scope) => ({ services: services.filter(({ id }) => scope.shows(id)) })),
-  shown(Control.listTasks, ({ tasks }, scope) => ({ tasks: tasks.filter(({ serviceId }) => scope.shows(serviceId)) })),
+  shown(Control.listTasks, ({ tasks }, scope) => ({
+    tasks: tasks.filter(({ serviceId }) => scope.shows(serviceId)).map(withoutDefaults),
+  })),
   shown(Control.listSecrets, ({ secrets }, scope) => ({ secrets: secrets.filter((one) => scope.showsPayload(one)) })),
   shown(Control.listConfigs, ({ configs }, scope) => ({ configs: configs.filter((one) => scope.showsPayload(one)) })),
   shown(Control.getService, (found, scope) => {
@@ -74,7 +106,7 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   }),
   shown(Control.getTask, (found, scope) => {
     scope.checkShown(found.task?.serviceId);
-    return found;
+    return { task: found.task && withoutDefaults(found.task) };
   }),
   checked(HistoryService.listRevisions, ({ serviceId }, scope) => scope.checkShown(serviceId)),
   checked(Releases.begin, ({ stack }, scope) => scope.checkStack(stack)),
@@ -105,6 +137,13 @@ export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([
   ...[Images.prepare, Images.commit].map((method) => checked(method, ({ name }, scope) => scope.checkImageName(name))),
 ]);
 
+/** The check says whether a mount has the options of an existing volume, which would confirm a guessed password. Such a change is refused later anyway. */
+function withoutGuesses({ serviceId, spec }: CheckServiceRequest, scope: Scope): CheckServiceRequest {
+  const stored = scope.shows(serviceId) ? scope.read.get("service", serviceId)?.spec : undefined;
+  if (!stored) throw unchanged(scope.refusal(`service ${spec?.annotations?.name ?? serviceId} is not covered`));
+  return { serviceId, spec: spec && otherChanges(stored, spec).length > 0 ? stored : spec };
+}
+
 /** Stops a deployment before its first change. Clients take PERMISSION_DENIED for a reader's refusal, and would go on without the dry run. */
 function checkDeployment({ networks, secrets, configs, services, removed }: CheckChangesRequest, scope: Scope): void {
   try {
@@ -118,6 +157,10 @@ function checkDeployment({ networks, secrets, configs, services, removed }: Chec
     if (removed?.serviceIds.length) throw scope.refusal("a service would be removed");
     for (const { id, spec } of services) scope.checkChange(id, spec);
   } catch (error) {
-    throw error instanceof StatusError ? failedPrecondition(`nothing was changed: ${error.message}`) : error;
+    throw error instanceof StatusError ? unchanged(error) : error;
   }
+}
+
+function unchanged({ message }: StatusError): StatusError {
+  return failedPrecondition(`nothing was changed: ${message}`);
 }

@@ -6,6 +6,7 @@ import { type CallContextSource, contextOf, statusOf } from "../../../rpc/server
 import { permissionDenied, unavailable } from "../../../rpc/status-error.js";
 import type { Store } from "../../../store/store.js";
 import type { StoreReader } from "../../../store/tables.js";
+import type { Features } from "../../feature.js";
 import { LIMITED_CALLS } from "./calls.js";
 import { Scope } from "./scope.js";
 
@@ -18,14 +19,14 @@ interface Host {
 }
 
 /** @param server gets services whose requests arrive as bytes */
-export function limitedHost(server: Host, store: () => Store | undefined, log: Log): Host {
+export function limitedHost(server: Host, store: () => Store | undefined, features: Features, log: Log): Host {
   const guarded = (path: string, handler: Handler): Handler => {
     const rule = LIMITED_CALLS.get(path);
     return (call, answer) => {
       const inScope = <Result>(work: (scope: Scope) => Result): Result => {
         const current = store();
         if (!current) throw unavailable("this manager is starting: try again later");
-        return current.view((read) => work(scopeOf(contextOf(call).clientName, read)));
+        return current.view((read) => work(scopeOf(contextOf(call).clientName, read, features)));
       };
       const orFail = (work: () => void): void => {
         try {
@@ -66,9 +67,9 @@ export function limitedHost(server: Host, store: () => Store | undefined, log: L
   };
 }
 
-function scopeOf(clientName: string | undefined, read: StoreReader): Scope {
+function scopeOf(clientName: string | undefined, read: StoreReader, features: Features): Scope {
   const labels = read.all("cluster")[0]?.spec?.annotations?.labels;
   const limit = clientCertificates(labels).find(({ name }) => name === clientName)?.limit;
   if (!limit) throw permissionDenied("this client certificate was revoked: create a new one on a manager");
-  return new Scope(limit, read);
+  return new Scope(limit, read, features.all);
 }

@@ -3,20 +3,26 @@ import type { Config, Secret, Service } from "../../../api/generated/docker/swar
 import type { ServiceSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
 import type { Version } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { otherChanges, serviceHostAccess } from "../../../model/image-change.js";
-import { normalizedName, parseImage } from "../../../model/image-reference.js";
+import { shortReference } from "../../../model/image-reference.js";
 import { type ClientLimit, isWithin, limitText } from "../../../model/labels/client-labels.js";
 import { STACK_LABEL } from "../../../model/labels/stack-labels.js";
-import { PRE_START_OF_LABEL, stepsOf } from "../../../model/pre-start.js";
-import { taskImages } from "../../../model/service-images.js";
+import { PRE_START_OF_LABEL } from "../../../model/pre-start.js";
+import { asWritten } from "../../../model/service-images.js";
 import { readWorkload } from "../../../model/workload.js";
 import { permissionDenied, type StatusError, unavailable } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
+import type { Feature } from "../../feature.js";
 import { serviceName } from "../../names.js";
+import { affectedByPush, type ImageFacts, imageOwner, imagesOf, repositoryOf, usesRepository } from "./image-owners.js";
+
+/** An engine takes this for the beginning of an ID if no image has that name. */
+const IMAGE_ID = /^(sha256:[a-f0-9]+|[a-f0-9]{4,})$/;
 
 export class Scope {
   constructor(
     private readonly limit: ClientLimit,
     readonly read: StoreReader,
+    private readonly features: readonly Feature[] = [],
   ) {}
 
   /** @param cause what was asked for beyond the limit */
@@ -72,28 +78,54 @@ export class Scope {
       );
     const others = spec ? otherChanges(service.spec!, spec) : [];
     if (others.length > 0) throw this.refusal(`service ${name} would also change in ${others.join(", ")}`);
+    if (spec) this.#checkImages(service, spec);
   }
 
   /** Refuses an image's name that another service would get with its next deployment. @throws StatusError */
   checkImageName(name: string): void {
-    const isSame = (image: string | undefined) => repositoryOf(image) === repositoryOf(name);
-    const uses = (spec: ServiceSpec | undefined) =>
-      taskImages(spec?.task).some(isSame) || stepsOf(spec).some(({ image }) => isSame(image));
-    const users = this.read.all("service").filter(({ spec, previousSpec }) => uses(spec) || uses(previousSpec));
-    const mayChange = ({ id, spec }: Service) =>
-      this.shows(id) && serviceHostAccess(spec!, (networkId) => this.read.get("network", networkId)) === undefined;
-    if (!users.every(mayChange))
-      throw this.refusal(
-        `${repositoryOf(name)} is the image of a service that is not covered, or has access to its host`,
+    const facts = this.#imageFacts();
+    const repository = repositoryOf(name);
+    const other = affectedByPush(name, facts);
+    if (other) throw this.refusal(`${repository} is an image of service ${serviceName(other)}, which is not covered`);
+    for (const service of facts.own.filter((one) => usesRepository(one, repository))) {
+      const access = serviceHostAccess(service.spec!, (id) => this.read.get("network", id));
+      if (access === undefined) continue;
+      throw permissionDenied(
+        `${repository} is an image of service ${serviceName(service)}, which has access to its host by ${access}, so a limited certificate cannot push it`,
       );
+    }
+  }
+
+  /** Refuses the images that a change adds if they belong to a service that is not covered. */
+  #checkImages(service: Service, spec: ServiceSpec): void {
+    // The leader reads the labels with the records of images, so both forms count.
+    const bothForms = (one: ServiceSpec | undefined) => (one ? [one, asWritten(one)].flatMap(imagesOf) : []);
+    const known = [service.spec, service.previousSpec].flatMap(bothForms);
+    const added = bothForms(spec).filter((image) => !known.includes(image));
+    if (added.length === 0) return;
+    const facts = this.#imageFacts();
+    for (const image of added) {
+      const change = `service ${serviceName(service)} would run ${shortReference(image)}`;
+      if (IMAGE_ID.test(image))
+        throw this.refusal(`${change}, which may be the ID of any image (give a name with a tag)`);
+      const owner = imageOwner(image, facts);
+      if (owner) throw this.refusal(`${change}, an image of service ${serviceName(owner)}, which is not covered`);
+    }
+  }
+
+  #imageFacts(): ImageFacts {
+    const services = this.read.all("service");
+    // The job of a pre-start step has no image that its service lacks.
+    const named = services.filter(({ spec }) => spec?.annotations?.labels[PRE_START_OF_LABEL] === undefined);
+    return {
+      own: named.filter((service) => this.#isOwn(service)),
+      others: named.filter((service) => !this.#isOwn(service)),
+      names: this.features.flatMap((feature) => feature.imageNames?.(this.read) ?? []),
+      revisions: (service) => this.features.flatMap((feature) => feature.earlierSpecs?.(this.read, service) ?? []),
+    };
   }
 
   #isOwn({ spec }: Service): boolean {
     return isWithin(this.limit, spec) && spec?.annotations?.labels[PRE_START_OF_LABEL] === undefined;
   }
-}
-
-function repositoryOf(image = ""): string {
-  const parsed = parseImage(image);
-  return parsed ? normalizedName(parsed) : image;
 }
