@@ -14,6 +14,7 @@ import { HistoryService } from "../../../src/api/generated/tswarm/v1/history.js"
 import { IngressService, IngressSettings } from "../../../src/api/generated/tswarm/v1/ingress.js";
 import { AgentLinkService, type ManagerMessage } from "../../../src/api/generated/tswarm/v1/link.js";
 import { PlannerService } from "../../../src/api/generated/tswarm/v1/planner.js";
+import { ReleasesService } from "../../../src/api/generated/tswarm/v1/releases.js";
 import { SchedulesService } from "../../../src/api/generated/tswarm/v1/schedules.js";
 import { ServiceImagesService } from "../../../src/api/generated/tswarm/v1/service_images.js";
 import { VolumeMove, VolumeMove_Phase, VolumePinsService } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
@@ -35,7 +36,7 @@ interface Method {
 
 const METHODS: readonly Method[] = [
   ...[ControlService, LogsService, ClusterImagesService, FailureLogsService, HistoryService, IngressService],
-  ...[PlannerService, SchedulesService, ServiceImagesService, VolumePinsService, VolumeAccessService],
+  ...[PlannerService, ReleasesService, SchedulesService, ServiceImagesService, VolumePinsService, VolumeAccessService],
 ].flatMap((service) => Object.values(service));
 const DUMP = "tswarm.backup.dump";
 const OF_OTHERS = "acme ca config default dns dump earlier env hook job log mount move process share step volume";
@@ -163,6 +164,7 @@ async function clusterWithSecrets(t: ExecutionContext): Promise<TestCluster> {
 function requestsFor({ manager }: TestCluster): readonly object[] {
   return manager.store.view((read) => [
     {},
+    ...["shop", "bank"].map((stack) => ({ stack })),
     ...read.all("node").map(({ id }) => ({ nodeId: id })),
     ...read.all("network").map(({ id }) => ({ networkId: id })),
     ...read.all("extension").map(({ id }) => ({ extensionId: id })),
