@@ -7,6 +7,8 @@ import { Status } from "./rpc/status.js";
 
 /** How long a call is repeated: enough for a manager to restart and for several elections. */
 const PATIENCE_MS = 120_000;
+/** How long a silent manager is waited for when there is another, however long the whole wait may take. */
+const SILENCE_MS = 30_000;
 const RETRY_MS = 250;
 /** A leader of an earlier release answers UNIMPLEMENTED, until another one takes over. */
 const TEMPORARY: ReadonlySet<number> = new Set([
@@ -37,7 +39,10 @@ export function patientConnection(
 
 /** Returns a connection on which a wait goes on with the next manager, if there is one. It is only for calls that change nothing. */
 export function withFailover(connection: Connection, options: PollOptions): Connection {
-  return connection.hasOthers ? patientConnection(connection, options) : connection;
+  if (!connection.hasOthers) return connection;
+  const patient = patientConnection(connection, options);
+  const call: Connection["call"] = (method, request) => patient.call(method, request, SILENCE_MS);
+  return Object.create(connection, { call: { value: call } }) as Connection;
 }
 
 function isTemporary(error: unknown): boolean {

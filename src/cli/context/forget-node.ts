@@ -1,16 +1,16 @@
 /** Takes a removed node out of the contexts, so that no later command logs in to a host that may have been given away. */
 import { CommandError, UsageError } from "../failure.js";
 import { addressesOf, type Context, type Environment, readContexts } from "./contexts.js";
-import { writeContexts } from "./save.js";
+import { changeContexts } from "./save.js";
 
 /** @returns warnings, since the node is gone whether or not the file can be changed */
 export function forgetNode(env: Environment, nodeId: string): string[] {
   try {
-    const known = readContexts(env);
-    const entries = Object.entries(known.contexts);
-    if (!entries.some(([, { nodes }]) => nodes?.[nodeId])) return [];
-    const contexts = Object.fromEntries(entries.map(([name, context]) => [name, withoutNode(context, nodeId)]));
-    writeContexts(env, { ...known, contexts });
+    if (!Object.values(readContexts(env).contexts).some(({ nodes }) => nodes?.[nodeId])) return [];
+    changeContexts(env, (known) => {
+      const entries = Object.entries(known.contexts).map(([name, context]) => [name, withoutNode(context, nodeId)]);
+      return { ...known, contexts: Object.fromEntries(entries) };
+    });
     return [];
   } catch (error) {
     if (!(error instanceof CommandError || error instanceof UsageError)) throw error;

@@ -259,3 +259,8 @@ test("setup extends the context of its cluster, and replaces no other", (t) => {
   t.deepEqual(choose("a", "shop"), { name: "shop", kept: [] });
   t.throws(() => choose("x", "web"), { message: /has other hosts/ });
 });
+
+test("the plan names the context that stops being the current one", (t) => {
+  const text = planText(planSetup([a], undefined, OPTIONS), OPTIONS, "shop", "staging");
+  t.regex(text, /Save the context shop, and make it the current one in place of staging\./);
+});
