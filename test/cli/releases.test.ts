@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { RELEASES } from "../../src/manager/history/release-records.js";
 import { keptSpecs } from "../../src/manager/history/releases.js";
@@ -12,7 +13,7 @@ import { imageKey } from "../../src/model/image-key.js";
 import { containerOf } from "../../src/model/workload.js";
 import { TestCluster } from "../manager/test-cluster.js";
 import { Peer } from "./peer.js";
-import { execute } from "./run.js";
+import { execute, start } from "./run.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.\n";
 
@@ -62,6 +63,7 @@ test("a rollback shows its plan, needs consent, returns all services, and is a r
   await deploy(pair(2, { secrets: ["key"], environment: { A: "hunter2" } }), "-d", "two");
   const { stdout } = await succeed("stack rollback --dry-run shop");
   t.regex(stdout, /^roll back shop to release 1 \(first\)\nupdate service shop_web\n {2}image: web:2 → web:1\n/);
+  t.regex(stdout, /^ {2}secret key: shop_key.2 → shop_key$/m);
   t.notRegex(stdout, /hunter2/);
   const cautions = [
     "service shop_web goes back to the earlier secret shop_key",
@@ -149,6 +151,45 @@ test("replicas go back only when a deployment has changed them", async (t) => {
   );
 });
 
+test("a rollback follows depends_on and the update's order, and runs no pre-start step", async (t) => {
+  const { cluster, deploy, service, images } = await startShop(t);
+  const [agent] = cluster.agents;
+  const isStep = ({ serviceId }: Task) => ![service("web")?.id, service("worker")?.id].includes(serviceId);
+  const deployed = { update_config: { order: "start-first", failure_action: "continue" } };
+  const file = (version: number) => ({
+    web: { image: `web:${version}`, depends_on: ["worker"], pre_start: [{ command: "migrate" }], deploy: deployed },
+    worker: { image: `worker:${version}`, deploy: deployed },
+  });
+  let steps = 0;
+  agent!.outcome = (task) => (isStep(task) && ++steps ? TaskState.COMPLETE : TaskState.RUNNING);
+  for (const version of [1, 2]) await deploy(file(version), "--verify 0s --timeout 60s");
+  const stepsBefore = steps;
+  t.true(stepsBefore > 0);
+
+  const { outcome } = agent!;
+  agent!.outcome = () => TaskState.STARTING;
+  const { id } = service("worker");
+  const rollback = start(["-s", cluster.socket, ..."stack rollback --yes --verify 0s --timeout 60s shop".split(" ")]);
+  await rollback.untilError("shop_web: waits for shop_worker to start");
+  const starting = () => cluster.tasks(id).find(({ status }) => status!.state === TaskState.STARTING);
+  await cluster.until("the new task starts", () => starting() !== undefined);
+  t.deepEqual(images(), ["web:2", "worker:1"]);
+  t.is(cluster.running(id).length, 1);
+  agent!.outcome = outcome;
+  await agent!.report(starting()!.id, TaskState.RUNNING);
+  t.like(await rollback.outcome, { status: 0 });
+  t.deepEqual([images(), steps], [["web:1", "worker:1"], stepsBefore]);
+});
+
+test("a route gets an earlier content of a secret that a release has kept", async (t) => {
+  const { deploy } = await startShop(t);
+  const labels = { "tswarm.http.host": "a.test", "tswarm.http.port": "80", "tswarm.http.basic-auth": "secret:key" };
+  const file = pair(1, { secrets: ["key"], deploy: { labels } });
+  const user = (name: string) => `${name}:$2y$05$${"a".repeat(53)}`;
+  for (const name of ["ann", "bob"]) await deploy(file, "-d", user(name));
+  t.regex((await deploy(file, "-d", user("ann"))).stdout, /^secret shop_key.3 created$/m);
+});
+
 test("five releases keep their revisions, images and secrets", async (t) => {
   const { cluster, deploy, tsctl, succeed, images } = await startShop(t);
   for (let version = 1; version <= 7; version++)
@@ -174,14 +215,14 @@ test("five releases keep their revisions, images and secrets", async (t) => {
 test("a failed deployment is marked and passed over, until the same one succeeds", async (t) => {
   const { cluster, deploy, deployLine, tsctl, history, service } = await startShop(t);
   const web = { web: { image: "web:1" } };
-  await deploy(web, "--verify 0s");
+  await deploy(web, "--verify 0s --timeout 60s");
   cluster.agents[0]!.outcome = () => TaskState.STARTING;
   const more = { ...web, worker: { image: "worker:2" } };
   t.is((await tsctl(deployLine(more, "--timeout 1s"))).status, 1);
   t.deepEqual(await history("{{.State}}"), ["deployed", "failed"]);
   t.regex((await tsctl("stack rollback --to 2 shop")).stderr, /its deployment did not succeed/);
   await cluster.agents[0]!.report(cluster.tasks(service("worker").id)[0]!.id, TaskState.RUNNING);
-  await deploy(more, "--verify 0s");
+  await deploy(more, "--verify 0s --timeout 60s");
   t.deepEqual(await history("{{.State}}"), ["deployed", "deployed"]);
 });
 

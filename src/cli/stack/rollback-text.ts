@@ -52,10 +52,12 @@ function stepLines({ name, action, spec, changes }: RollbackStep): readonly stri
   }
 }
 
-/** Leaves out the label that repeats the image, and most of a digest. */
+/** Leaves out the label that repeats the image, and shortens images, secrets and configs to what tells them apart. */
 function changeLines(change: FieldChange): readonly string[] {
   if (change.field === `label ${STACK_IMAGE_LABEL}`) return [];
-  return [`  ${changeText(change).replace(/(sha256:\w{12})\w+/g, "$1")}`];
+  const text = changeText(change);
+  if (change.field === "image") return [`  ${text.replace(/tswarm\.internal\/|sha256:(\w{12})\w*/g, "$1")}`];
+  return [`  ${/^(secret|config) /.test(change.field) ? text.replace(/source=|,id=\w+/g, "") : text}`];
 }
 
 /** Names the secrets that go back, and the ports and routes that open. */

@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
 import type { ImageOptions } from "../../client/image/service-writes.js";
+import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import { isPausedByStep } from "../../model/pre-start.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
 import { isJob } from "../../model/service-spec.js";
@@ -127,9 +128,15 @@ function hasNewCredentials(live: ServiceSpec, wanted: ServiceSpec): boolean {
 
 function planPayloads(stack: Stack, live: LiveObjects): readonly PayloadPlan[] {
   const inUse = payloadsInUse(live.services.map(({ spec }) => spec));
+  const ofRoutes = stack.services
+    .flatMap(({ spec }) => secretsOfRouting(serviceRouting(spec)))
+    .flatMap((name) => [name, `${stack.name}_${name}`]);
   const secrets = stack.secrets.map((spec) => {
-    const isCurrent = ({ id }: Payload) => live.currentSecrets.has(id);
-    return planPayload("secret", spec, versionsOf(spec, live.secrets, stack.name), isCurrent, inUse);
+    const versions = versionsOf(spec, live.secrets, stack.name);
+    // A route uses the newest version, so an earlier one that a release has kept would not take effect.
+    const usable = ofRoutes.includes(spec.annotations?.name ?? "") ? versions.slice(-1) : versions;
+    const isCurrent = ({ id }: Payload) => live.currentSecrets.has(id) && usable.some((one) => one.id === id);
+    return planPayload("secret", spec, versions, isCurrent, inUse);
   });
   const configs = stack.configs.map((spec) => {
     const isCurrent = (payload: Payload) => payload.spec?.data.equals(spec.data) === true;
