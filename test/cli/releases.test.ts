@@ -3,9 +3,10 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
-import { RELEASES } from "../../src/manager/history/release-records.js";
+import { RELEASES, servicesOf } from "../../src/manager/history/release-records.js";
 import { keptSpecs } from "../../src/manager/history/releases.js";
 import { REVISIONS } from "../../src/manager/history/revision-records.js";
 import { namedImages } from "../../src/manager/images/image-needs.js";
@@ -34,7 +35,7 @@ async function startShop(t: ExecutionContext) {
     writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services, secrets }));
     return `stack deploy --resolve-image never ${flags} -c ${folder}/compose.yaml shop`;
   };
-  const all = () => cluster.manager.store.view((read) => read.all("service"));
+  const all = () => cluster.manager.store.view((read) => servicesOf(read, "shop"));
   return {
     ...{ cluster, folder, tsctl, succeed, deployLine },
     deploy: (services: object, flags = "-d", key?: string) => succeed(deployLine(services, flags, key)),
@@ -212,18 +213,33 @@ test("five releases keep their revisions, images and secrets", async (t) => {
   t.deepEqual(images(), ["web:3", "worker:3"]);
 });
 
-test("a failed deployment is marked and passed over, until the same one succeeds", async (t) => {
+test("an interrupted deployment is marked until the same one succeeds, and a failed one cannot be restored", async (t) => {
   const { cluster, deploy, deployLine, tsctl, history, service } = await startShop(t);
+  const agent = cluster.agents[0]!;
+  const waiting = "--verify 0s --timeout 60s";
   const web = { web: { image: "web:1" } };
-  await deploy(web, "--verify 0s --timeout 60s");
-  cluster.agents[0]!.outcome = () => TaskState.STARTING;
+  await deploy(web, waiting);
+  agent.outcome = () => TaskState.STARTING;
   const more = { ...web, worker: { image: "worker:2" } };
-  t.is((await tsctl(deployLine(more, "--timeout 1s"))).status, 1);
-  t.deepEqual(await history("{{.State}}"), ["deployed", "failed"]);
-  t.regex((await tsctl("stack rollback --to 2 shop")).stderr, /its deployment did not succeed/);
-  await cluster.agents[0]!.report(cluster.tasks(service("worker").id)[0]!.id, TaskState.RUNNING);
-  await deploy(more, "--verify 0s --timeout 60s");
-  t.deepEqual(await history("{{.State}}"), ["deployed", "deployed"]);
+  const stopped = start(["-s", cluster.socket, ...deployLine(more, waiting).split(" ")]);
+  await stopped.untilError("worker: 0 of 1");
+  stopped.signal("SIGINT");
+  await stopped.outcome;
+  t.deepEqual(await history("{{.State}}"), ["deployed", "interrupted"]);
+  const starting = () => cluster.tasks(service("worker").id).find(({ status }) => status!.state === TaskState.STARTING);
+  await cluster.until("the task starts", () => starting() !== undefined);
+  await agent.report(starting()!.id, TaskState.RUNNING);
+  await deploy(more, waiting);
+  const failing = start([
+    "-s",
+    cluster.socket,
+    ...deployLine({ ...more, api: { image: "api:3" } }, waiting).split(" "),
+  ]);
+  await failing.untilError("api: 0 of 1");
+  await cluster.call(ControlService.removeService, { serviceId: service("api").id });
+  t.is((await failing.outcome).status, 1);
+  t.deepEqual(await history("{{.State}}"), ["deployed", "deployed", "failed"]);
+  t.regex((await tsctl("stack rollback --to 3 shop")).stderr, /its deployment did not succeed/);
 });
 
 test("what ran before the first release can be restored, and half a rollback is pointed out", async (t) => {
