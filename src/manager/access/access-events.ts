@@ -32,9 +32,7 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
     when: "before",
     repeats: true,
     describe: ({ part }: ForwardInput, read) =>
-      part?.$case === "begin"
-        ? taskAccess(read, part.value.taskId, "port-forward", "port forward opened to")
-        : undefined,
+      part?.$case === "begin" ? taskAccess(read, part.value.taskId, "forward", "port forward opened to") : undefined,
   },
   [TaskAccessService.copy.path]: {
     when: "before",
