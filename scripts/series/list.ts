@@ -51,6 +51,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-faults",
     "cluster/network-recipes",
     "cluster/network-software",
+    "cluster/one-off",
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
     "cluster/port-forward",

@@ -32,7 +32,7 @@ import { CONFIG_GROUP, SECRET_GROUP } from "./payload/commands.js";
 import { SERVICE_GROUP } from "./service/commands.js";
 import { STACK_GROUP } from "./stack/commands.js";
 import { SWARM_ENTRIES } from "./swarm/commands.js";
-import { CP_ENTRY, EXEC_ENTRY, PORT_FORWARD_ENTRY, TASK_GROUP } from "./task/commands.js";
+import { CP_ENTRY, EXEC_ENTRY, PORT_FORWARD_ENTRY, RUN_ENTRY, TASK_GROUP } from "./task/commands.js";
 import { VOLUME_GROUP } from "./volume/commands.js";
 
 /** The top-level commands, by their headings in the help. */
@@ -45,6 +45,7 @@ const SECTIONS: Readonly<Record<string, readonly CommandEntry[]>> = {
     STACK_GROUP,
     TASK_GROUP,
     EXEC_ENTRY,
+    RUN_ENTRY,
     PORT_FORWARD_ENTRY,
     CP_ENTRY,
     NETWORK_GROUP,

@@ -22,7 +22,6 @@ const ALTERNATIVES: Readonly<Record<string, string>> = {
   restart: 'use "tsctl service update --force SERVICE" for a rolling restart',
   rm: 'specify the object type: "tsctl service rm NAME", or node, network, secret, config, volume',
   rmi: 'use "tsctl image prune" for unused images, or "docker rmi" on a node for any image',
-  run: 'use "tsctl service create --name NAME --image IMAGE -- ARGS"',
   scale: 'use "tsctl service scale SERVICE=REPLICAS"',
   start: 'use "tsctl service scale SERVICE=1"',
   stats: 'use "tsctl task stats"',

@@ -22,6 +22,7 @@ import type {
 } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { LocalManagerService, type ManagerStatusResponse } from "../api/generated/tswarm/v1/manager.js";
 import { timestampMs } from "../api/time.js";
+import { isOneOff } from "../model/labels/task-label.js";
 import { nodeName } from "../model/node-name.js";
 import { compareBytes } from "../model/text/format.js";
 import { type Connection, unlessStatus } from "./connection.js";
@@ -208,7 +209,7 @@ export function networkName(network: Network): string {
 /** Returns a task's name: `web.2`, or for a task of a global service `web.` and its node's id. */
 export function taskName(task: Task): string {
   const service = task.serviceAnnotations?.name || task.serviceId;
-  if (service === "") return task.annotations?.name || task.id;
+  if (service === "" || isOneOff(task)) return task.annotations?.name || task.id;
   return `${service}.${task.slot > 0 ? task.slot : task.nodeId || task.id}`;
 }
 

@@ -21,6 +21,7 @@ import { LOCAL_VIEW } from "./local-view/feature.js";
 import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
 import { NOTIFICATIONS } from "./notifications/feature.js";
 import { SILENCING } from "./notifications/silences.js";
+import { ONE_OFF_TASKS } from "./one-off/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
@@ -58,6 +59,7 @@ export const FEATURES: Features = combineFeatures([
   LIFECYCLE_HOOKS,
   READINESS,
   SIDECARS,
+  ONE_OFF_TASKS,
   SCHEDULED_JOBS,
   RUN_TIMEOUTS,
   RESTORE_PAUSES,

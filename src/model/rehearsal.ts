@@ -10,7 +10,7 @@ import { isSocketMount, readsSocketOnly } from "./docker-socket.js";
 import { mayAdministerNetwork, readHostPrivileges } from "./host-privileges.js";
 import { internalLabel, type Label, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
-import { TASK_REHEARSAL_LABEL } from "./labels/task-label.js";
+import { isOneOff, TASK_REHEARSAL_LABEL } from "./labels/task-label.js";
 import { lanNetworksOf } from "./lan-networks.js";
 import { networkOfNode } from "./node-local-networks.js";
 import { volumeKind } from "./volume-use.js";
@@ -60,7 +60,7 @@ export function isConfined(task: Task): boolean {
  */
 export function inRehearsal(task: Task, clusterId: string | undefined): Task {
   // An attachment only holds addresses for a container that a user of the host has started.
-  if (clusterId === undefined || task.serviceId === "") return task;
+  if (clusterId === undefined || (task.serviceId === "" && !isOneOff(task))) return task;
   const labels = { ...task.annotations?.labels, [TASK_REHEARSAL_LABEL]: clusterId };
   const marked = { ...task, annotations: { name: "", indices: [], ...task.annotations, labels } };
   const driver = (task.logDriver ?? task.spec?.logDriver)?.name;

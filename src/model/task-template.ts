@@ -5,7 +5,7 @@
 import { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Mount } from "../api/generated/docker/swarmkit/v1/types.js";
-import { taskName } from "./labels/task-label.js";
+import { ONE_OFF_LABEL, taskName } from "./labels/task-label.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
 import type { Struct } from "./template/values.js";
@@ -41,7 +41,7 @@ export function checkTemplates(service: ServiceSpec): void {
 export function templateContextOf(task: Task, node: TemplateNode): Struct {
   return {
     Service: {
-      ID: task.serviceId,
+      ID: task.annotations?.labels[ONE_OFF_LABEL] ?? task.serviceId,
       Name: task.serviceAnnotations?.name ?? "",
       Labels: new Map(Object.entries(task.serviceAnnotations?.labels ?? {})),
     },

@@ -80,6 +80,10 @@ test.serial(
       (await logs("--node", "host2", "--tail", "1")).stdout,
       /^\S+Z host2 \S+ 200 GET shop.example.test\/3 \d+B \d+ms shop\n$/,
     );
+    t.deepEqual(
+      (await linesOf("--grep", "GET \\S+/[23] ")).map(({ path }) => path),
+      ["/2", "/3"],
+    );
     t.deepEqual(await linesOf("--service", "shop", "--client", client, "--status", "5xx"), []);
     for (const wrong of [
       "--status=6xx",

@@ -8,7 +8,7 @@ import type { ExecSession, TaskController } from "../runtime/contract.js";
 /** Serves one exec call. @param taskOf finds the task. @throws StatusError when there is no such task */
 export async function serveExec(
   { requests, send, over }: CallStream<ExecInput, ExecOutput>,
-  taskOf: (taskId: string) => TaskController,
+  taskOf: (taskId: string) => Pick<TaskController, "exec">,
 ): Promise<void> {
   const inputs = requests[Symbol.asyncIterator]();
   const first: IteratorResult<ExecInput, unknown> = await inputs.next();

@@ -8,9 +8,10 @@ import { type TaskController, TaskError } from "../runtime/contract.js";
 import { findPath, serveCopy } from "./copy-call.js";
 import { serveExec } from "./exec-call.js";
 import { serveForward } from "./forward-call.js";
+import { oneOffAccess } from "./one-off-access.js";
 
 /**
- * Returns the handlers of the TaskAccess service: exec, forwarded connections, copies, resource usage and the process list.
+ * Returns the handlers of the TaskAccess service: exec, forwarded connections, copies, resource usage and the process list; and that of OneOffAccess.
  * @param find returns the controller of a task of this node; undefined when there is none
  * @param tasks returns the tasks of this node
  */
@@ -30,6 +31,7 @@ export function taskAccess(
       isBulk: true,
     },
     { ...streamHandler(TASK_ACCESS.copy, (stream) => withStatusErrors(serveCopy(stream, taskOf))), isBulk: true },
+    oneOffAccess(find),
     unaryHandler(TASK_ACCESS.findPath, ({ taskId, path }) => withStatusErrors(findPath(taskOf(taskId), path))),
     unaryHandler(TASK_ACCESS.usage, async ({ taskIds }) => ({
       tasks: await Promise.all(taskIds.map((taskId) => usageOf(taskId, taskOf))),

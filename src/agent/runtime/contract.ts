@@ -206,6 +206,10 @@ export interface TaskController {
   archives?(): Promise<TaskArchives>;
   /** Returns the file of a network namespace that the runtime itself has made for the task. @throws TaskError when the task is not running */
   ownNamespace?(): Promise<string | undefined>;
+  /** Connects to the input and output of a prepared task's own command, before it starts. Closing the session leaves the task as it is. */
+  connect?(spec: ExecSpec): Promise<ExecSession>;
+  /** Gives a one-off task its command, and resolves when that has started. @param gone aborted when the caller has disconnected @throws TaskError */
+  attach?(spec: ExecSpec, gone: AbortSignal): Promise<ExecSession>;
   /** Reads what the task uses now. @throws TaskError when the task is not running */
   usage?(): Promise<TaskUsage>;
   /** Lists the task's processes. @throws TaskError when the task is not running */

@@ -9,7 +9,7 @@ import type { AssignmentsMessage } from "../../api/generated/docker/swarmkit/v1/
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
-import { taskLabel } from "../../model/labels/task-label.js";
+import { isOneOff, taskLabel } from "../../model/labels/task-label.js";
 import { expandPayload, type PayloadSpecs } from "../../model/payload-template.js";
 import { expandTask, type TemplateNode } from "../../model/task-template.js";
 import { TemplateError } from "../../model/template/syntax.js";
@@ -18,6 +18,7 @@ import { backOffMs, type Clock, systemClock } from "../clock.js";
 import { Semaphore } from "../concurrency.js";
 import { type Executor, type Payloads, type TaskController, TaskError } from "../runtime/contract.js";
 import { AssignmentSet, type Assignments, type TaskChanges } from "./assignment-set.js";
+import { OneOffController } from "./one-off-controller.js";
 import type { TaskNetwork } from "./sandbox-lifecycle.js";
 import { type TaskDependencies, TaskManager } from "./task-manager.js";
 import { type TaskRecords, TaskStore } from "./task-store.js";
@@ -247,7 +248,8 @@ export class Worker {
   #controllerFor(task: Task, specs = this.#payloadSpecs): TaskController {
     const executor = this.#executorOf(task);
     const expanded = withTemplates(task, () => expandTask(task, this.#node));
-    return executor.controller(expanded, this.#payloadsOf(expanded, specs));
+    const controllerOf = (one: Task) => executor.controller(one, this.#payloadsOf(expanded, specs));
+    return isOneOff(task) ? new OneOffController(expanded, controllerOf) : controllerOf(expanded);
   }
 
   #executorOf(task: Task): Executor {

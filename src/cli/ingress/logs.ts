@@ -9,6 +9,7 @@ import { type CommandDefinition, repeated } from "../command-maker.js";
 import { CommandError, ExitCode, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { addGrepFlag, parsePattern } from "../logs/line-search.js";
 import { parseSince } from "../logs/since.js";
 import { visible } from "../render/table.js";
 import { parseWhole } from "../values/amount.js";
@@ -26,6 +27,7 @@ const ingressLogs: Action = async (invocation) => {
     text === "all" ? undefined : parseWhole(text, flag, 0, MAX_TAIL),
   );
   const since = flags.value("--since", (text, flag) => parseSince(text, flag, terminal.now()));
+  const pattern = flags.value("--grep", parsePattern);
   const connection = await invocation.connect();
   const status = await requireIngress(connection);
   const named = await Promise.all(flags.values("--node", nonEmpty).map((name) => findNode(connection, name)));
@@ -43,8 +45,8 @@ const ingressLogs: Action = async (invocation) => {
     const shown = texts.flatMap((text) => {
       const line = parseLine(text);
       if (line && "warning" in line) warn(`node ${line.node} at ${line.time}: ${line.warning}`);
-      else if (line) return `${visible(isJson ? text : lineText(line))}\n`;
-      else warn("a damaged line is left out");
+      else if (!line) warn("a damaged line is left out");
+      else if (!pattern || pattern.test(lineText(line))) return `${visible(isJson ? text : lineText(line))}\n`;
       return [];
     });
     if (shown.length > 0) await terminal.pass(Buffer.from(shown.join("")), "output");
@@ -101,6 +103,7 @@ export const INGRESS_LOGS_COMMAND: CommandDefinition = {
       .option("--client <address>", "Only requests from this address (repeatable)", repeated)
       .option("--status <status>", "Only responses with this status, such as 404 or 5xx (repeatable)", repeated)
       .option("--refused", "Only requests that the proxy itself answered with an error");
+    addGrepFlag(command);
   },
   helpText: `
 Examples:

@@ -6,12 +6,14 @@ import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
 import type { Invocation } from "../invocation.js";
 import { parseWhole } from "../values/amount.js";
+import { addGrepFlag, parsePattern } from "./line-search.js";
 import { parseSince } from "./since.js";
 
 /** The options that the flags of the log commands result in. */
 export interface LogFlags extends LogOptions {
   /** The end of the time range; it is never combined with follow. */
   readonly until: Timestamp | undefined;
+  readonly grep?: RegExp | undefined;
   readonly timestamps: boolean;
   readonly details: boolean;
   readonly withTaskIds: boolean;
@@ -25,14 +27,15 @@ export interface LogFlags extends LogOptions {
  * commands.
  */
 export function addLogFlags(command: Command): Command {
-  return command
+  command
     .option("-f, --follow", "Follow log output")
     .option("-n, --tail <lines>", "Number of lines to show from the end of each task's log (default: all)")
     .option(
       "--since <time>",
       "Show logs since a timestamp (2026-01-31T12:00:00Z, or Unix time) or a relative time (10m)",
     )
-    .option("--until <time>", "Show logs until a timestamp or a relative time")
+    .option("--until <time>", "Show logs until a timestamp or a relative time");
+  return addGrepFlag(command)
     .option("-t, --timestamps", "Show timestamps")
     .option("--details", "Show service labels and extra details from the log driver")
     .option("--no-task-ids", "Do not include task IDs in output")
@@ -52,6 +55,7 @@ export function readLogFlags({ flags, settings, terminal }: Invocation): LogFlag
     follow: reader.isSet("--follow"),
     tail: reader.value("--tail", parseTail) ?? TAIL_ALL,
     since: reader.value("--since", (text, flag) => parseSince(text, flag, terminal.now())),
+    grep: reader.value("--grep", parsePattern),
     timestamps: reader.isSet("--timestamps"),
     details: reader.isSet("--details"),
     // Flags of the form --no-… are true unless they were given.

@@ -1,8 +1,8 @@
-import type { LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
+import type { LogMessage, LogSelector } from "../../api/generated/docker/swarmkit/v1/logbroker.js";
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Connection } from "../../client/connection.js";
 import { NotFoundError } from "../../client/failure.js";
-import { ClusterLogReader } from "../../client/logs/cluster-log-reader.js";
+import { ClusterLogReader, type LogConsumer } from "../../client/logs/cluster-log-reader.js";
 import { LogNames } from "../../client/logs/log-names.js";
 import { findService, findTask, listTasks, serviceName } from "../../client/objects.js";
 import { earlierFailure } from "../../model/failure-series.js";
@@ -12,6 +12,7 @@ import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, ExitCode } from "../failure.js";
 import type { Action, Invocation } from "../invocation.js";
 import { visible } from "../render/table.js";
+import { LineSearch } from "./line-search.js";
 import { LinesUntil } from "./lines-until.js";
 import { addLogFlags, type LogFlags, readLogFlags } from "./log-flags.js";
 import { LogOutput } from "./log-output.js";
@@ -20,6 +21,8 @@ import { LogOutput } from "./log-output.js";
 interface LogSources {
   readonly selector: LogSelector;
   readonly tasks: readonly Task[];
+  /** Yields the ids of further services to follow, until the signal is aborted. */
+  readonly laterServices?: (signal: AbortSignal) => AsyncIterable<readonly string[]>;
 }
 
 /** Implements `tsctl service logs SERVICE…`; as with Docker, a task may be given instead of a service. */
@@ -52,7 +55,8 @@ function lacksFirstFailure(tasks: readonly Task[], nowMs: number): boolean {
 /** Defines `tsctl service logs` and its flags. */
 export const SERVICE_LOGS_COMMAND: CommandDefinition = {
   configure: addLogFlags,
-  helpText: "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web",
+  helpText:
+    "\nExamples:\n  tsctl service logs -f --tail 20 web\n  tsctl service logs --since 10m --raw web\n  tsctl service logs --grep '(?i)error' web",
   run: serviceLogs,
 };
 
@@ -87,7 +91,7 @@ export async function showLogs(
   invocation: Invocation,
   flags: LogFlags,
   connection: Connection,
-  { selector, tasks }: LogSources,
+  { selector, tasks, laterServices }: LogSources,
 ): Promise<number> {
   const { terminal, settings } = invocation;
   const names = new LogNames(connection, settings.resolveNames, () => terminal.now());
@@ -98,13 +102,45 @@ export async function showLogs(
   if (first) await names.originOf({ serviceId: first.serviceId, nodeId: first.nodeId, taskId: first.id });
   output.expect(placed.map(({ id, serviceId, nodeId }) => names.origin({ taskId: id, serviceId, nodeId })));
   const untilFilter = flags.until && new LinesUntil(flags.until, linesOfTail(flags.tail));
-  const reading = new ClusterLogReader(connection, selector, untilFilter ? { ...flags, tail: TAIL_ALL } : flags, {
-    show: (messages) => output.show(untilFilter ? untilFilter.take(messages) : messages),
+  const search = flags.grep && new LineSearch(flags.grep);
+  const show = (messages: readonly LogMessage[]) => output.show(search ? search.take(messages) : messages);
+  const consumer: LogConsumer = {
+    show: (messages) => show(untilFilter ? untilFilter.take(messages) : messages),
     warn: (text) => terminal.writeError(`tsctl: warning: ${visible(text)}\n`),
     now: () => terminal.now(),
-  });
-  const isComplete = await reading.run();
-  if (untilFilter) await output.show(untilFilter.end());
+  };
+  const read = (one: LogSelector, tail: number, signal?: AbortSignal) =>
+    new ClusterLogReader(connection, one, { ...flags, tail, signal }, consumer).run();
+  const isComplete = await (flags.follow && laterServices
+    ? followAll(selector, flags.tail, laterServices, read)
+    : read(selector, untilFilter ? TAIL_ALL : flags.tail));
+  if (untilFilter) await show(untilFilter.end());
+  if (search) await output.show(search.end());
   await output.finish();
   return !isComplete && output.count === 0 ? ExitCode.failure : ExitCode.success;
+}
+
+/** Follows logs, and those of later services from their beginning, until all have ended or one has failed. @returns whether nothing was missing */
+async function followAll(
+  first: LogSelector,
+  tail: number,
+  later: NonNullable<LogSources["laterServices"]>,
+  read: (selector: LogSelector, tail: number, signal: AbortSignal) => Promise<boolean>,
+): Promise<boolean> {
+  const over = new AbortController();
+  const readings: Promise<boolean>[] = [];
+  let open = 0;
+  const add = (reading: Promise<boolean>) => {
+    readings.push(reading);
+    open++;
+    reading.then(
+      () => --open === 0 && over.abort(),
+      () => over.abort(),
+    );
+  };
+  add(read(first, tail, over.signal));
+  for await (const serviceIds of later(over.signal)) {
+    add(read({ serviceIds, nodeIds: [], taskIds: [] }, TAIL_ALL, over.signal));
+  }
+  return (await Promise.all(readings)).every(Boolean);
 }

@@ -48,6 +48,11 @@ export const STACK_GROUP: GroupEntry = {
       load: async () => (await import("./members.js")).STACK_PS_COMMAND,
     },
     {
+      usage: "logs <stack>",
+      summary: "Fetch the logs of all services in a stack",
+      load: async () => (await import("./logs.js")).STACK_LOGS_COMMAND,
+    },
+    {
       usage: "rm <stack...>",
       aliases: ["remove", "down"],
       summary: "Remove one or more stacks, but not their volumes",

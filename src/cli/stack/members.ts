@@ -47,7 +47,7 @@ export const STACK_PS_COMMAND: CommandDefinition = {
 };
 
 /** Returns the services of a stack. @throws CommandError when it has none */
-async function servicesOf(connection: Connection, stack: string): Promise<readonly Service[]> {
+export async function servicesOf(connection: Connection, stack: string): Promise<readonly Service[]> {
   const found = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
   const services = found.filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === stack);
   if (services.length === 0) throw new CommandError(`no such stack: ${stack || "the name is empty"}`);

@@ -19,6 +19,13 @@ export const CP_ENTRY: LeafEntry = {
   load: async () => (await import("./copy.js")).CP_COMMAND,
 };
 
+/** The entry of `tsctl run`. */
+export const RUN_ENTRY: LeafEntry = {
+  usage: "run <service> [command...]",
+  summary: "Run a command in a one-off task of a service",
+  load: async () => (await import("./run.js")).RUN_COMMAND,
+};
+
 /** The subcommands of `tsctl task`. */
 export const TASK_GROUP: GroupEntry = {
   name: "task",

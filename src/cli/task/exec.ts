@@ -1,67 +1,24 @@
 /** Implements `tsctl exec TASK COMMAND…`. */
 import { TASK_ACCESS } from "../../api/access-services.js";
-import type { ExecInput, ExecOutput } from "../../api/generated/tswarm/v1/access.js";
-import { type Exchange, RpcError } from "../../client/connection.js";
-import { type CommandDefinition, repeated } from "../command-maker.js";
-import { CommandError, ExitCode, UsageError } from "../failure.js";
-import { FlagReader } from "../flag-reader.js";
-import type { Action, Invocation } from "../invocation.js";
-import type { Terminal } from "../terminal.js";
-import { parseEnv } from "../values/pair.js";
-import { parseDirectory, parseUser } from "../values/text.js";
+import type { CommandDefinition } from "../command-maker.js";
+import type { Action } from "../invocation.js";
+import { addCommandFlags, followCommand, readCommand } from "./remote-command.js";
 import { findAnyTask } from "./running.js";
 
-type Call = Exchange<ExecInput, ExecOutput>;
-
-/** How the command is connected with this terminal. */
-interface StdioMode {
-  /** Whether the command has a terminal of its own, which this one shows. */
-  readonly isTerminal: boolean;
-  readonly hasInput: boolean;
-}
+export { readStdioMode } from "./remote-command.js";
 
 const execInTask: Action = async (invocation) => {
-  const { args, terminal } = invocation;
-  const flags = new FlagReader(invocation.flags);
-  const [argument = "", ...rest] = args;
-  const command = rest[0] === "--" ? rest.slice(1) : rest;
-  if (command.length === 0) throw new UsageError("no command specified: use tsctl exec TASK COMMAND [ARG…]");
-  const stdio = readStdioMode(flags, terminal);
-  const env = parseEnv(flags.texts("--env"), "--env", terminal.env);
-  const dir = flags.value("--workdir", parseDirectory) ?? "";
-  const user = flags.value("--user", parseUser) ?? "";
+  const [argument = ""] = invocation.args;
+  const command = readCommand(invocation, "tsctl exec TASK COMMAND [ARG…]");
   const connection = await invocation.connect();
-  const { id: taskId, nodeId } = await findAnyTask(connection, argument, terminal.writeError);
+  const { id: taskId, nodeId } = await findAnyTask(connection, argument, invocation.terminal.writeError);
   const call = await connection.exchange(TASK_ACCESS.exec);
-  const begin = {
-    taskId,
-    command,
-    env,
-    dir,
-    user,
-    stdin: stdio.hasInput,
-    terminal: stdio.isTerminal ? sizeOf(terminal) : undefined,
-  };
-  await call.send({ nodeId, part: { $case: "begin", value: begin } });
-  return await follow(call, invocation, stdio);
+  return await followCommand(call, nodeId, { ...command, taskId }, invocation.terminal);
 };
 
 /** Defines `tsctl exec` and its flags. */
 export const EXEC_COMMAND: CommandDefinition = {
-  configure(command) {
-    command
-      .passThroughOptions()
-      .option("-i, --interactive", "Forward terminal input even without a TTY")
-      .option("-t, --tty", "Allocate a pseudo-TTY (default when input and output are terminals)")
-      .option("-T, --no-tty", "Do not allocate a pseudo-TTY")
-      .option(
-        "-e, --env <name=value>",
-        "Set an environment variable; NAME alone copies it from tsctl's environment (repeatable)",
-        repeated,
-      )
-      .option("-u, --user <user>", "Username or UID (format: USER[:GROUP]; default: the task's)")
-      .option("-w, --workdir <dir>", "Working directory (default: the task's)");
-  },
+  configure: addCommandFlags,
   helpText: `
 TASK is an ID, an ID prefix, SERVICE.SLOT, or a SERVICE, which stands for any of its running tasks. Flags must come before TASK. Piped input is forwarded to the command; use </dev/null to prevent that.
 
@@ -73,97 +30,3 @@ Examples:
   tar c . | tsctl exec web.1 tar x -C /tmp`,
   run: execInTask,
 };
-
-/** Reads how to connect the command. @throws UsageError */
-export function readStdioMode(
-  flags: FlagReader,
-  { input, isOutputScreen }: Pick<Terminal, "input" | "isOutputScreen">,
-): StdioMode {
-  const isBoth = input.isTerminal && isOutputScreen;
-  const isTerminal = flags.isSet("--tty") || (isBoth && !flags.isFalse("--tty"));
-  const isInteractive = flags.isSet("--interactive");
-  if (flags.isSet("--tty") && isInteractive && !input.isTerminal)
-    throw new UsageError("-t: standard input is not a TTY: omit -t to forward piped input");
-  // Keys may be meant for another program, as in `tsctl exec web.1 cat log | less`; input from a pipe is meant for this one.
-  return { isTerminal, hasInput: isInteractive || isBoth || !(input.isTerminal || isTerminal) };
-}
-
-async function follow(call: Call, { terminal }: Invocation, stdio: StdioMode): Promise<number> {
-  const attachment = new Attachment(call, terminal, stdio);
-  try {
-    for await (const { part } of call.responses) {
-      if (part?.$case === "started") attachment.begin();
-      else if (part?.$case === "stdout") await terminal.pass(part.value, "output");
-      else if (part?.$case === "stderr") await terminal.pass(part.value, "error");
-      else if (part?.$case === "exitStatus") return part.value;
-    }
-    throw new CommandError("the connection closed before the command exited");
-  } catch (error) {
-    if (attachment.isAborted) return ExitCode.interrupted;
-    if (!attachment.isStarted || !(error instanceof RpcError)) throw error;
-    throw new CommandError(`the command was aborted: ${error.message}`);
-  } finally {
-    attachment.end();
-    call.close();
-  }
-}
-
-/** Passes typed or piped input, and the size of the screen, to the command from its start on. */
-class Attachment {
-  isStarted = false;
-  /** Whether the command was interrupted by a second Ctrl-C, or by a first one that could not be passed on. */
-  isAborted = false;
-  #isInterrupted = false;
-  readonly #cleanups: (() => void)[] = [];
-
-  constructor(
-    private readonly call: Call,
-    private readonly terminal: Terminal,
-    private readonly stdio: StdioMode,
-  ) {}
-
-  begin(): void {
-    const { terminal, stdio } = this;
-    this.isStarted = true;
-    if (stdio.isTerminal) {
-      const resized = () => this.#send({ $case: "size", value: sizeOf(terminal) });
-      this.#cleanups.push(terminal.onResize(resized));
-      // The size may have changed since the command was requested.
-      resized();
-      if (stdio.hasInput) this.#cleanups.push(terminal.input.raw());
-    }
-    this.#cleanups.push(terminal.onInterrupt(() => this.#interrupted()));
-    if (stdio.hasInput) void this.#passInput();
-  }
-
-  /** Restores the terminal. */
-  end(): void {
-    for (const end of this.#cleanups.splice(0)) end();
-  }
-
-  #interrupted(): void {
-    // Input that the command has not read yet would delay the signal.
-    this.isAborted = this.#isInterrupted || this.call.isBlocked;
-    this.#isInterrupted = true;
-    if (this.isAborted) this.call.close();
-    else this.#send({ $case: "signal", value: "SIGINT" });
-  }
-
-  async #passInput(): Promise<void> {
-    try {
-      for await (const value of this.terminal.input.bytes()) {
-        await this.call.send({ nodeId: "", part: { $case: "data", value } });
-      }
-    } finally {
-      this.#send({ $case: "dataEnd", value: {} });
-    }
-  }
-
-  #send(part: ExecInput["part"]): void {
-    void this.call.send({ nodeId: "", part });
-  }
-}
-
-function sizeOf(terminal: Terminal) {
-  return { rows: terminal.rows(), columns: terminal.columns() };
-}

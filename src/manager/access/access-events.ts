@@ -5,8 +5,9 @@ import {
   type ForwardInput,
   TaskAccessService,
 } from "../../api/generated/tswarm/v1/access.js";
+import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { VolumeAccessService, type VolumeRemoveRequest } from "../../api/generated/tswarm/v1/volumes.js";
-import { taskLabel } from "../../model/labels/task-label.js";
+import { ONE_OFF_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import type { NewEvent } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -41,6 +42,11 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
         ? taskAccess(read, part.value.taskId, "copy", `copy of files opened ${part.value.toTask ? "to" : "from"}`)
         : undefined,
   },
+  [OneOffAccessService.attach.path]: {
+    when: "before",
+    describe: ({ part }: ExecInput, read) =>
+      part?.$case === "begin" ? taskAccess(read, part.value.taskId, "run", "command run in the one-off") : undefined,
+  },
   [VolumeAccessService.remove.path]: {
     when: "after",
     describe: ({ name, nodeId }: VolumeRemoveRequest, read) =>
@@ -52,7 +58,8 @@ export const RECORDED_CALLS: Readonly<Record<string, RecordedCall>> = {
 export function taskAccess(read: StoreReader, taskId: string, action: string, words: string): NewEvent | undefined {
   const task = read.get("task", taskId);
   if (!task) return undefined;
-  const { id, serviceId, nodeId } = task;
+  const { id, nodeId } = task;
+  const serviceId = task.annotations?.labels[ONE_OFF_LABEL] ?? task.serviceId;
   const name = taskLabel(task);
   const message = `${words} task ${name} on ${hostOf(read, nodeId)}`;
   return { type: "task", id, action, attributes: { name }, message, serviceId, nodeId };

@@ -13,6 +13,7 @@ import { FailureLogsService } from "../../api/generated/tswarm/v1/failure_logs.j
 import { ImageAccessService } from "../../api/generated/tswarm/v1/images.js";
 import { NodeMembersService } from "../../api/generated/tswarm/v1/members.js";
 import { NodeReportsService } from "../../api/generated/tswarm/v1/node_reports.js";
+import { OneOffAccessService } from "../../api/generated/tswarm/v1/one_off.js";
 import { NetworkProbeService } from "../../api/generated/tswarm/v1/probe.js";
 import { UsageHistoryService } from "../../api/generated/tswarm/v1/usage.js";
 import { VolumeAccessService } from "../../api/generated/tswarm/v1/volumes.js";
@@ -44,6 +45,7 @@ import { type NodeStream, PipedCall } from "./piped-call.js";
 /** The services whose calls go to nodes. Each first message names the node in its field `nodeId`. */
 export const NODE_SERVICES: readonly ServiceDefinition[] = [
   TASK_ACCESS,
+  OneOffAccessService,
   VolumeAccessService,
   ImageAccessService,
   NetworkProbeService,

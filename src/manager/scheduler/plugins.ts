@@ -15,6 +15,7 @@ import { taskTarget } from "../../model/http-targets.js";
 import { askedEgress } from "../../model/ipv6-egress.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
 import { CDI_DEVICES, PRIVILEGE_PLUGIN } from "../../model/labels/spec-labels.js";
+import { isOneOff } from "../../model/labels/task-label.js";
 import { CONFIG_PLUGIN, isLanNetwork, LAN_DRIVERS } from "../../model/lan-networks.js";
 import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
@@ -45,6 +46,7 @@ const LOCAL_VOLUMES = "local";
 /** Docker's own kind of generic task. Docker's nodes do not list runtimes. */
 const PLUGIN_RUNTIME = "plugin";
 const DIRECTORIES: NeededPlugin = { type: "Feature", name: "pinned-directories" satisfies Feature };
+export const ONE_OFFS: NeededPlugin = { type: "Feature", name: "one-off-tasks" satisfies Feature };
 
 /**
  * Lists what a task needs: volume drivers other than the local one, the drivers of its networks, its log driver, the runtime that runs it, and
@@ -101,6 +103,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
   // It would kill an unhealthy task, and give a standby traffic.
   if (usesReadiness(task.spec)) needed.push({ type: "Feature", name: "readiness" satisfies Feature });
+  // It would run the image's own command.
+  if (isOneOff(task)) needed.push(ONE_OFFS);
   // It would look for a registry.
   if (clusterImagesOfTask(task.spec).length > 0)
     needed.push({ type: "Feature", name: "cluster-images" satisfies Feature });
@@ -125,7 +129,7 @@ export function lacksEngine({ spec }: Task, node: Node): boolean {
 }
 
 export function hasPlugin(plugin: NeededPlugin, description: NodeDescription | undefined): boolean {
-  if (plugin === DIRECTORIES && isDockerNode(description)) return false;
+  if ((plugin === DIRECTORIES || plugin === ONE_OFFS) && isDockerNode(description)) return false;
   if (plugin.type === "Feature") return !isTswarmAgent(description) || hasFeature(description, plugin.name as Feature);
   // On Docker's nodes the engine's own socket has the swarm's API.
   if (plugin.type === "Socket" && isDockerNode(description)) return true;

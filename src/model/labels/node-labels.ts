@@ -88,6 +88,7 @@ export const FEATURES = [
   "native-ipv6",
   "readiness",
   "rehearsal",
+  "one-off-tasks",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

@@ -25,6 +25,12 @@ export const ISOLATED_LABEL = "tswarm.isolated";
 export const TASK_EGRESS_LABEL = "tswarm.ipv6-egress";
 /** The label of each task of a rehearsal; its value is the id of that cluster. */
 export const TASK_REHEARSAL_LABEL = "tswarm.rehearsal";
+/** The label of a task of `tsctl run`, which belongs to no service. Its value is the id of the service whose settings it has. */
+export const ONE_OFF_LABEL = "tswarm.one-off-of";
+
+export function isOneOff({ annotations }: Task): boolean {
+  return annotations?.labels[ONE_OFF_LABEL] !== undefined;
+}
 
 /**
  * Returns a name such as `web.1`. For a task of a global service the node's id replaces the slot; a task without a service is named by its
@@ -32,6 +38,7 @@ export const TASK_REHEARSAL_LABEL = "tswarm.rehearsal";
  */
 export function taskLabel(task: Task): string {
   const service = task.serviceAnnotations?.name;
+  if (isOneOff(task)) return `${service}.run`;
   return service ? `${service}.${task.slot || task.nodeId || task.id}` : task.id;
 }
 

@@ -182,3 +182,60 @@ test("a refusal is one line", async (t) => {
   const { status: code, stderr } = await tsctl(manager, "service", "logs", "-f", "web");
   t.deepEqual([code, stderr], [1, "tsctl: too many readers\n"]);
 });
+
+test("--grep searches whole lines without their prefix, among those of --tail", async (t) => {
+  const manager = await peer(t);
+  const pieces = [line(ONE, 4, "a long Tro"), line(TEN, 5, "between\n"), line(ONE, 6, "uble\r\n")];
+  manager.answers = [sending([...LINES, ...pieces, line(TEN, 7, "unfinished trouble")])];
+  const shown = (...flags: readonly string[]) => tsctl(manager, "service", "logs", "--raw", ...flags, "web");
+  t.like(await shown("--grep", "(?i)trouble$"), {
+    stdout: "a long Trouble\r\nunfinished trouble\n",
+    stderr: "trouble\n",
+  });
+  t.like(await shown("--grep", "Trouble"), { stdout: "a long Trouble\r\n", stderr: "" });
+  t.like(await tsctl(manager, "task", "logs", "--grep", "host1", ONE.id), { status: 0, stdout: "", stderr: "" });
+  t.like(await shown("--grep", "over|between", "--until", "5.5", "--tail", "1"), { stdout: "between\n" });
+  t.like(await shown("--grep", "a("), {
+    status: 2,
+    stderr: 'tsctl: --grep: "a(" is not a regular expression: unterminated group\n',
+  });
+});
+
+const labelled = (name: string, labels: Readonly<Record<string, string>>) =>
+  Service.fromPartial({ id: id(name), spec: { annotations: { name, labels } } });
+const IN_SHOP = { "com.docker.stack.namespace": "shop" };
+
+test("stack logs reads the stack's services and their pre-start steps", async (t) => {
+  const manager = await peer(t);
+  const steps = ["web", "other"].map((name) => labelled(`step${name}`, { "tswarm.pre-start.of": id(name) }));
+  manager.services = [labelled("web", IN_SHOP), labelled("db", IN_SHOP), labelled("other", {}), ...steps];
+  manager.answers = [sending(LINES.slice(0, 1))];
+  t.like(await tsctl(manager, "stack", "logs", "--no-task-ids", "shop"), {
+    status: 0,
+    stdout: "web.1@host1     | hello\n",
+  });
+  t.deepEqual(manager.subscribed[0]?.selector?.serviceIds, ["web", "db", "stepweb"].map(id));
+  t.like(await tsctl(manager, "stack", "logs", "blog"), { status: 1, stderr: "tsctl: no such stack: blog\n" });
+});
+
+test("a followed stack includes a later service from its first line, and ends with its last service", async (t) => {
+  const manager = await peer(t);
+  manager.services = [labelled("web", IN_SHOP)];
+  let endFirst = () => {};
+  manager.answers = [
+    (stream) => {
+      stream.send({ messages: LINES.slice(0, 1) });
+      manager.services.push(labelled("db", IN_SHOP));
+      endFirst = () => stream.end();
+    },
+    (stream) => {
+      sending(LINES.slice(1, 2))(stream);
+      endFirst();
+    },
+  ];
+  t.like(await tsctl(manager, "stack", "logs", "-f", "--raw", "--tail", "5", "shop"), {
+    status: 0,
+    stdout: "hello\nover there\n",
+  });
+  t.like(manager.subscribed[1], { selector: { serviceIds: [id("db")] }, options: { follow: true, tail: 0 } });
+});

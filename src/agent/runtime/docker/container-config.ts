@@ -13,6 +13,7 @@ import {
 import type { Duration } from "../../../api/generated/google/protobuf/duration.js";
 import { engineHosts } from "../../../model/extra-hosts.js";
 import { type HostPrivileges, readHostPrivileges } from "../../../model/host-privileges.js";
+import { isOneOff } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/lan-networks.js";
 import { OCI_RUNTIME } from "../../../model/oci-runtime.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "../../../model/sandbox-sysctls.js";
@@ -75,6 +76,8 @@ export function containerConfig(plan: ContainerPlan): object {
     WorkingDir: spec.dir,
     Tty: spec.tty,
     OpenStdin: spec.openStdin,
+    // The end of the caller's input is then the end of the command's.
+    StdinOnce: spec.openStdin && isOneOff(task),
     StopSignal: spec.stopSignal,
     // The engine uses this when it stops the container itself: for `docker stop`, and when it shuts down.
     StopTimeout: Math.max(0, Math.ceil(stopGraceMs(task.spec) / 1000)),

@@ -4,7 +4,7 @@ import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/sp
 import { abortable } from "../../../async/timeout.js";
 import { readHostPrivileges, wantedPrivileges } from "../../../model/host-privileges.js";
 import type { Privilege } from "../../../model/labels/spec-labels.js";
-import { VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
+import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/lan-networks.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
 import type { Clock } from "../../clock.js";
@@ -46,6 +46,7 @@ import {
 } from "../contract.js";
 import { secretValues } from "../secret-values.js";
 import { containerArchives } from "./container-archives.js";
+import { attachToContainer, needsInit } from "./container-attach.js";
 import { containerConfig, hostPorts } from "./container-config.js";
 import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
@@ -131,7 +132,8 @@ export class ContainerController implements TaskController {
         signal.throwIfAborted();
         const spec = withImageNames(this.#task.spec, names);
         const healthcheck = await guardedCheck(this.#deps.client, this.#task.spec, spec.image);
-        await this.#deps.creations.run(() => this.#create({ ...spec, healthcheck }));
+        const init = isOneOff(this.#task.task) ? await needsInit(this.#deps.client, spec) : spec.init;
+        await this.#deps.creations.run(() => this.#create({ ...spec, healthcheck, init }));
       };
       // Somebody may remove the image between the two steps, as `docker image prune` does.
       await pullAndCreate().catch((error: unknown) => (isStatus(error, 404) ? pullAndCreate() : Promise.reject(error)));
@@ -257,6 +259,10 @@ export class ContainerController implements TaskController {
 
   async ownNamespace(): Promise<string | undefined> {
     return this.#withTaskErrors(async () => (await this.#inspect()).NetworkSettings?.SandboxKey);
+  }
+
+  async connect(spec: ExecSpec): Promise<ExecSession> {
+    return this.#withTaskErrors(async () => attachToContainer(this.#deps, (await this.#find()) ?? this.#gone(), spec));
   }
 
   async usage(): Promise<TaskUsage> {

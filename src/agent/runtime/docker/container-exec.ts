@@ -23,7 +23,7 @@ const MAX_POLL_MS = 1000;
 /** How long the engine may take to start a command. It allows its own health checks as much. */
 const START_DEADLINE_MS = 30_000;
 /** The exit status of a command that was killed with its container: 128 + SIGKILL. */
-const KILLED = 137;
+export const KILLED = 137;
 
 /** Starts a command in a running container. @throws EngineError */
 export async function execInContainer(
@@ -96,8 +96,11 @@ async function processOf(
   return undefined;
 }
 
-/** @param closed once it is aborted, the outputs are dropped */
-function outputsOf(connection: Duplex, hasTerminal: boolean, closed: AbortSignal) {
+/**
+ * @param closed once it is aborted, the outputs are dropped
+ * @param urgent once it is aborted, the connection is read without waiting for the readers of the outputs
+ */
+export function outputsOf(connection: Duplex, hasTerminal: boolean, closed: AbortSignal, urgent = closed) {
   const stdout = new PassThrough();
   const stderr = new PassThrough();
   const splitter = new OutputSplitter(hasTerminal);
@@ -107,7 +110,7 @@ function outputsOf(connection: Duplex, hasTerminal: boolean, closed: AbortSignal
         for (const { isError, data } of splitter.add(chunk)) {
           const output = isError ? stderr : stdout;
           if (closed.aborted || output.destroyed || output.write(data)) continue;
-          await once(output, "drain", { signal: closed }).catch(() => {});
+          await once(output, "drain", { signal: urgent }).catch(() => {});
         }
       }
     } catch {
@@ -120,7 +123,7 @@ function outputsOf(connection: Duplex, hasTerminal: boolean, closed: AbortSignal
 }
 
 /** The command's standard input. Its end closes the input, and leaves the outputs open. */
-function inputOf(connection: Duplex): Writable {
+export function inputOf(connection: Duplex): Writable {
   return new Writable({
     write(chunk: Buffer, _encoding, done) {
       // A failed write is no error: a command that has ended no longer reads.

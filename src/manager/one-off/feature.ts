@@ -1,0 +1,23 @@
+/** One command with the settings of a service, for `tsctl run`. See docs/design/manager.md. */
+import {
+  type HoldOneOffRequest,
+  type OneOffProgress,
+  OneOffTasksService,
+} from "../../api/generated/tswarm/v1/one_off.js";
+import { serverStream } from "../../rpc/server-call.js";
+import type { Feature } from "../feature.js";
+import { HeldTasks } from "./held-tasks.js";
+
+export const ONE_OFF_TASKS: Feature<HeldTasks> = {
+  leader: (context) => new HeldTasks(context),
+  rpcs: [
+    {
+      definition: OneOffTasksService,
+      callers: "users",
+      purpose: "running a one-off task",
+      onLeader: (tasks, { log }) => ({
+        hold: serverStream<HoldOneOffRequest, OneOffProgress>((request, stream) => tasks.hold(request, stream), log),
+      }),
+    },
+  ],
+};

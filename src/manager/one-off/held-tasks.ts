@@ -1,0 +1,130 @@
+/** Keeps each one-off task for as long as the call that has created it. The next leader removes those of this one. */
+
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { HoldOneOffRequest, OneOffProgress } from "../../api/generated/tswarm/v1/one_off.js";
+import { isOneOff } from "../../model/labels/task-label.js";
+import { PHRASE } from "../../model/sentences.js";
+import type { ResponseStream } from "../../rpc/server-call.js";
+import { failedPrecondition, unavailable } from "../../rpc/status-error.js";
+import { newObjectId } from "../../store/object-id.js";
+import type { StoreReader } from "../../store/tables.js";
+import type { Dependencies } from "../dependencies.js";
+import { evict, evictionReason } from "../eviction.js";
+import { existing } from "../refusals.js";
+import { hasEnded, isDrained, isWanted, stateOf } from "../task-life.js";
+import { isTermOver, writing } from "../write-error.js";
+import { oneOffTask } from "./one-off-task.js";
+
+type Stream = ResponseStream<OneOffProgress>;
+
+const REMOVAL_RETRY_MS = 1000;
+
+export class HeldTasks {
+  readonly #options: Dependencies<"store" | "clock" | "random" | "log">;
+  readonly #streams = new Set<Stream>();
+  #isStopped = false;
+
+  constructor(options: Dependencies<"store" | "clock" | "random" | "log">) {
+    this.#options = options;
+  }
+
+  async adopt(): Promise<void> {
+    const { store } = this.#options;
+    const left = store.view((read) => read.all("task").filter(isOneOff));
+    await store.batch(left, (tx, { id }) => {
+      if (tx.get("task", id)) tx.remove("task", id);
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const stream of this.#streams) stream.end(unavailable("the leader of the managers has changed"));
+  }
+
+  async hold({ serviceId, skipsEntrypoint }: HoldOneOffRequest, stream: Stream): Promise<void> {
+    const { store, clock, random } = this.#options;
+    const id = newObjectId(random);
+    this.#streams.add(stream);
+    let notes: readonly string[] = [];
+    try {
+      await writing(() =>
+        store.update((tx) => {
+          const made = oneOffTask(tx, existing(tx, "service", serviceId), { id, skipsEntrypoint, nowMs: clock.now() });
+          tx.create("task", made.task);
+          notes = made.notes;
+        }),
+      );
+    } finally {
+      stream.onClose(() => {
+        this.#streams.delete(stream);
+        void this.#remove(id);
+      });
+    }
+    stream.send({ taskId: id, nodeId: "", notes, stopReason: "" });
+    const said = new Set<string>();
+    const changed = () => {
+      const task = store.view((read) => read.get("task", id));
+      const failure = task ? whyNotStarted(task) : "the task was removed";
+      if (failure) stream.end(failedPrecondition(failure));
+      else stream.send(progressOf(task!, said));
+    };
+    stream.onClose(store.watch([{ kind: "task", id }], changed));
+    stream.onClose(store.watch([{ kind: "node" }], () => this.#obeyDrain(id)));
+    changed();
+  }
+
+  /** The orchestrator empties a drained node only of the tasks of services. */
+  #obeyDrain(id: string): void {
+    const { store, log } = this.#options;
+    const drained = (read: StoreReader) => {
+      const task = read.get("task", id);
+      return task && isWanted(task) && isDrained(read.get("node", task.nodeId)) ? task : undefined;
+    };
+    if (!store.view(drained)) return;
+    store
+      .update((tx) => {
+        const task = drained(tx);
+        if (task) evict(tx, task, "its node was drained");
+      })
+      .catch((error: Error) => log(`cannot stop the one-off task ${id}: ${error.message}`, "warning"));
+  }
+
+  async #remove(id: string): Promise<void> {
+    const { store, clock, log } = this.#options;
+    if (this.#isStopped) return;
+    try {
+      await store.update((tx) => {
+        if (tx.get("task", id)) tx.remove("task", id);
+      });
+    } catch (error) {
+      if (isTermOver(error)) return;
+      log(`cannot remove the one-off task ${id}, will retry: ${(error as Error).message}`, "warning");
+      clock.after(REMOVAL_RETRY_MS, () => void this.#remove(id));
+    }
+  }
+}
+
+/** Says why a task will not start. One that fits no node now is not kept waiting, because a person waits for it. */
+function whyNotStarted(task: Task): string | undefined {
+  const { err, runtimeStatus } = task.status ?? {};
+  if (!isWanted(task) || hasEnded(task))
+    return runtimeStatus ? undefined : err || evictionReason(task) || "it was stopped";
+  return stateOf(task) < TaskState.ASSIGNED ? err : undefined;
+}
+
+/** @param said the notes that the caller has got, to which the new one is added */
+function progressOf(task: Task, said: Set<string>): OneOffProgress {
+  const { err = "", message = "" } = task.status ?? {};
+  // "preparing: pulling IMAGE: 3 MB of 40 MB" gives one note for each image.
+  const [step, what = ""] = message.split(": ");
+  const note = stateOf(task) < TaskState.RUNNING ? err || (step === "preparing" ? what : "") : "";
+  const notes = note === "" || said.has(note) ? [] : [note];
+  said.add(note);
+  return {
+    taskId: task.id,
+    nodeId: stateOf(task) >= TaskState.ASSIGNED ? task.nodeId : "",
+    notes,
+    stopReason: evictionReason(task) ?? (err.includes(PHRASE.outOfMemory) ? err : ""),
+  };
+}

@@ -1,0 +1,103 @@
+/** Tests the one-off tasks that a real manager creates. test/cluster/one-off.test.ts runs them. */
+import test, { type ExecutionContext } from "ava";
+import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { OneOffTasksService } from "../../../src/api/generated/tswarm/v1/one_off.js";
+import { openConnection } from "../../../src/client/connection.js";
+import { oneOffMounts } from "../../../src/manager/one-off/mounts.js";
+import { LOAD_BALANCER_LABEL } from "../../../src/model/labels/node-labels.js";
+import { isOneOff } from "../../../src/model/labels/task-label.js";
+import { containerOf } from "../../../src/model/workload.js";
+import { execute } from "../../cli/run.js";
+import { processService, TestCluster } from "../test-cluster.js";
+
+const IMAGE = `registry.test/web@sha256:${"a".repeat(64)}`;
+const oneOffs = (cluster: TestCluster) => cluster.manager.store.view((read) => read.all("task").filter(isOneOff));
+
+async function hold(t: ExecutionContext, cluster: TestCluster, serviceId: string) {
+  const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
+  t.teardown(() => connection.close());
+  const stream = connection.stream(OneOffTasksService.hold, { serviceId, skipsEntrypoint: false });
+  const { value } = await stream[Symbol.asyncIterator]().next();
+  return { task: oneOffs(cluster).find(({ id }) => id === value.taskId)!, connection };
+}
+
+test("it has the service's image, nothing that brings traffic, and lasts as long as its call", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const network = await cluster.createNetwork("shop");
+  const container = {
+    image: IMAGE,
+    env: ["A=1"],
+    labels: { "traefik.enable": "true", "com.tswarm.post-start": "warm-up", "com.tswarm.pull": "missing" },
+    healthcheck: { test: ["CMD", "true"] },
+  };
+  const { id } = await cluster.createService(
+    ServiceSpec.fromPartial({
+      annotations: { name: "web", labels: { "tswarm.group": "front", team: "a" } },
+      mode: { $case: "replicated", value: { replicas: 0 } },
+      endpoint: { ports: [{ targetPort: 80, publishedPort: 8080 }] },
+      task: { runtime: { $case: "container", value: container }, networks: [{ target: network.id, aliases: ["www"] }] },
+    }),
+  );
+  const { task, connection } = await hold(t, cluster, id);
+  t.like(task, { serviceId: "", endpoint: undefined, logDriver: { name: "none" } });
+  t.deepEqual(task.serviceAnnotations?.labels, { team: "a" });
+  t.like(containerOf(task.spec), { image: IMAGE, env: ["A=1"], healthcheck: { test: ["NONE"] } });
+  t.deepEqual(containerOf(task.spec)?.labels, { "com.tswarm.pull": "missing" });
+  await cluster.until("its node has it", () => cluster.agents[0]!.tasks.has(task.id));
+  const { networks } = cluster.agents[0]!.tasks.get(task.id)!;
+  t.deepEqual(
+    networks.map((one) => [one.network?.id, one.aliases]),
+    [[network.id, []]],
+  );
+  t.deepEqual(cluster.tasks(id), []);
+  connection.close();
+  await cluster.until("it is removed", () => oneOffs(cluster).length === 0);
+});
+
+const NFS = { driverConfig: { name: "local", options: { type: "nfs", o: "addr=192.0.2.1", device: ":/files" } } };
+const AT_MOST_ONE = { "tswarm.at-most-one": "true" };
+
+for (const [title, source, replicas, labels, wanted] of [
+  ["that replicas share stays writable", "files", 2, {}, { source: "files", readonly: false }],
+  ["of one replica is read-only", "files", 1, {}, { source: "files", readonly: true }],
+  ["with at most one task is read-only", "files", 2, AT_MOST_ONE, { source: "files", readonly: true }],
+  ["of each slot is the first, read-only", "files{{.Task.Slot}}", 2, {}, { source: "files1", readonly: true }],
+  ["of each task is empty", "files{{.Task.ID}}", 2, {}, { type: MountType.TMPFS, readonly: true }],
+] as const) {
+  test(`a remote volume ${title}`, async (t) => {
+    const { manager } = await TestCluster.start(t, 1);
+    const mounts = [{ type: MountType.VOLUME, source, target: "/files", volumeOptions: NFS }];
+    const service = Service.fromPartial({
+      spec: {
+        annotations: { name: "web", labels },
+        mode: { $case: "replicated", value: { replicas } },
+        task: { runtime: { $case: "container", value: { image: IMAGE, mounts } } },
+      },
+    });
+    const plan = manager.store.view((read) => oneOffMounts(read, service));
+    t.like(plan.mounts[0], wanted);
+    t.is(plan.notes.length, Number(wanted.readonly));
+  });
+}
+
+test("run says in one line why there can be no task, and leaves none", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const run = (line: string) => execute(["-s", cluster.socket, "run", ...line.split(" ")]);
+  await cluster.createService(processService("far", 0, { task: { placement: { constraints: ["node.labels.a==b"] } } }));
+  const far = await run("far -- true");
+  t.is(far.status, 1);
+  t.regex(far.stderr, /^tsctl: cannot run a task of far: no suitable node \(scheduling constraints .*\n$/);
+  t.regex((await run("nginx sh")).stderr, /^tsctl: no such service: nginx; to run an image, use .*\n$/);
+  t.like(await run("far -e A=1 -- true"), { status: 2 });
+  await cluster.until("no task is left", () => oneOffs(cluster).length === 0);
+
+  const agent = cluster.agents[0]!;
+  agent.more = { engine: { labels: { [LOAD_BALANCER_LABEL]: "ipvs" } } };
+  await agent.start();
+  t.like(await run("far -- true"), {
+    status: 1,
+    stderr: `tsctl: cannot run a task of far: node host1 runs Docker or an older tswarm without one-off tasks: see "tsctl upgrade --help"\n`,
+  });
+});
