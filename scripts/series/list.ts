@@ -52,6 +52,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-recipes",
     "cluster/network-software",
     "cluster/one-off",
+    "cluster/one-off-old-node",
     "cluster/orchestration-failures",
     "cluster/orchestration-thousand",
     "cluster/port-forward",
@@ -144,7 +145,12 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "packaging/system-updates",
     "packaging/upgrade",
   ],
-  "2b5ef5b7": ["cluster/access-old-node", "cluster/primaries-old-node", "packaging/upgrade"],
+  "2b5ef5b7": [
+    "cluster/access-old-node",
+    "cluster/one-off-old-node",
+    "cluster/primaries-old-node",
+    "packaging/upgrade",
+  ],
 };
 
 /** What takes longest begins first: begun last, it would run alone while the other cores have nothing to do. */
