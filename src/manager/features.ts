@@ -10,6 +10,7 @@ import { combineFeatures, type Features } from "./feature.js";
 import { HISTORY } from "./history/feature.js";
 import { HOLDS } from "./holds/feature.js";
 import { IMAGES } from "./images/feature.js";
+import { ROUTE_CONDITIONS } from "./ingress/conditions-feature.js";
 import { DNS_CHALLENGES } from "./ingress/dns-feature.js";
 import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
@@ -48,6 +49,7 @@ export const FEATURES: Features = combineFeatures([
   NATIVE_IPV6,
   INGRESS,
   ROUTE_RULES,
+  ROUTE_CONDITIONS,
   HOST_DIRECTORIES,
   VOLUMES,
   BACKUPS,

@@ -9,6 +9,7 @@ import {
   settingProblem,
 } from "./http-settings.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
+import { PATH_MATCHES } from "./route-paths.js";
 
 export const HTTP_LABEL_PREFIX = "tswarm.http.";
 /** A name and a key follow it. */
@@ -33,6 +34,7 @@ export const HTTP_LABELS: readonly Label[] = [
   label("host", "the hosts that are routed to it", "names and wildcards, separated by commas"),
   label("port", "the port on which its tasks listen", numberFrom(1, 65_535)),
   label("path", "the paths that are routed to it; by default /", "prefixes, separated by commas"),
+  label("path-match", "how these paths match; by default segments", oneOf(...PATH_MATCHES)),
   label("protocol", "what its tasks speak: h2c for gRPC; by default http", oneOf("http", "h2c", "https")),
   label("weight", "its part of a shared route; all that share it need one", numberFrom(0, MAX_WEIGHT)),
   label("certificate", "the source of certificates; by default acme", {

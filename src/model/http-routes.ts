@@ -19,6 +19,8 @@ import {
   settingProblem,
 } from "./http-settings.js";
 import { labelFaults, quoted } from "./labels/label-faults.js";
+import { isConditionKey } from "./route-conditions.js";
+import { markedPath, type PathMatch } from "./route-paths.js";
 import { isJob } from "./service-spec.js";
 
 export { HTTP_LABEL_PREFIX, MAX_WEIGHT } from "./http-labels.js";
@@ -38,7 +40,7 @@ const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 /** The unreserved characters of RFC 3986, none of which means anything to HAProxy. */
 const PATH_SEGMENT = /^[A-Za-z0-9._~-]+$/;
 /** The keys that a named route does not take from the main route. */
-const OWN_KEYS = ["path", "redirect", "redirect-status", "strip-prefix", "policy"];
+const OWN_KEYS = ["path", "path-match", "redirect", "redirect-status", "strip-prefix", "policy"];
 /** The keys that the release 87e7ad40 knows. */
 const FIRST_KEYS = ["host", "port", "path", "protocol", "weight", "certificate"];
 
@@ -54,9 +56,9 @@ export interface HttpRoute {
   readonly name: string;
   /** In lower case. */
   readonly hosts: readonly string[];
-  /** Without a final slash, but for "/". */
+  /** With the signs of route-paths.ts. One without a sign has no final slash, but for "/". */
   readonly paths: readonly string[];
-  /** Absent for a route without a port, which has a redirect or an upstream. */
+  /** Absent for a route without a port, which has a redirect or an upstream, or denies. */
   readonly target?: HttpTarget;
   /** Absent for a route that is not shared. */
   readonly weight?: number;
@@ -138,7 +140,8 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
   const keys: Labels = { ...Object.fromEntries(inherited), ...own };
   const { host, port, protocol, weight, redirect, upstream } = keys;
   if (host === undefined) throw refuse("host", " is missing: a route needs it, such as shop.example.com");
-  if ((port ?? redirect ?? upstream) === undefined) throw refuse("port", " is missing: a route needs it, such as 8000");
+  if ((port ?? redirect ?? upstream) === undefined && keys.deny !== "true")
+    throw refuse("port", " is missing: a route needs it, such as 8000");
   for (const [key, needed] of [
     ["protocol", "port"],
     ["redirect-status", "redirect"],
@@ -150,10 +153,13 @@ function parseRoute(name: string, own: Labels, main: Labels = {}): HttpRoute {
   const problem = combinationProblem(keys);
   if (problem) throw refuse("*", `: ${problem}`);
   const skipsVerification = readSwitch(keys["upstream-verify"] ?? "true") === false;
+  const match = (keys["path-match"] ?? "segments") as PathMatch;
   return {
     name,
     hosts: listOf(routeLabel(name, "host"), host, MAX_HOSTS, parseHost),
-    paths: listOf(routeLabel(name, "path"), keys.path ?? "/", MAX_PATHS, parsePath),
+    paths: listOf(routeLabel(name, "path"), keys.path ?? "/", MAX_PATHS, (text, label) =>
+      parsePath(text, label, match),
+    ),
     ...(port !== undefined && {
       target: { port: Number(port), isH2c: protocol === "h2c", ...(protocol === "https" && { isTls: true }) },
     }),
@@ -220,6 +226,19 @@ export function needsRouteRules(labels: Labels = {}): boolean {
     target?.isTls === true ||
     (certificate.kind === "acme" && hosts.some(isWildcard))
   );
+}
+
+/** Returns the first label of a route that the release 0.3.0 cannot read. Its leader and its agents then route nothing to the service. */
+export function conditionLabel(labels: Labels = {}): string | undefined {
+  const isLater = (label: string) =>
+    label.startsWith(HTTP_LABEL_PREFIX) &&
+    isConditionKey(label.slice(HTTP_LABEL_PREFIX.length).replace(/^routes\.[^.]*\./, ""));
+  return httpRoutingOf(labels) && Object.keys(labels).filter(isLater).sort()[0];
+}
+
+/** Returns what a node must be capable of to read the labels of a routed service. */
+export function routeCapability(labels: Labels | undefined): "http-routes" | "route-rules" | "route-conditions" {
+  return conditionLabel(labels) ? "route-conditions" : needsRouteRules(labels) ? "route-rules" : "http-routes";
 }
 
 /** Lists the policies that a route names. */
@@ -294,8 +313,8 @@ export function parseHost(text: string, label = HTTP_HOST_LABEL): string {
 }
 
 /** @throws HttpLabelError */
-export function parsePath(text: string, label = HTTP_PATH_LABEL): string {
-  if (text === "/") return text;
+export function parsePath(text: string, label = HTTP_PATH_LABEL, match: PathMatch = "segments"): string {
+  if (text === "/") return markedPath(text, match);
   const path = text.replace(/\/$/, "");
   const [root, ...segments] = path.split("/");
   const isSegment = (segment: string) => PATH_SEGMENT.test(segment) && segment !== "." && segment !== "..";
@@ -303,7 +322,7 @@ export function parsePath(text: string, label = HTTP_PATH_LABEL): string {
     const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
     throw badValue(label, text, `a path prefix such as /api, of ${form}`);
   }
-  return path;
+  return markedPath(text, match);
 }
 
 function parseCertificateSource(text: string): CertificateSource {

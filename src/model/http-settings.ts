@@ -50,6 +50,12 @@ export const SETTING_KEYS = {
         return range && formatRange(range);
       }),
   },
+  deny: {
+    description: "whether everybody is refused with 403",
+    form: "true or false",
+    restrictsAccess: true,
+    read: readSwitch,
+  },
   "rate-limit": {
     description: "the requests that one client may send to one proxy",
     form: "a number for each second, minute or hour, such as 100/m",
@@ -149,7 +155,7 @@ export function settingOf<One extends Key>(
 
 export function restrictsAccess(settings: HttpSettings): boolean {
   return Object.entries<SettingKey>(SETTING_KEYS).some(
-    ([key, { restrictsAccess }]) => restrictsAccess && (settings[key] ?? NONE) !== NONE,
+    ([key, { restrictsAccess }]) => restrictsAccess && ![NONE, "false"].includes(settings[key] ?? NONE),
   );
 }
 

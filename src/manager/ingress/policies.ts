@@ -11,6 +11,7 @@ import {
   settingProblem,
 } from "../../model/http-settings.js";
 import { quoted } from "../../model/labels/label-faults.js";
+import { isConditionKey } from "../../model/route-conditions.js";
 import { isNear } from "../../model/text/is-near.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
@@ -20,7 +21,7 @@ import { addExtension, type RecordWriter } from "../resource-records.js";
 import { POLICIES } from "./policy-records.js";
 import { routedServices } from "./route-claims.js";
 import { resolveRoutes, settingsProblem } from "./route-rules.js";
-import { ingressSettings, storeSettings } from "./settings.js";
+import { hasBindingPolicy, ingressSettings, storeSettings } from "./settings.js";
 
 const MAX_POLICIES = 200;
 const MAX_POLICY_BYTES = 16 * 1024;
@@ -53,6 +54,7 @@ export function setPolicy(
       );
     const problem = settingProblem(key, text);
     if (problem) throw refuse(`${key.slice(0, 80)}: ${problem}`);
+    if (isConditionKey(key)) checkManagers(tx, selfId, "route-conditions", `the key ${key}`);
     settings.set(canonicalKey(key), text);
   }
   const policy = { name, settings: Object.fromEntries([...settings].sort()) };
@@ -98,12 +100,12 @@ function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): 
     routedServices(tx).flatMap(({ service, routing }) =>
       resolveRoutes(tx, service, routing).map(({ rules }) => ({ service, cause: rules?.closedBecause })),
     );
-  const before = closed();
+  const [before, hadConditions] = [closed(), hasBindingPolicy(tx)];
   change();
   const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
   if (newly)
     throw failedPrecondition(
       `this change of policy ${name} would close service ${serviceName(newly.service)}: ${newly.cause}`,
     );
-  if (name === DEFAULT_POLICY) storeSettings(tx, ingressSettings(tx));
+  if (name === DEFAULT_POLICY || hadConditions !== hasBindingPolicy(tx)) storeSettings(tx, ingressSettings(tx));
 }

@@ -4,7 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ProxyRoute, ProxyStatus, RouteShare } from "../../api/generated/tswarm/v1/ingress.js";
 import { hasFeature, isDockerNode } from "../../model/labels/node-labels.js";
-import { forReleasedProxy } from "../../model/released-proxy.js";
+import { forReleasedProxy, needsConditions } from "../../model/released-proxy.js";
 import { PHRASE } from "../../model/sentences.js";
 import type { StoreReader } from "../../store/tables.js";
 import { hostnameOf } from "../names.js";
@@ -66,10 +66,11 @@ function unfitness(node: Node): string | undefined {
 }
 
 function unknownRules(node: Node, routes: readonly ProxyRoute[]): string {
-  if (hasFeature(node.description, "route-rules")) return "";
-  const released = forReleasedProxy(routes);
+  if (hasFeature(node.description, "route-conditions")) return "";
+  const hasRules = hasFeature(node.description, "route-rules");
+  const released = hasRules ? [] : forReleasedProxy(routes);
   const hasShare = (test: (share: RouteShare) => unknown) => released.find(({ shares }) => shares.some(test));
-  const closed = hasShare(({ hiddenWeight }) => hiddenWeight);
+  const closed = hasRules ? routes.find(needsConditions) : hasShare(({ hiddenWeight }) => hiddenWeight);
   const first = closed ?? hasShare(({ rules }) => rules);
   const effect = closed ? "answers 503 for" : "ignores the settings of";
   return first

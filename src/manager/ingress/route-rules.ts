@@ -64,6 +64,8 @@ export function resolveRoutes(
     try {
       const { rules, passwordFile } = rulesOf(read, layersOf(read, route, spec?.annotations?.labels[STACK_LABEL]));
       const { redirect, upstream, stripsPrefix = false } = route;
+      if (!(route.target ?? redirect ?? upstream ?? rules.denies))
+        throw new Closed("a policy switches deny off, and the route has no port: give it one");
       if (upstream || rules.forwardAuth?.serviceId === "") checkWayOut(read, spec);
       const isBalanced = algorithm !== "round-robin" && !redirect && !upstream;
       return {
@@ -139,6 +141,7 @@ function rulesOf(
   const copied = login ? [...IDENTITY_HEADERS, ...(settingOf(settings, "forward-auth-headers") ?? [])] : [];
   const rules = RouteRules.fromPartial({
     allowed: settingOf(settings, "allow"),
+    denies: settingOf(settings, "deny") || undefined,
     rateLimit: settingOf(settings, "rate-limit"),
     cors: corsOf(settings),
     identityHeaders: passwordFile ? [...copied, "remote-user"] : copied,

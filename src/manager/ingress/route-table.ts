@@ -164,10 +164,10 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
 }
 
 function withAccessOf(
-  { closedBecause, allowed, identityHeaders, basicAuth, forwardAuth }: RouteRules,
+  { closedBecause, allowed, denies, identityHeaders, basicAuth, forwardAuth }: RouteRules,
   rules = RouteRules.create(),
 ): RouteRules {
-  return { ...rules, closedBecause, allowed, identityHeaders, basicAuth, forwardAuth };
+  return { ...rules, closedBecause, allowed, denies, identityHeaders, basicAuth, forwardAuth };
 }
 
 function inQueue(claimants: readonly Claimant[], claim: string): readonly Claimant[] {

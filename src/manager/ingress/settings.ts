@@ -3,6 +3,7 @@ import { IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { DEFAULT_POLICY } from "../../model/http-labels.js";
 import { restrictsAccess } from "../../model/http-settings.js";
+import { isBindingKey } from "../../model/route-conditions.js";
 import type { StoreReader } from "../../store/tables.js";
 import { addExtension, Records, type RecordWriter } from "../resource-records.js";
 import { POLICIES } from "./policy-records.js";
@@ -17,6 +18,9 @@ export const SETTINGS = new Records("tswarm.ingress-settings", "tswarm.v1.Ingres
  * which no node matches: such a leader stops the proxies. Later leaders do not see it.
  */
 const GUARD = "node.labels.tswarm.default-policy==needs-a-newer-leader";
+/** It does the same to a leader of 0.3.0, which would ignore the later keys of any policy. */
+const CONDITIONS_GUARD = "node.labels.tswarm.policy-keys==need-a-newer-leader";
+const GUARDS = [GUARD, CONDITIONS_GUARD];
 const UNGUARDED = new WeakMap<IngressSettings, IngressSettings>();
 
 export function ingressSettings(read: StoreReader): IngressSettings {
@@ -24,15 +28,20 @@ export function ingressSettings(read: StoreReader): IngressSettings {
 }
 
 export function withoutGuard(stored: IngressSettings): IngressSettings {
-  if (!stored.constraints.includes(GUARD)) return stored;
+  if (!stored.constraints.some((one) => GUARDS.includes(one))) return stored;
   return getOrAdd(UNGUARDED, stored, () => ({
     ...stored,
-    constraints: stored.constraints.filter((one) => one !== GUARD),
+    constraints: stored.constraints.filter((one) => !GUARDS.includes(one)),
   }));
+}
+
+export function hasBindingPolicy(read: StoreReader): boolean {
+  return POLICIES.all(read).some(({ settings }) => Object.keys(settings).some(isBindingKey));
 }
 
 export function storeSettings(tx: RecordWriter, settings: IngressSettings): void {
   const isGuarded = restrictsAccess(POLICIES.get(tx, DEFAULT_POLICY)?.settings ?? {});
+  const guards = [...(isGuarded ? [GUARD] : []), ...(hasBindingPolicy(tx) ? [CONDITIONS_GUARD] : [])];
   addExtension(tx, SETTINGS.kind);
-  SETTINGS.put(tx, isGuarded ? { ...settings, constraints: [...settings.constraints, GUARD] } : settings);
+  SETTINGS.put(tx, { ...settings, constraints: [...settings.constraints, ...guards] });
 }

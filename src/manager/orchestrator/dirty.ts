@@ -7,7 +7,7 @@ import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { HttpTarget } from "../../api/generated/tswarm/v1/ingress.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type Constraint, nodeMatches, parseConstraints } from "../../model/constraint.js";
-import { needsRouteRules, serviceRouting } from "../../model/http-routes.js";
+import { routeCapability, serviceRouting } from "../../model/http-routes.js";
 import { askedTarget, isSameTarget, lacksTarget } from "../../model/http-targets.js";
 import { isMadeByDocker } from "../../model/labels/task-label.js";
 import { publishesAlike, publishingOf } from "../../model/publish-label.js";
@@ -49,8 +49,9 @@ export class DirtyCheck {
     if (difference === "different" || !this.#hasEndpoint(task)) return true;
     if (lacksTarget(task, this.#target)) return true;
     // The scheduler follows the task's own labels, so it would go on waiting for a node that knows rules which are gone.
-    const waitsForRules = task.nodeId === "" && needsRouteRules(task.serviceAnnotations?.labels);
-    if (waitsForRules && !needsRouteRules(this.#service.spec?.annotations?.labels)) return true;
+    const awaited = task.nodeId === "" ? routeCapability(task.serviceAnnotations?.labels) : "http-routes";
+    const enough = ["http-routes", routeCapability(this.#service.spec?.annotations?.labels)];
+    if (!enough.includes(awaited) && !enough.includes("route-conditions")) return true;
     if (difference === "equal") return false;
     // The scheduler follows the task's own placement, so one that waits for a node would never get the new one.
     if (task.nodeId === "") return true;
@@ -109,7 +110,7 @@ export function sameTasks(a: Service, b: Service): boolean {
     isSameEndpoint(a.spec?.endpoint, b.spec?.endpoint) &&
     publishesAlike(a.spec, b.spec) &&
     isSameTarget(serviceRouting(a.spec)?.target, serviceRouting(b.spec)?.target) &&
-    needsRouteRules(a.spec?.annotations?.labels) === needsRouteRules(b.spec?.annotations?.labels) &&
+    routeCapability(a.spec?.annotations?.labels) === routeCapability(b.spec?.annotations?.labels) &&
     allowedIn(a.spec?.annotations) === allowedIn(b.spec?.annotations) &&
     a.spec?.mode?.$case === b.spec?.mode?.$case
   );

@@ -10,7 +10,7 @@ import { clusterImagesOfTask } from "../../model/cluster-images.js";
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
-import { needsRouteRules } from "../../model/http-routes.js";
+import { routeCapability } from "../../model/http-routes.js";
 import { taskTarget } from "../../model/http-targets.js";
 import { askedEgress } from "../../model/ipv6-egress.js";
 import { type Feature, hasFeature, IPV6_LABEL, isDockerNode, isTswarmAgent } from "../../model/labels/node-labels.js";
@@ -84,7 +84,7 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (hasOwnedTmpfs(settings.mounts)) needed.push({ type: "Feature", name: "tmpfs-owners" satisfies Feature });
   // It would neither open the port to the proxies, nor tell them of the task.
   if (taskTarget(task)) {
-    const name: Feature = needsRouteRules(task.serviceAnnotations?.labels) ? "route-rules" : "http-routes";
+    const name: Feature = routeCapability(task.serviceAnnotations?.labels);
     needed.push({ type: "Feature", name });
   }
   // It would not open a restricted port in host mode, and would let other tasks call one of the routing mesh.

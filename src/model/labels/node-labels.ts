@@ -89,6 +89,7 @@ export const FEATURES = [
   "readiness",
   "rehearsal",
   "one-off-tasks",
+  "route-conditions",
 ] as const;
 export type Feature = (typeof FEATURES)[number];
 

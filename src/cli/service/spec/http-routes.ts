@@ -14,6 +14,7 @@ import {
   parseHttpRouting,
   parsePath,
 } from "../../../model/http-routes.js";
+import { barePath, markedPath } from "../../../model/route-paths.js";
 import { repeated } from "../../command-maker.js";
 import { UsageError } from "../../failure.js";
 import { type FlagReader, nonEmpty } from "../../flag-reader.js";
@@ -55,7 +56,7 @@ export function addHttpFlags(command: Command, of: FlagsOf): void {
 /** Reads the flags of this module. @returns a function that applies them to labels; both throw UsageError */
 export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedValues) => NamedValues {
   const hosts = readListEdit(flags, "--http-host", of, parseHost);
-  const paths = readListEdit(flags, "--http-path", of, parsePath);
+  const paths = readListEdit(flags, "--http-path", of, (text) => barePath(parsePath(text, undefined, "exact")));
   const settings = {
     [HTTP_PORT_LABEL]: flags.value("--http-port", nonEmpty),
     [HTTP_PROTOCOL_LABEL]: flags.value("--http-protocol", nonEmpty),
@@ -71,7 +72,11 @@ export function readHttpLabels(flags: FlagReader, of: FlagsOf): (labels: NamedVa
     if (newHosts.length === 0 && !hasSettings) {
       return Object.fromEntries(Object.entries(labels).filter(([name]) => !name.startsWith(HTTP_LABEL_PREFIX)));
     }
-    const newPaths = edited(routing?.paths ?? itemsOf(HTTP_PATH_LABEL), paths, "path");
+    // A final slash counts only where the paths are not matched by segments.
+    const keepsSlash = (labels[`${HTTP_LABEL_PREFIX}path-match`] ?? "segments") !== "segments";
+    const spelt = (items: readonly string[]) => items.map((path) => (keepsSlash ? path : markedPath(path, "segments")));
+    const pathEdit = { ...paths, add: spelt(paths.add), remove: spelt(paths.remove) };
+    const newPaths = edited(routing?.paths.map(barePath) ?? itemsOf(HTTP_PATH_LABEL), pathEdit, "path");
     if (isAsked(paths) && newPaths.length === 0) {
       throw new UsageError("--http-path-rm: a route needs a path: add another one, or remove the hosts instead");
     }

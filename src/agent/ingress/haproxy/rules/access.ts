@@ -43,6 +43,7 @@ const NETWORK = "var(txn.client),ipmask(32,64)";
 
 export function accessRules(rules: RouteRules, context: AccessContext): AccessRules {
   const { allowed, rateLimit, basicAuth, forwardAuth } = rules;
+  if (rules.denies) return { admission: [answer(403, "This path is denied")], signIn: [] };
   try {
     const identity = identityHeaders(rules.identityHeaders);
     const isNeeded = (name: string): boolean => CREDENTIALS.includes(name);

@@ -1,0 +1,24 @@
+/** The keys of routes and policies that came after the release 0.3.0. src/model/route-conditions.ts lists them. */
+import { harmful } from "../../model/docker-limits.js";
+import { conditionLabel } from "../../model/http-routes.js";
+import { isConditionKey } from "../../model/route-conditions.js";
+import type { Feature } from "../feature.js";
+import { POLICIES } from "./policy-records.js";
+
+export const ROUTE_CONDITIONS: Feature = {
+  use: {
+    capability: "route-conditions",
+    byService({ spec }) {
+      const label = conditionLabel(spec?.annotations?.labels);
+      return label !== undefined && harmful("node", `the label ${label}`, "Docker routes no HTTP requests to tasks");
+    },
+    // An older leader routes nothing to the service, and other services would get the requests that it denies.
+    guardsRollback: true,
+    *byCluster(read) {
+      for (const { name, settings } of POLICIES.all(read)) {
+        const key = Object.keys(settings).find(isConditionKey);
+        if (key) yield { what: `the key ${key} of ingress policy ${name}` };
+      }
+    },
+  },
+};
