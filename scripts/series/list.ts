@@ -106,6 +106,7 @@ export const DEEPER: readonly string[] = [
   "agent/gossip/wire/codec",
   "agent/ingress/haproxy/changing-rules",
   "agent/ingress/haproxy/limits",
+  "agent/ingress/haproxy/path-matches",
   "agent/ingress/haproxy/paths",
   "cluster/database",
   "daemon/flows",

@@ -32,6 +32,10 @@ export interface PlacedRoute extends Omit<ProxyRoute, "shares"> {
   readonly shares: readonly { readonly backend: Backend | undefined; readonly weight: number }[];
   /** The same for routes that admit the same clients, and empty for one that admits all. */
   readonly access: string;
+  /** The same for routes with the same rate limit, and empty for one without. */
+  readonly limit?: string;
+  /** Whether it only redirects, so that no task has anything at its path that it would protect. */
+  readonly isRedirect?: boolean;
 }
 
 export interface Placement {
@@ -71,7 +75,9 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
       if (typeof found === "string") refusals.add(`the route ${address} is closed: ${oneLine(found)}`);
       return { backend: typeof found === "string" ? undefined : found.map(add)[0], weight: share.weight };
     });
-    routes.push({ ...route, shares, access: accessOf(route) });
+    const limits = route.shares.flatMap(({ rules }) => (rules?.rateLimit ? JSON.stringify(rules.rateLimit) : []));
+    const isRedirect = route.shares.every(({ rules }) => rules?.redirect && !rules.denies);
+    routes.push({ ...route, shares, access: accessOf(route), limit: limits.join(), isRedirect });
   }
   return { routes, backends: [...backends.values()], refusals: [...refusals] };
 }
@@ -107,7 +113,7 @@ function backendsOf(share: RouteShare, path: string, tasks: TaskChoice, context:
   const { lines, refusal } = backendRules(rules, path, { ...context, scope, loginBackend: login?.own?.name });
   if (refusal !== undefined) return refusal;
   if (route === undefined && !machine && lines.length === 0) return [{ serviceId, tasks }];
-  const servers = rules.redirect ? {} : machine ? { machine } : { tasks };
+  const servers = rules.redirect || rules.denies ? {} : machine ? { machine } : { tasks };
   const traits = { isByClient: rules.algorithm === "source-hash", isWaiting: Boolean(rules.basicAuth ?? login) };
   const backend = ownBackend(
     { serviceId, ...servers, ...traits },

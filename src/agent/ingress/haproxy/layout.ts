@@ -7,7 +7,7 @@ import { type CertificateEntry, type CheckedCertificate, certificateEntries } fr
 import { NOTHING_OUTSIDE, type Outside } from "./outside.js";
 import type { MapName, Paths } from "./paths.js";
 import { CHALLENGE_PATH, DRAINED } from "./request-rules.js";
-import { routeKey, routeMaps } from "./route-maps.js";
+import { routeMaps, routesByKey } from "./route-maps.js";
 import { bucketEntries } from "./rules/balancing.js";
 import { chosenServer, isSlot, machineServerName, serverName, slotName, type TaskChoice } from "./servers.js";
 import { invalid, isChallenge, isServer } from "./values.js";
@@ -129,7 +129,7 @@ function summarize(placement: Placement) {
     ...placement,
     texts: new Map(backends.flatMap(({ own }) => (own ? [[own.name, own.text] as const] : []))),
     waiting: backends.filter(({ isWaiting }) => isWaiting).map(({ own }) => own!.name),
-    guarded: new Set(routes.filter(({ access }) => access !== "").map(routeKey)),
+    guarded: new Set([...routesByKey(routes)].flatMap(([key, route]) => (route?.access ? key : []))),
     sharing: backends.filter((backend) => sharing.has(backend) && (backend.tasks ?? backend.machine)),
     byClient: backends.filter(({ isByClient }) => isByClient),
   };

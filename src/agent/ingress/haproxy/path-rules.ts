@@ -3,9 +3,10 @@
  *
  * Servers differ in how they read escapes, backslashes, parameters and repeated slashes. A route's prefix has none of these, so each such step can
  * only make a longer prefix match. If the literal path has the route of the most lenient reading, then all readings between them have it too. The
- * readings that drop whole segments are checked apart. Paths are never rewritten.
+ * readings that drop whole segments are checked apart. So are exact routes: only the literal path finds one, and a reading that
+ * finds a guarded one is refused. Paths are never rewritten.
  */
-import { FORK, LOWER_CASE } from "./path-checks.js";
+import { END, FORK, GUARDED, LOWER_CASE } from "./path-checks.js";
 import type { Paths } from "./paths.js";
 
 /** It bounds the work on one path, and lets the longest result of DECODE fit a buffer. */
@@ -34,7 +35,9 @@ export function pathRules(paths: Paths): string[] {
     `http-request set-var(txn.${name}) '${value}' if ${condition}`;
   /** Looks for the longest prefix of a path among the keys of the host, and then among those of its wildcard. */
   const lookUp = (name: string, path: string, condition: string, mark = ""): string[] => {
-    const find = (host: string): string => `var(txn.host),${host}concat(,txn.${path}),map_beg(${paths.maps.routes})`;
+    const end = mark || path === "path" ? `,${END}` : "";
+    const find = (host: string): string =>
+      `var(txn.host),${host}concat(,txn.${path}${end}),map_beg(${paths.maps.routes})`;
     return [
       set(name, find(mark && `regsub(^,${mark}),`), condition),
       set(name, find(`regsub("^[^.]+",${mark}*),`), `${condition} !{ var(txn.${name}) -m found }`),
@@ -93,8 +96,12 @@ export function pathRules(paths: Paths): string[] {
     `${REFUSE} { var(txn.short) -m sub /../ }`,
     `${REFUSE} short { var(txn.route) -m found } !{ var(txn.route),field(4,:),concat(:,txn.short) ${BEGINS} }`,
 
+    // Some servers end the path at such a sign, and so may find an exact path in any part of it.
+    String.raw`acl cut var(txn.decoded) -m reg '^[^;#?]*+[;#?][^/\\]*+[/\\]'`,
     ...compare("clean"),
+    ...lookUp("guarded", "clean", "any_case cut", GUARDED),
+    `${REFUSE} { var(txn.guarded) -m found } || any_case cut authority`,
     ...compare("short"),
-    "http-request deny deny_status 404 unless { var(txn.route) -m found }",
+    "http-request deny deny_status 404 unless { var(txn.route) -m sub :http }",
   ];
 }

@@ -5,6 +5,7 @@
  * `TARGET:SCHEME:TOTAL:PREFIX:CHECK`. With a total of 1 the target is a backend; otherwise the map of shares has a backend for each of `0@TARGET` to
  * `TOTAL-1@TARGET`. path-checks.ts describes the check.
  */
+import { END } from "./path-checks.js";
 import { pathRules } from "./path-rules.js";
 import type { Paths } from "./paths.js";
 import { CLIENT_VARIABLE, clientRules } from "./rules/client.js";
@@ -60,7 +61,7 @@ function shortcut(paths: Paths, scheme: Scheme): string[] {
     String.raw`acl plain_url url -m reg '^(?:https://[\w.:-]++)?(?:/(?![/.])[\w.~@:,=+-]*+)++(?:[?]|$)'`,
     "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
     `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,
-    `http-request set-var(txn.route) base,concat(/),map_beg(${paths.maps.routes}) unless ${unusual}`,
+    `http-request set-var(txn.route) base,concat(/${END}),map_beg(${paths.maps.routes}) unless ${unusual}`,
     "http-request unset-var(txn.route) if { var(txn.route) -m end :case }",
     `http-request add-header x-forwarded-for ${CLIENT} if usual`,
     `http-request add-header x-real-ip ${CLIENT} if usual`,

@@ -1,6 +1,8 @@
 /** Turns routes into the entries of the two maps that request-rules.ts describes. This module is pure. */
+import { getOrAdd } from "../../../async/get-or-add.js";
+import { barePath, routeOfRequest } from "../../../model/route-paths.js";
 import type { Backend, PlacedRoute } from "./backends.js";
-import { pathChecks, prefixOf } from "./path-checks.js";
+import { END, needsSlash, pathChecks, prefixOf } from "./path-checks.js";
 import { BY_CLIENT, CLOSED, UNAVAILABLE } from "./request-rules.js";
 import { digest } from "./servers.js";
 
@@ -8,6 +10,9 @@ export interface RouteMaps {
   readonly routes: ReadonlyMap<string, string>;
   readonly shares: ReadonlyMap<string, string>;
 }
+
+/** The value for a path that has no route, although the key of a route begins it. */
+const NO_ROUTE = "none";
 
 type Share = PlacedRoute["shares"][number];
 
@@ -22,6 +27,7 @@ export function routeMaps(
 ): RouteMaps {
   const checks = pathChecks(wanted);
   const routes = new Map(checks.entries);
+  const values = new Map<PlacedRoute, string>();
   const shares = new Map<string, string>();
   const backendOf = ({ backend }: Share): string => (backend ? nameOf(backend) : CLOSED);
   for (const route of wanted) {
@@ -31,13 +37,25 @@ export function routeMaps(
     const target = lots.length > 1 ? draw + digest(lots.join()) : (lots[0] ?? UNAVAILABLE);
     if (lots.length > 1) for (const [index, slot] of lots.entries()) shares.set(`${index}@${target}`, slot);
     const value = [target, route.isPlain ? "http" : "https", Math.max(lots.length, 1), prefixOf(route)];
-    routes.set(routeKey(route), [...value, checks.byRoute.get(route)].join(":"));
+    values.set(route, [...value, checks.byRoute.get(route)].join(":"));
   }
+  for (const [key, route] of routesByKey(wanted)) routes.set(key, route ? values.get(route)! : NO_ROUTE);
   return { routes, shares };
 }
 
-export function routeKey(route: PlacedRoute): string {
-  return route.host + prefixOf(route);
+/** A look-up adds a slash to the path. So beside "/app/*", the path "/app" has a key of its own, for the route that it belongs to. */
+export function routesByKey(routes: readonly PlacedRoute[]): ReadonlyMap<string, PlacedRoute | undefined> {
+  const keyOf = (route: PlacedRoute): string => route.host + prefixOf(route);
+  const byKey = new Map<string, PlacedRoute | undefined>(routes.map((route) => [keyOf(route), route]));
+  const byHost = new Map<string, PlacedRoute[]>();
+  for (const route of routes) getOrAdd(byHost, route.host, () => []).push(route);
+  for (const route of routes.filter(needsSlash)) {
+    const { host, path } = route;
+    const rivals = [host, host.replace(/^[^.]+/, "*")].flatMap((name) => byHost.get(name) ?? []);
+    byKey.set(keyOf(route), route);
+    byKey.set(keyOf(route) + END, routeOfRequest(rivals, host, barePath(path).slice(0, -1)));
+  }
+  return byKey;
 }
 
 /** Returns the value of a route with no backend but the one that every worker has, and that answers 503. */

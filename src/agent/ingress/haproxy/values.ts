@@ -9,6 +9,7 @@ import type { Cors, Upstream } from "../../../api/generated/tswarm/v1/route_rule
 import { oneLine } from "../../../log/one-line.js";
 import { MAX_WEIGHT } from "../../../model/http-routes.js";
 import { ALGORITHMS } from "../../../model/load-balancing.js";
+import { barePath, matchOf } from "../../../model/route-paths.js";
 import type { WantedServer } from "../wanted.js";
 
 const ID = /^[A-Za-z0-9][\w-]{0,63}$/;
@@ -30,7 +31,7 @@ export function isHost(host: string): boolean {
 }
 
 export function isRouteAddress({ host, path }: ProxyRoute): boolean {
-  return isHost(host) && PATH.test(path);
+  return isHost(host) && PATH.test(matchOf(path) === "segments" ? path : barePath(path).replace(/(?<=[^/])\/$/, ""));
 }
 
 export function isRoute(route: ProxyRoute): boolean {

@@ -1,6 +1,7 @@
 /** The ways in which real servers read the target of a request. Each returns the path by which the server routes. This module is pure. */
 import { posix } from "node:path";
 import { parse } from "node:url";
+import fc from "fast-check";
 
 type Step = (path: string) => string;
 
@@ -48,3 +49,24 @@ export function readings(target: string): (readonly [server: string, path: strin
     }
   });
 }
+
+const escaped = (letter: string): string => `%${letter.charCodeAt(0).toString(16)}`;
+const word = fc
+  .tuple(fc.constantFrom("admin", "admin", "pub", "api", "keys", "x", "..", "..", ".", ""), fc.nat(15), fc.nat(4))
+  .map(([name, kind, at]) => {
+    const change = [(one: string) => one.toUpperCase(), escaped, (one: string) => escaped(one).replace("%", "%25")][
+      kind
+    ];
+    return change && at < name.length ? name.slice(0, at) + change(name[at]!) + name.slice(at + 1) : name;
+  });
+const mostly = (usual: string, ...others: string[]): fc.Arbitrary<string> =>
+  fc.oneof({ arbitrary: fc.constant(usual), weight: 4 }, fc.constantFrom(...others));
+const segment = fc.tuple(
+  mostly("/", "//", "\\", "%2f", "%5C", "%252F"),
+  word,
+  mostly("", ";", ";x", "%3bx", "%23", "%3F", "%00", "%20", "%09", "%", "%C3%A9"),
+);
+/** Paths of a few known words, in the spellings about which servers disagree. */
+export const spellings = fc
+  .array(segment, { minLength: 1, maxLength: 5 })
+  .map((parts) => `/${parts.flat().slice(1).join("")}`);

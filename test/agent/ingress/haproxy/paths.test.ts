@@ -7,7 +7,7 @@ import fc from "fast-check";
 import "../../../seed.js";
 import { rounds } from "../../../soak.js";
 import { answerer, http2Session, seenIn, sendHttp2 } from "./clients.js";
-import { readings } from "./path-readings.js";
+import { readings, spellings } from "./path-readings.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
 import { plain, withRules } from "./wanted.js";
@@ -41,30 +41,12 @@ async function start(t: ExecutionContext): Promise<RunningHaproxy> {
   });
 }
 
-const escaped = (letter: string): string => `%${letter.charCodeAt(0).toString(16)}`;
-const word = fc
-  .tuple(fc.constantFrom("admin", "admin", "pub", "api", "keys", "x", "..", "..", ".", ""), fc.nat(15), fc.nat(4))
-  .map(([name, kind, at]) => {
-    const change = [(one: string) => one.toUpperCase(), escaped, (one: string) => escaped(one).replace("%", "%25")][
-      kind
-    ];
-    return change && at < name.length ? name.slice(0, at) + change(name[at]!) + name.slice(at + 1) : name;
-  });
-const mostly = (usual: string, ...others: string[]): fc.Arbitrary<string> =>
-  fc.oneof({ arbitrary: fc.constant(usual), weight: 4 }, fc.constantFrom(...others));
-const segment = fc.tuple(
-  mostly("/", "//", "\\", "%2f", "%5C", "%252F"),
-  word,
-  mostly("", ";", ";x", "%3bx", "%23", "%3F", "%00", "%20", "%09", "%", "%C3%A9"),
-);
-const target = fc.array(segment, { minLength: 1, maxLength: 5 }).map((parts) => `/${parts.flat().slice(1).join("")}`);
-
 test("a path reaches a task only if every kind of server reads it as one of that route", async (t) => {
   const proxy = await start(t);
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
   const passed = new Set<string>();
-  const property = fc.asyncProperty(target, fc.constantFrom("open.test", "guarded.test"), async (path, host) => {
+  const property = fc.asyncProperty(spellings, fc.constantFrom("open.test", "guarded.test"), async (path, host) => {
     const answer = await answerer(proxy, `http://${host}${path}`, { agent });
     if (answer === 400 && /^(\/[a-z]+)*\/?$/.test(path)) throw new Error("a plain path is refused");
     if (answer === 400 || answer === 403) return;
@@ -82,7 +64,7 @@ test("a path is served if the readings agree, and on a host with one route whate
   const proxy = await start(t);
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  const property = fc.asyncProperty(target, async (path) => {
+  const property = fc.asyncProperty(spellings, async (path) => {
     if ((await answerer(proxy, `http://one.test${path}`, { agent })) !== "web") return false;
     const below = `/Files${path.replace(/(\.|%(25)?2e){2}/g, "...")}`;
     return (await answerer(proxy, `http://guarded.test${below}`, { agent })) === "web";

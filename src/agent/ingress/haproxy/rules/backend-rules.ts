@@ -13,6 +13,7 @@ export function backendRules(
   context: AccessContext,
 ): { lines: string[]; refusal: string | undefined } {
   const { admission, signIn, refusal } = accessRules(rules, context);
+  if (rules.denies) return { lines: [...responseRules(rules), ...admission], refusal };
   const lines = [
     ...responseRules(rules),
     ...admission,
