@@ -1,3 +1,6 @@
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { attempt } from "../../async/attempt.js";
 import { byName, findService, listConfigs, listServices, serviceName } from "../../client/objects.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { composeText, scriptText } from "../../stacks/traefik/conversion-text.js";
@@ -16,7 +19,7 @@ import { readLimited, readOrRefuse, readRequest } from "../stack/load.js";
 /** Implements `tsctl ingress convert`, which changes nothing. */
 const convertLabels: Action = async (invocation) => {
   const { terminal, settings, flags } = invocation;
-  const others = new FlagReader(flags).values("--traefik-file", nonEmpty);
+  const others = new FlagReader(flags).values("--traefik-file", nonEmpty).flatMap(filesAt);
   const isCompose = flags.composeFile !== undefined;
   const [input, remarks] = isCompose
     ? [await composeInput(invocation, others), []]
@@ -30,6 +33,7 @@ const convertLabels: Action = async (invocation) => {
   if (settings.format === "json") {
     const shown = services.map(({ subject, labels }) => ({
       name: subject.source.name,
+      ...(subject.isNew && { new: true }),
       labels: Object.fromEntries(
         labels.map(({ label, value }) => [label, isCompose ? input.variables.forCompose(value) : value]),
       ),
@@ -48,12 +52,22 @@ const convertLabels: Action = async (invocation) => {
   if (failure) throw new CommandError(failure);
 };
 
+/** Lists the files of a folder and of those below it, as Traefik's file provider does. Any other path stands for itself. */
+function filesAt(path: string): readonly string[] {
+  if (!attempt(() => statSync(path).isDirectory())) return [path];
+  const names = attempt(() => readdirSync(path, { recursive: true, encoding: "utf8" }));
+  if (!names) throw new UsageError(`cannot read the folder ${path}: check its permissions, and those below it`);
+  const files = names.filter((name) => /\.(?:ya?ml|toml)$/i.test(name));
+  if (files.length === 0) throw new UsageError(`the folder ${path} has no file that ends in .yml or .yaml`);
+  return files.sort().map((name) => join(path, name));
+}
+
 function failureOf({ services, notes }: Conversion, hasFiles: boolean): string | undefined {
   if (notes.every(({ kind }) => kind === "remark"))
     return services.length > 0 ? undefined : "no router of Traefik was found that could become a route";
   const closed = notes.filter(({ kind }) => kind === "closed").map(({ text }) => text);
   const steps = [
-    closed.some((text) => / not found/.test(text)) &&
+    notes.some(({ kind, text }) => kind !== "remark" && / not found/.test(text)) &&
       `name ${hasFiles ? "all files" : "the files"} of Traefik with --traefik-file`,
     closed.some((text) => text.includes("${")) && "set the variables named above",
   ].filter(Boolean);
@@ -103,7 +117,7 @@ export const INGRESS_CONVERT_COMMAND: CommandDefinition = {
       )
       .option(
         "--traefik-file <path>",
-        "File that defines middlewares or entry points: another Compose file, or Traefik's own in YAML (repeatable)",
+        "Traefik's own file in YAML, a folder of them, or another Compose file with middlewares or entry points (repeatable)",
         repeated,
       )
       .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);

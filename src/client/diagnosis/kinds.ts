@@ -30,6 +30,7 @@ import { clockProblems, pauseProblems } from "./reports/time-problems.js";
 import { routeProblems } from "./route-problems.js";
 import { restoredScheduleProblems } from "./schedule-problems.js";
 import { spreadProblems } from "./spread-problems.js";
+import { unconvertedProblems } from "./unconverted-problems.js";
 import { unstoppedProblems } from "./unstopped-problems.js";
 
 const table = <Kind extends string>(kinds: Record<Kind, KindRules>): Readonly<Record<Kind, KindRules>> => kinds;
@@ -98,6 +99,7 @@ export const KINDS = table({
   "route-login": { area: "ingress" },
   "route-claim": { area: "ingress" },
   "route-middlewares": { area: "ingress" },
+  "route-unconverted": { inCluster: unconvertedProblems, area: "ingress" },
   "route-traffic": { area: "ingress", followsCallee: true },
   "route-missing": { area: "ingress" },
 

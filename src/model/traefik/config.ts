@@ -32,6 +32,9 @@ export interface TraefikConfig {
   readonly entryPoints: ReadonlyMap<string, Options>;
 }
 
+/** The option of a part that depends on a Go template, so that its other options are not certain. */
+export const TEMPLATE_OPTION = "{{template}}";
+
 type Kind = "http.routers" | "http.middlewares" | "http.services" | "tls.options";
 
 const PART = /^(http\.(?:routers|middlewares|services)|tls\.options)\.([^.]+)(?:\.(.*))?$/is;
@@ -47,13 +50,14 @@ export function serviceSource(
     /^traefik\./i.test(key) ? [[key.slice("traefik.".length), value]] : [],
   );
   const flags = words.flatMap((word, at): Pair[] => {
-    const [, key, value] = /^--((?:entrypoints|providers|certificatesresolvers)\.[^=]+)(?:=(.*))?$/is.exec(word) ?? [];
+    const [, key, value] =
+      /^--((?:entrypoints|providers|certificatesresolvers|serverstransport)\.[^=]+)(?:=(.*))?$/is.exec(word) ?? [];
     const next = words[at + 1] ?? "-";
     return key === undefined ? [] : [[key, value ?? (next.startsWith("-") ? "true" : next)]];
   });
   const variables = env.flatMap((text): Pair[] => {
     const [, key, value = ""] =
-      /^TRAEFIK_((?:ENTRYPOINTS|PROVIDERS|CERTIFICATESRESOLVERS)_[^=]+)=(.*)$/s.exec(text) ?? [];
+      /^TRAEFIK_((?:ENTRYPOINTS|PROVIDERS|CERTIFICATESRESOLVERS|SERVERSTRANSPORT)_[^=]+)=(.*)$/s.exec(text) ?? [];
     return key === undefined ? [] : [[key.replaceAll("_", "."), value]];
   });
   return { name, isFile: false, pairs, startup: [...flags, ...variables] };
@@ -64,6 +68,10 @@ export function sourceOfSpec(spec: ServiceSpec | undefined): Source {
   const { labels, command = [], args = [], env } = containerOf(spec?.task) ?? {};
   const all = { ...labels, ...spec?.annotations?.labels };
   return serviceSource(spec?.annotations?.name ?? "", all, [...command, ...args], env);
+}
+
+export function isTraefikImage(image = ""): boolean {
+  return /(?:^|\/)traefik(?:[:@]|$)/.test(image);
 }
 
 export function readConfig(sources: readonly Source[]): TraefikConfig {

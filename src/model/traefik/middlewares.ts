@@ -1,7 +1,16 @@
 /** Says what Traefik's middlewares do, in the terms of routes. This module is pure. */
 import { HEADER_PREFIX } from "../http-settings.js";
 import { readDuration } from "../text/duration.js";
-import { findParts, listOf, type Options, type Part, readBoolean, type Source, type TraefikConfig } from "./config.js";
+import {
+  findParts,
+  listOf,
+  type Options,
+  type Part,
+  readBoolean,
+  type Source,
+  TEMPLATE_OPTION,
+  type TraefikConfig,
+} from "./config.js";
 
 export interface Middleware {
   /** As it was referred to. */
@@ -35,6 +44,7 @@ export function readMiddleware(config: TraefikConfig, reference: string): readon
     const rival = part && more.find(({ options }) => textOf(options) !== textOf(part.options));
     if (!part) one.faults.push("was not found");
     else if (rival) one.faults.push(`is defined differently by ${part.source.name} and ${rival.source.name}`);
+    else if (part.options.has(TEMPLATE_OPTION)) one.faults.push("has a Go template");
     else if (++count > MAX_MEMBERS) one.faults.push("is in a chain that contains itself or is too long");
     else if (part.options.size === 1 && part.options.has("chain.middlewares")) {
       return listOf(part.options.get("chain.middlewares")).flatMap((member) => read(member, part.source.isFile));
@@ -74,8 +84,23 @@ class Taker {
   }
 }
 
+/** Without these middlewares and options, a route admits no further client. */
+const HARMLESS_TYPES = ["errors", "buffering", "circuitbreaker", "inflightreq", "contenttype", "grpcweb"];
+const HARMLESS_OPTIONS = new RegExp(
+  `^(?:${[
+    "forwardauth\\.(?:addauthcookiestoresponse|tls\\.insecureskipverify)",
+    "headers\\.(?:accesscontrolalloworiginlistregex|isdevelopment|publickey|sslhost)",
+    "ip(?:allow|white)list\\.rejectstatuscode",
+    "ratelimit\\.(?:sourcecriterion|redis)\\..*",
+  ].join("|")})$`,
+);
+
 function translate({ options }: Part, one: Middleware): void {
   const [type = "", ...others] = new Set([...options.keys()].map((key) => key.split(".")[0]!));
+  if (others.length === 0 && HARMLESS_TYPES.includes(type)) {
+    one.remarks.push(`is left out, since it has no equivalent (${type})`);
+    return;
+  }
   if (others.length > 0 || !Object.hasOwn(TYPES, type)) {
     one.faults.push(`has no equivalent (${[type, ...others].join(", ")})`);
     return;
@@ -83,6 +108,9 @@ function translate({ options }: Part, one: Middleware): void {
   const taker = new Taker(options);
   taker.isOn("");
   TYPES[type]!(taker, one);
+  const harmless = [...taker.left.keys()].filter((key) => HARMLESS_OPTIONS.test(`${type}.${key}`));
+  for (const key of harmless) taker.text(key);
+  if (harmless.length > 0) one.remarks.push(`loses options that have no equivalent (${harmless.join(", ")})`);
   if (taker.left.size > 0) one.faults.push(`has options without an equivalent (${[...taker.left.keys()].join(", ")})`);
 }
 

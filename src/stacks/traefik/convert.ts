@@ -1,10 +1,12 @@
 /** Converts Traefik's labels into those of routes. What cannot be converted is left out or closed, and never open to more clients than before. */
 import { HttpLabelError, parseHttpRouting } from "../../model/http-routes.js";
 import { isOfPart, readBoolean, readConfig, type Source } from "../../model/traefik/config.js";
+import { Destinations } from "./destinations.js";
 import { type Draft, draftsOf } from "./drafts.js";
 import type { KeptVariables } from "./kept-variables.js";
 import { labelKey, labelsOf, type RouteLabel, sharedPolicies } from "./labels.js";
-import { settleOverlaps } from "./overlaps.js";
+import { type Settled, settleOverlaps } from "./overlaps.js";
+import { frontNotes } from "./own-files.js";
 import { Policies } from "./policies.js";
 import type { Input, Subject } from "./sources.js";
 
@@ -44,6 +46,7 @@ export function convert(input: Input): Conversion {
     config,
     variables,
     policies: new Policies(config, input),
+    destinations: new Destinations(config, input),
     hasSeveralTraefiks: constraints.size > 1,
   };
   const routers = config.routers.filter(({ options }) => !/^(?!noop@).*@internal$/.test(options.get("service") ?? ""));
@@ -53,7 +56,8 @@ export function convert(input: Input): Conversion {
   );
   const notes: Note[] = [];
   const printed: Draft[] = [];
-  const services = input.subjects.flatMap((subject) => {
+  const subjects = [...input.subjects, ...(input.hasFileRouters ? context.destinations.carriers : [])];
+  const services = subjects.flatMap((subject) => {
     const { source } = subject;
     const note = (kind: Note["kind"], text: string) => notes.push({ kind, text: `service ${source.name}: ${text}` });
     const own = routes.filter(({ owner }) => owner === source);
@@ -93,14 +97,12 @@ export function convert(input: Input): Conversion {
     ...(usesDns
       ? ['Traefik gets certificates by DNS: for the same, see --dns-provider of "tsctl ingress enable"']
       : []),
-    ...leftOut.flatMap(([{ router, owner }, why]) =>
-      owner ? [] : `${router.source.name}: router ${router.name} is left out: ${why}`,
-    ),
     ...(printed.length > 0 && config.entryPoints.size === 0 ? [NO_ENTRY_POINTS] : []),
     ...(variables.used.size > 0
       ? [`the result depends on the present values of ${[...variables.used].join(", ")}`]
       : []),
   ];
+  notes.push(...fileNotes(input, { routes, leftOut }, subjects), ...frontNotes(startup));
   notes.push(...remarks.map((text): Note => ({ kind: "remark", text })));
   const distinct = new Map(notes.map(({ kind, text }) => [text, { kind, text: variables.shown(text) }]));
   return { services, commands: commandsFor(printed, variables), notes: [...distinct.values()] };
@@ -108,6 +110,36 @@ export function convert(input: Input): Conversion {
 
 const NO_ENTRY_POINTS =
   "Traefik's entry points were not found, and may add middlewares to all routers: name the file that has them with --traefik-file";
+
+/** Says what becomes of the routers in Traefik's own files. */
+function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonly Subject[]): readonly Note[] {
+  const notes = input.unread.map(
+    (text): Note => ({ kind: "missing", text: `a config of Traefik is left out: ${text}` }),
+  );
+  const shown = new Set<Source | undefined>(subjects.map(({ source }) => source));
+  const elsewhere = routes.filter(({ router, owner }) => router.source.isFile && !shown.has(owner));
+  if (!input.hasFileRouters) {
+    const text = "Traefik's files have routers too: name no service to convert them";
+    return elsewhere.length > 0 ? [...notes, { kind: "remark", text }] : notes;
+  }
+  for (const [{ router, owner }, why] of leftOut) {
+    if (!owner)
+      notes.push({ kind: "missing", text: `${router.source.name}: router ${router.name} is left out: ${why}` });
+  }
+  for (const { router, owner } of elsewhere) {
+    const text = `${router.source.name}: the route of the router ${router.name} belongs to the service ${owner?.name}: convert that too`;
+    notes.push({ kind: "remark", text });
+  }
+  for (const { name, isFile, pairs } of input.sources) {
+    if (isFile && pairs.some(([key]) => /^(?:tcp|udp)\.routers\./i.test(key)))
+      notes.push({ kind: "missing", text: `${name}: its routers for TCP or UDP have no equivalent` });
+  }
+  if (routes.some(({ owner }) => subjects.some(({ source, isNew }) => isNew && source === owner))) {
+    const text = "the services route-… run no task, and only carry the routers of Traefik's files";
+    notes.push({ kind: "remark", text: input.isCompose ? `${text}: keep them in one stack only` : text });
+  }
+  return notes;
+}
 
 /** Lists the labels that belong to no router for HTTP. */
 function labelNotes({ pairs }: Source, isRouted: boolean): readonly Note[] {

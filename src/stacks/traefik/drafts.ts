@@ -9,10 +9,12 @@ import {
   type Part,
   readBoolean,
   type Source,
+  TEMPLATE_OPTION,
   type TraefikConfig,
 } from "../../model/traefik/config.js";
 import { ACCESS_KEYS, type Middleware, policyName } from "../../model/traefik/middlewares.js";
 import { covers, type Match, readRule } from "../../model/traefik/rule.js";
+import type { Destinations } from "./destinations.js";
 import type { KeptVariables } from "./kept-variables.js";
 import { addSettings, type Closure, type Policies, type Policy } from "./policies.js";
 import { locationOf } from "./redirects.js";
@@ -39,23 +41,13 @@ export interface Draft {
 export interface Context {
   readonly config: TraefikConfig;
   readonly policies: Policies;
+  readonly destinations: Destinations;
   readonly variables: KeptVariables;
   /** Whether constraints divide the services among several instances, of which one often serves only a private network. */
   readonly hasSeveralTraefiks: boolean;
 }
 
-/** Where a router sends requests. */
-interface Destination {
-  readonly owner: Source | undefined;
-  /** Empty if that is not known. */
-  readonly keys: ReadonlyMap<string, string>;
-  readonly missing: readonly string[];
-  readonly remarks: readonly string[];
-}
-
 const ROUTER_KEYS = /^(?:rule|rulesyntax|entrypoints|middlewares|service|priority|tls(?:\..*)?|observability\..*)$/;
-const SERVICE_KEYS =
-  /^loadbalancer\.(?:server\.(?:port|scheme|url)|servers\[0\]\.url|healthcheck\..*|responseforwarding\..*)$/;
 
 const MAY_BE_PRIVATE = "its Traefik may serve only a private network, but every proxy serves every route";
 
@@ -73,7 +65,7 @@ export function draftsOf(context: Context, router: Part): readonly Draft[] {
   const entrance = entranceOf(config, router);
   const policies = entrance.middlewares.map((name) => context.policies.of(name));
   const members = policies.flatMap((policy) => policy.members);
-  const destination = destinationOf(context, router);
+  const destination = context.destinations.of(router);
   const settings = new Map<string, string>();
   const clashes = policies.flatMap((policy) => addSettings(settings, policy.settings));
   const closure = (text: string, restricts = true): Closure => ({
@@ -90,7 +82,8 @@ export function draftsOf(context: Context, router: Part): readonly Draft[] {
       : []),
     ...(readBoolean(enable) ? [] : [`traefik.enable is ${enable}`]),
     ...(context.hasSeveralTraefiks || router.source.pairs.some(isForPrivateTraefik) ? [MAY_BE_PRIVATE] : []),
-    ...unknown.map((key) => `its option ${key} has no equivalent`),
+    ...unknown.map((key) => (key === TEMPLATE_OPTION ? "it has a Go template" : `its option ${key} has no equivalent`)),
+    ...destination.faults,
     ...(entrance.kind === "https" ? clientCertificateFaults(config, router, entrance.tlsOptions) : []),
   ];
   const rule = router.options.get("rule") ?? "";
@@ -123,7 +116,7 @@ export function draftsOf(context: Context, router: Part): readonly Draft[] {
     }
     if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
       keys.set("port", "80");
-      closures.push(closure("no port was found for it, and 80 is a guess"));
+      if (destination.faults.length === 0) closures.push(closure("no port was found for it, and 80 is a guess"));
     }
     return {
       ...{ router, owner: destination.owner, ...site, keys, policies, closures, missing: destination.missing },
@@ -191,43 +184,8 @@ function clientCertificateFaults(config: TraefikConfig, { source }: Part, names:
     const parts = findParts(config, "tls.options", name, source.isFile || name === "default");
     if (parts.length === 0 && !name.startsWith("default"))
       return `its TLS options ${name} were not found, and may ask for client certificates`;
+    if (parts.some(({ options }) => options.has(TEMPLATE_OPTION))) return `its TLS options ${name} have a Go template`;
     const asks = parts.some(({ options }) => [...options.keys()].some((key) => key.startsWith("clientauth")));
     return asks ? `its TLS options ${name} ask for client certificates, which the proxy cannot do` : [];
   });
-}
-
-function destinationOf({ config }: Context, router: Part): Destination {
-  const { source } = router;
-  const reference = router.options.get("service");
-  const found =
-    reference === undefined
-      ? [...config.parts].flatMap(([id, parts]) => (id.startsWith("http.services ") ? parts : []))
-      : findParts(config, "http.services", reference, source.isFile);
-  const own = found.filter((part) => part.source === source);
-  const [service, ...more] = own.length > 0 || reference === undefined ? own : found;
-  const owner = [service?.source, source].find((one) => one && !one.isFile);
-  if (!service || more.length > 0) return { owner, keys: new Map(), missing: [], remarks: [] };
-  const option = (key: string) => service.options.get(`loadbalancer.${key}`);
-  const [port, scheme = "http", url] = [
-    option("server.port"),
-    option("server.scheme"),
-    option("server.url") ?? option("servers[0].url"),
-  ];
-  const keys = new Map<string, string>();
-  if (url !== undefined) keys.set("upstream", url);
-  else if (port !== undefined && ["http", "h2c", "https"].includes(scheme)) keys.set("port", port);
-  if (keys.has("port") && scheme !== "http") keys.set("protocol", scheme);
-  const isUsual = ([key, value]: readonly [string, string]) =>
-    SERVICE_KEYS.test(key) || (key === "loadbalancer.passhostheader" && readBoolean(value));
-  const unknown = [...service.options].filter((pair) => !isUsual(pair)).map(([key]) => key.split(".", 2).join("."));
-  const advice = (key: string) =>
-    key.endsWith(".sticky") ? ": --load-balancer-algorithm source-hash also keeps a client with one task" : "";
-  const isChecked = [...service.options.keys()].some((key) => key.startsWith("loadbalancer.healthcheck."));
-  return {
-    ...{ owner, keys },
-    missing: unknown.map((key) => `${key} has no equivalent${advice(key)}`),
-    remarks: isChecked
-      ? ["the proxy relies on the health check of the service instead of loadbalancer.healthcheck"]
-      : [],
-  };
 }

@@ -36,6 +36,17 @@ export class KeptVariables extends Variables {
     return kept + text.slice(end);
   }
 
+  /** Returns the word for a Go template, which is like a variable without a value. */
+  forTemplate(action: string): string {
+    if (!this.#references.includes(action)) this.#references.push(action);
+    return `tsvar${this.#references.indexOf(action)}x`;
+  }
+
+  /** Splits a text at its Go templates. */
+  aroundTemplates(text: string): readonly string[] {
+    return this.#replace(text, (reference) => (reference.startsWith("{{") ? "\0" : undefined)).split("\0");
+  }
+
   /** Fills in the variables that have a value or a default. */
   filled(text: string): string {
     return this.#replace(text, (reference, name) => this.#valueOf(reference, name, true));

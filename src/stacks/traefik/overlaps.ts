@@ -34,7 +34,7 @@ export function settleOverlaps(drafts: readonly Draft[], variables: KeptVariable
         draft,
         host === ""
           ? "its rule cannot be read, or has no host name that a route can have"
-          : "it belongs to no service: give any service a route with an upstream for it",
+          : "its service was not found",
       ]);
       lost.push(draft);
     } else {

@@ -8,6 +8,9 @@ import type { Input } from "./sources.js";
 /** The URL of a login service in the cluster. */
 const LOGIN_URL = /^(https?:\/\/)([\w-]+)((?:[:/].*)?)$/s;
 
+/** A route that lacks one of these keys admits no further client. */
+const ADMITS_NOBODY = /^(?:header\.|hsts$|cors$)/;
+
 /** Why a route stays closed. */
 export interface Closure {
   /** The end of the name of a policy that does not exist. */
@@ -82,10 +85,9 @@ export class Policies {
     else if (host)
       remarks.push(`asks ${host}: write the full name of that service, such as STACK_${host}, and give it a route`);
     for (const [key, value] of settings) {
-      const isTemplate = source?.isFile && value.includes("{{");
-      if (!isTemplate && !settingProblem(key, variables.sample(key, value))) continue;
+      if (!settingProblem(key, variables.sample(key, value))) continue;
       // The value may have a password in it.
-      faults.push(isTemplate ? `has a template for ${key}` : `has a value that ${key} cannot take`);
+      (ADMITS_NOBODY.test(key) ? remarks : faults).push(`has a value that ${key} cannot take`);
       settings.delete(key);
     }
     if (!users || !secret) return [];

@@ -1,19 +1,17 @@
 /** Collects what a conversion reads: Compose files or running services, and Traefik's own files. */
 import { posix } from "node:path";
 import type { Config, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { attempt } from "../../async/attempt.js";
 import { HTTP_LABEL_PREFIX } from "../../model/http-routes.js";
 import { serviceNetworks } from "../../model/service-spec.js";
-import { type Pair, type Source, serviceSource, sourceOfSpec } from "../../model/traefik/config.js";
+import { isTraefikImage, type Pair, type Source, serviceSource, sourceOfSpec } from "../../model/traefik/config.js";
 import { containerOf } from "../../model/workload.js";
 import { Field } from "../compose/field.js";
-import { type Node, StackFileError } from "../compose/node.js";
-import { parseYaml } from "../compose/parse-yaml.js";
+import { StackFileError } from "../compose/node.js";
 import { absolutePath, ProjectReader } from "../compose/project.js";
 import { readVariables, type StackRequest } from "../compose/request.js";
-import { LiteralVariables } from "../compose/variables.js";
 import { ComposeWarnings } from "../compose/warnings.js";
 import { KeptVariables } from "./kept-variables.js";
+import { fileSource } from "./own-files.js";
 
 /** A service whose labels are to be converted. */
 export interface Subject {
@@ -21,6 +19,8 @@ export interface Subject {
   readonly hasRoutes: boolean;
   /** Whether its Compose file has the labels as a list. */
   readonly isList: boolean;
+  /** Whether the service has yet to be created. */
+  readonly isNew?: boolean;
 }
 
 export interface Input {
@@ -28,6 +28,10 @@ export interface Input {
   readonly subjects: readonly Subject[];
   /** Those of the subjects, and those that only define what these refer to. */
   readonly sources: readonly Source[];
+  /** Whether the routers of Traefik's files are converted too. They are not where some running services are named. */
+  readonly hasFileRouters: boolean;
+  /** Why configs of Traefik's service could not be read. */
+  readonly unread: readonly string[];
   readonly variables: KeptVariables;
   /** Returns the name for a label of the service that Traefik reaches under a host name. */
   serviceAt(host: string): string | undefined;
@@ -41,12 +45,12 @@ const DECIDING =
 export function readComposeInput(request: StackRequest, others: readonly string[]): Input {
   const files = new FileReader(request);
   const subjects = files.services(request.files);
-  const paths = request.files.map((name) => absolutePath(name, request.directory));
-  const more = others.filter((name) => !paths.includes(absolutePath(name, request.directory)));
   return {
     isCompose: true,
     subjects,
-    sources: [...subjects.map(({ source }) => source), ...more.flatMap((name) => files.other(name))],
+    sources: [...subjects.map(({ source }) => source), ...files.others(others, request.files)],
+    hasFileRouters: true,
+    unread: [],
     variables: files.variables,
     serviceAt: (host) => subjects.find(({ source }) => source.name === host)?.source.name,
   };
@@ -64,20 +68,35 @@ export function readClusterInput(
 ): Input {
   const files = new FileReader(request);
   const sources = new Map(cluster.all.map(({ id, spec }) => [id, sourceOfSpec(spec)]));
-  const mounted = cluster.all
+  const traefiks = cluster.all
     .flatMap(({ spec }) => containerOf(spec?.task) ?? [])
-    .filter(({ image }) => /(?:^|\/)traefik(?:[:@]|$)/.test(image))
-    .flatMap(({ configs }) => configs.map(({ configId }) => configId));
-  const ofConfigs = cluster.configs
-    .filter(({ id }) => mounted.includes(id))
-    .flatMap(({ spec }) => attempt(() => fileSource(spec?.annotations?.name ?? "", spec!.data), StackFileError) ?? []);
+    .filter(({ image }) => isTraefikImage(image));
+  for (const { env } of traefiks) files.addEnvironment(env);
+  const mounted = traefiks.flatMap(({ configs }) => configs);
+  const unread: string[] = [];
+  const ofConfigs = cluster.configs.flatMap(({ id, spec }) => {
+    const { target } = mounted.find(({ configId }) => configId === id) ?? {};
+    if (target?.$case !== "file") return [];
+    const [name, path] = [spec?.annotations?.name ?? "", target.value.name];
+    try {
+      refuseToml(path, name);
+      return files.own(name, spec!.data) ?? [];
+    } catch (error) {
+      if (!(error instanceof StackFileError)) throw error;
+      // Others are certificates and lists of users.
+      if (/\.(?:ya?ml|toml)$/.test(path)) unread.push(error.message);
+      return [];
+    }
+  });
   return {
     isCompose: false,
     subjects: cluster.chosen.flatMap(({ id, spec }) => {
       const source = sources.get(id);
       return source ? { source, hasRoutes: hasRoutes(spec?.annotations?.labels), isList: false } : [];
     }),
-    sources: [...sources.values(), ...ofConfigs, ...others.flatMap((name) => files.other(name))],
+    sources: [...sources.values(), ...ofConfigs, ...files.others(others)],
+    hasFileRouters: cluster.chosen.length === cluster.all.length,
+    unread,
     variables: files.variables,
     serviceAt(host) {
       const names = cluster.all
@@ -95,10 +114,16 @@ function hasRoutes(labels: object = {}): boolean {
   return Object.keys(labels).some((key) => key.startsWith(HTTP_LABEL_PREFIX));
 }
 
+function refuseToml(path: string, name = path): void {
+  if (path.endsWith(".toml")) throw new StackFileError(`cannot read ${name}: only YAML is read: translate the file`);
+}
+
 class FileReader {
   readonly variables: KeptVariables;
   readonly #reader: ProjectReader;
   readonly #directory: string;
+  /** The variables of Traefik's service. */
+  readonly #environment = new Map<string, string>();
 
   constructor(request: StackRequest) {
     const { files, directory, readFile } = request;
@@ -119,18 +144,40 @@ class FileReader {
       const words = ["entrypoint", "command"].flatMap((key) => service.get(key)?.words() ?? []);
       const env = Object.entries(service.get("environment")?.labels() ?? {}).map((pair) => pair.join("="));
       const { pairs, startup } = serviceSource(name, labels, words, env);
+      if (startup.length > 0 || isTraefikImage(this.variables.filled(service.get("image")?.text() ?? ""))) {
+        // A name alone passes on the variable of the deployment.
+        const passed = [...(service.get("environment")?.pairs() ?? [])];
+        this.addEnvironment(passed.map(([key, { value }]) => `${key}=${value ?? this.variables.fill(`\${${key}:?}`)}`));
+      }
       const [decided, started] = [pairs, startup].map((some) => some.map((pair) => this.#decided(pair)));
       const source = { name, isFile: false, pairs: decided!, startup: started! };
       return { source, hasRoutes: hasRoutes(labels), isList: own?.isList ?? false };
     });
   }
 
-  other(name: string): readonly Source[] {
-    if (name.endsWith(".toml")) throw new StackFileError(`cannot read ${name}: only YAML is read: translate the file`);
-    const bytes = this.#reader.readOptional(absolutePath(name, this.#directory), name);
-    if (!bytes) throw new StackFileError(`cannot read ${name}: no such file or directory`);
-    const source = fileSource(name, bytes);
-    return source ? [source] : this.services([name]).map((subject) => subject.source);
+  addEnvironment(env: readonly string[]): void {
+    for (const text of env) this.#environment.set(text.replace(/=.*/s, ""), text.slice(text.indexOf("=") + 1));
+  }
+
+  /** Reads Compose files, and then Traefik's own, whose templates need the variables of its service. @param read the files to skip */
+  others(names: readonly string[], read: readonly string[] = []): readonly Source[] {
+    const byPath = new Map(names.map((name) => [absolutePath(name, this.#directory), name]));
+    for (const name of read) byPath.delete(absolutePath(name, this.#directory));
+    const own: [string, Uint8Array][] = [];
+    const services = [...byPath].flatMap(([path, name]) => {
+      refuseToml(name);
+      const bytes = this.#reader.readOptional(path, name);
+      if (!bytes) throw new StackFileError(`cannot read ${name}: no such file or directory`);
+      if (!this.own(name, bytes)) return this.services([name]).map(({ source }) => source);
+      own.push([name, bytes]);
+      return [];
+    });
+    return [...services, ...own.flatMap(([name, bytes]) => this.own(name, bytes) ?? [])];
+  }
+
+  own(name: string, bytes: Uint8Array): Source | undefined {
+    const source = fileSource(name, bytes, this.#environment, this.variables);
+    return source && { ...source, pairs: source.pairs.map((pair) => this.#decided(pair)) };
   }
 
   #folderOf(file = "-"): string {
@@ -158,25 +205,4 @@ class FileReader {
       DECIDING.test(key) || /^entrypoints\..*\.address$/i.test(key) ? variables.decided(value, true) : value,
     ];
   }
-}
-
-/** Reads a file of Traefik: the settings with which it starts, or a file of its file provider. @returns undefined for another file */
-function fileSource(name: string, bytes: Uint8Array): Source | undefined {
-  const root = parseYaml(bytes, { name, directory: "/", variables: new LiteralVariables() }, () => undefined);
-  const pairs = root ? flattened(root, "") : [];
-  const startup = pairs.filter(([key]) => /^(?:entrypoints|providers|certificatesresolvers)\./i.test(key));
-  const dynamic = pairs.filter(([key]) => /^(?:http|tls|tcp|udp)\./.test(key));
-  return startup.length + dynamic.length > 0 ? { name, isFile: true, pairs: dynamic, startup } : undefined;
-}
-
-/** Writes a tree as Traefik's labels would. */
-function flattened(node: Node, key: string): readonly Pair[] {
-  if (node.kind === "scalar") return [[key, node.raw ?? ""]];
-  if (node.kind === "mapping") {
-    const below = [...node.entries].flatMap(([name, child]) => flattened(child, key === "" ? name : `${key}.${name}`));
-    return below.length > 0 ? below : [[key, "true"]];
-  }
-  const texts = node.items.flatMap((item) => (item.kind === "scalar" ? [item.raw ?? ""] : []));
-  if (texts.length === node.items.length) return [[key, texts.join(",")]];
-  return node.items.flatMap((item, at) => flattened(item, `${key}[${at}]`));
 }

@@ -1,5 +1,8 @@
 /** Tests a move from Traefik with `tsctl`, against a real manager. */
 import { execFile } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import test from "ava";
@@ -65,4 +68,44 @@ test("what is not converted fails the command, and cannot be deployed", async (t
     (await deploy([...ROUTER, ...labels.slice(0, -1)])).stderr,
     new RegExp(`warning: service shop_web: ${WARNING}`),
   );
+});
+
+test("the routers in a folder of Traefik's files become routes, by commands and by a stack", async (t) => {
+  const { socket } = await TestCluster.start(t, 0);
+  const tsctl = (...args: readonly string[]) => execute(["-s", socket, ...args]);
+  const folder = mkdtempSync(join(tmpdir(), "tswarm-traefik-"));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, "rules/sites"), { recursive: true });
+  const write = (name: string, content: object) => writeFileSync(join(folder, name), JSON.stringify(content));
+  const rules = ["--traefik-file", join(folder, "rules")];
+  t.regex((await tsctl("ingress", "convert", ...rules)).stderr, /has no file that ends in \.yml/);
+  write("rules/lan.yaml", { http: { middlewares: { lan: { ipAllowList: { sourceRange: ["10.0.0.0/8"] } } } } });
+  write("rules/sites/nas.yml.example", { http: { routers: { old: {} } } });
+  write("rules/sites/nas.yml", {
+    http: {
+      routers: { nas: { rule: "Host(`nas.test`)", middlewares: ["lan"], service: "nas" } },
+      services: { nas: { loadBalancer: { servers: [{ url: "http://192.0.2.1:5000" }] } } },
+    },
+  });
+  write("rules/traefik.yml", { entryPoints: { websecure: { address: ":443" } } });
+  write("app.yml", { services: { app: { image: "app", deploy: { replicas: 0 } } } });
+  const routes = async () => (await tsctl("ingress", "ls")).stdout;
+  const listed = /nas\.test .*route-nas.* upstream http:\/\/192\.0\.2\.1:5000/;
+
+  for (const verb of ["create", "update"]) {
+    const { status, stdout, stderr } = await tsctl("ingress", "convert", ...rules);
+    t.is(status, 0, stderr);
+    t.regex(stdout, new RegExp(`^tsctl ingress policy set lan allow=10.0.0.0/8\ntsctl service ${verb} `));
+    const script = `tsctl() { "${process.execPath}" "${MAIN}" -s "${socket}" "$@"; }\n${stdout}`;
+    await promisify(execFile)("sh", ["-ec", script]);
+    t.regex(await routes(), listed);
+    t.regex((await tsctl("service", "inspect", "--pretty", "route-nas")).stdout, /Policies: +lan\n/);
+  }
+
+  await tsctl("service", "rm", "route-nas");
+  const files = ["-c", join(folder, "app.yml")];
+  const { stdout: input } = await tsctl("ingress", "convert", ...files, ...rules);
+  const deploy = ["stack", "deploy", "-d", "--resolve-image", "never", ...files, "-c", "-", "home"];
+  t.like(await start(["-s", socket, ...deploy], {}, { input }).outcome, { status: 0 });
+  t.regex(await routes(), listed);
 });

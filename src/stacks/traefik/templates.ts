@@ -1,0 +1,71 @@
+/** Makes YAML of a file of Traefik that has Go templates, and marks all that depends on one. It runs no template. */
+import { getOrAdd } from "../../async/get-or-add.js";
+import { type Pair, TEMPLATE_OPTION } from "../../model/traefik/config.js";
+import type { KeptVariables } from "./kept-variables.js";
+
+const ACTION = /\{\{-?\s*((?:(?!\{\{).)*?)\s*-?\}\}/gs;
+const ENV = /^env\s+["`](\w+)["`]$/;
+const OPENING = /^(?:if|range|with|define|block)\b/;
+const SILENT = /^(?:else\b|end$|break$|continue$|\/\*|\$\w+\s*:?=)/;
+/** Has the number of its line, so that the branches of a condition can have the same keys. "o" follows where a template writes further lines. */
+const MARK = /tsline\d+o?x/g;
+const PART = /^(?:http\.(?:routers|middlewares|services)|tls\.options)\.[^.]+/i;
+
+/** @param env the variables of Traefik's service, which `{{env "NAME"}}` reads */
+export function withoutTemplates(text: string, env: ReadonlyMap<string, string>, variables: KeptVariables): string {
+  const marked = new Map<number, string>();
+  let depth = 0;
+  let last = 0;
+  const lines = text
+    .replace(ACTION, (action) => action.replace(/\s+/g, " "))
+    .split(/\r?\n/)
+    .map((line, at) => {
+      let isUnsure = depth > 0;
+      const isAlone = line.replace(ACTION, "").replace(/#.*/, "").trim() === "";
+      const filled = line.replace(ACTION, (action, body: string, offset: number) => {
+        const value = isAlone ? undefined : env.get(ENV.exec(body)?.[1] ?? "");
+        if (value !== undefined) return value;
+        depth += OPENING.test(body) ? 1 : body === "end" ? -1 : 0;
+        const isSilent = OPENING.test(body) || SILENT.test(body);
+        if (/(?:^|\s)#[^"']*$/.test(line.slice(0, offset).replace(ACTION, "")) || body.startsWith("/*")) return "";
+        isUnsure = true;
+        if (isAlone && !isSilent) marked.set(last, "o");
+        return isAlone ? "" : variables.forTemplate(action);
+      });
+      if (isAlone || line.startsWith("---")) return filled;
+      if (isUnsure) marked.set(at, "");
+      last = at;
+      return filled;
+    });
+  for (const [at, kind] of marked) lines[at] = lines[at]!.replace(/^\s*(?:- +)*["']?/, `$&tsline${at}${kind}x`);
+  return lines.join("\n");
+}
+
+/** Removes the marks, and gives {@link TEMPLATE_OPTION} to each router, middleware, service and set of TLS options that had one. */
+export function withoutMarks(pairs: readonly Pair[], variables: KeptVariables): readonly Pair[] {
+  const values = new Map<string, string[]>();
+  for (const [markedKey, markedValue] of pairs) {
+    const key = markedKey.replace(MARK, "");
+    const part = PART.exec(key)?.[0];
+    const marks: readonly string[] = `${markedKey} ${markedValue}`.match(MARK) ?? [];
+    getOrAdd(values, key, () => []).push(markedValue.replace(MARK, ""));
+    if (part && marks.length > 0) values.set(`${part}.${TEMPLATE_OPTION}`, ["true"]);
+    // The lines that a template writes may be further routers.
+    if (marks.some((mark) => mark.endsWith("ox")) && /^http(?:$|\.routers)/.test(key))
+      values.set(`http.routers.template.${TEMPLATE_OPTION}`, ["true"]);
+  }
+  return [...values].map(([key, texts]) =>
+    /\.rule$/i.test(key)
+      ? [key, texts.map((rule) => withPatterns(rule, variables)).join(" || ")]
+      : [key, [...new Set(texts)].join(",")],
+  );
+}
+
+/** A router for a whole host is taken for a site of its own. One with more conditions may guard a part of any host that fits. */
+function withPatterns(rule: string, variables: KeptVariables): string {
+  if (!rule.includes("&&")) return rule;
+  return rule.replace(/\bHost\(`([^`]*)`\)/g, (text, host: string) => {
+    const pieces = variables.aroundTemplates(host).map((piece) => piece.replaceAll(".", "\\."));
+    return pieces.length > 1 ? `HostRegexp(\`^${pieces.join(".+")}$\`)` : text;
+  });
+}

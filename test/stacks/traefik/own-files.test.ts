@@ -1,0 +1,143 @@
+/** Tests what becomes of Traefik's own files: their routers, their Go templates and their settings. */
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are variables of Compose files
+import test from "ava";
+import { convert } from "../../../src/stacks/traefik/convert.js";
+import { readComposeInput } from "../../../src/stacks/traefik/sources.js";
+
+interface Case {
+  readonly file: string;
+  /** The labels without "tswarm.http.", by service. That of the stack is web, and its router has the middleware lan@file. */
+  readonly gives: Readonly<Record<string, string>>;
+  /** Fits the notes about what was not converted. Without it, there are none. */
+  readonly lacks?: RegExp;
+  readonly remarks?: RegExp;
+}
+
+const STACK = {
+  services: {
+    traefik: {
+      image: "traefik:3",
+      command: ["--entrypoints.websecure.address=:443"],
+      environment: ["ZONE=home.test", "PASSED"],
+    },
+    web: {
+      labels: {
+        "traefik.http.routers.web.rule": "Host(`a.test`)",
+        "traefik.http.routers.web.middlewares": "lan@file",
+        "traefik.http.services.web.loadbalancer.server.port": "80",
+      },
+    },
+  },
+};
+const LAN = "http: { middlewares: { lan: { ipAllowList: { sourceRange: [10.0.0.0/8] } } } }";
+const WEB = "host=a.test port=80 policy=lan";
+const NAS = "host=nas.test upstream=http://192.0.2.1";
+const site = (router: string, url = "http://192.0.2.1", rule = "Host(`nas.test`)") => `
+http:
+  services:
+    nas:
+      loadBalancer:
+        servers:
+          - url: "${url}"
+  routers:
+    nas:
+      rule: "${rule}"
+      service: nas
+${router}
+`;
+
+const CASES: Readonly<Record<string, Case>> = {
+  "a router with its access rule": {
+    file: site("      middlewares: [lan]"),
+    gives: { web: WEB, "route-nas": `${NAS} policy=lan` },
+    remarks: /keep them in one stack only/,
+  },
+  "a URL that names a service": {
+    file: site("", "http://traefik:8080"),
+    gives: { traefik: "host=nas.test port=8080", web: WEB },
+  },
+  "a machine whose certificate is not checked": {
+    file: `${site("", "https://192.0.2.1")}serversTransport: { insecureSkipVerify: true }`,
+    gives: { web: WEB, "route-nas": "host=nas.test upstream=https://192.0.2.1 upstream-verify=false" },
+  },
+  "a machine whose certificate cannot be checked": {
+    file: site("", "https://192.0.2.1"),
+    gives: { web: WEB, "route-nas": "host=nas.test upstream=https://192.0.2.1" },
+    lacks: /cannot be checked/,
+  },
+  "a service that is not at hand": {
+    file: "http: { routers: { x: { rule: 'Host(`x.test`)', service: x@docker } } }",
+    gives: { web: WEB },
+    lacks: /router x is left out: its service was not found/,
+  },
+  "routers for TCP": { file: "tcp: { routers: { x: { service: x } } }", gives: { web: WEB }, lacks: /TCP/ },
+  "a file of comments": { file: "# http:\n", gives: { web: WEB } },
+
+  "variables of Traefik's service": {
+    file: site("", 'http://{{ env "PASSED" }}.lan', 'Host(`nas.{{env "ZONE"}}`)'),
+    gives: { web: WEB, "route-nas": "host=nas.home.test upstream=http://${PASSED:?}.lan" },
+  },
+  "a template in a comment": { file: site("      # {{ .Name }}"), gives: { web: WEB, "route-nas": NAS } },
+  "a template in a host": {
+    file: site("", undefined, 'Host(`nas.{{ env "OTHER" }}`)'),
+    gives: { web: WEB, "route-nas": 'host=nas.{{ env "OTHER" }} upstream=http://192.0.2.1 policy=unconverted-nas' },
+    lacks: /^service route-nas: router nas stays closed: it has a Go template$/,
+  },
+  "a template in a middleware": {
+    file: site(
+      "      middlewares: [x]\n  middlewares:\n    x:\n      basicAuth:\n        users:\n          - {{ .U }}",
+    ),
+    gives: { web: WEB, "route-nas": `${NAS} policy=unconverted-x` },
+    lacks: /the middleware x@file has a Go template$/,
+  },
+  "a template in a middleware that no router has": {
+    file: site("  middlewares:\n    x:\n      basicAuth:\n        users:\n{{ toYaml .Users | indent 10 }}"),
+    gives: { web: WEB, "route-nas": NAS },
+  },
+  "branches with the same key": {
+    file: site("{{ if .A }}\n      middlewares: [lan]\n{{- else }}\n      middlewares: []\n{{ end }}"),
+    gives: { web: WEB, "route-nas": `${NAS} policy=lan,unconverted-nas` },
+    lacks: /it has a Go template$/,
+  },
+  "a loop after a router": {
+    file: site("{{ range $n := .All }}\n    r{{ $n }}:\n      rule: Host(`{{ $n }}.test`)\n{{ end }}"),
+    gives: { web: WEB, "route-nas": NAS },
+    lacks: /router r\{\{ \$n \}\} is left out/,
+  },
+
+  trustedIPs: {
+    file: "entryPoints: { websecure: { forwardedHeaders: { trustedIPs: [192.0.2.0/24, '::1'] } } }",
+    gives: { web: WEB },
+    remarks: /trustedIPs, run "tsctl ingress enable --trusted-proxy 192.0.2.0\/24 --trusted-proxy ::1"/,
+  },
+  "the PROXY protocol": {
+    file: "entryPoints: { websecure: { proxyProtocol: { trustedIPs: [192.0.2.7] } } }",
+    gives: { web: WEB },
+    lacks: /PROXY protocol.*X-Forwarded-For.*--trusted-proxy 192.0.2.7"$/,
+  },
+  "error pages and other leftovers": {
+    file: site(
+      "      middlewares: [x, y]\n  middlewares:\n    x: { errors: { status: [404] } }\n    y: { headers: { isDevelopment: true } }",
+    ),
+    gives: { web: WEB, "route-nas": NAS },
+    remarks: /x@file is left out, since it has no equivalent \(errors\)\n.*y@file loses options/,
+  },
+};
+
+for (const [title, { file, gives, lacks = /^$/, remarks = /^/ }] of Object.entries(CASES)) {
+  test(title, (t) => {
+    const texts: Record<string, string> = { "/stack.yml": JSON.stringify(STACK), "/lan.yml": LAN, "/file.yml": file };
+    const readFile = (path: string) => Buffer.from(texts[path] ?? "");
+    const input = readComposeInput({ files: ["/stack.yml"], env: {}, directory: "/", readFile }, Object.keys(texts));
+    const { services, notes } = convert(input);
+    const shown = services.map(({ subject, labels }) => [
+      subject.source.name,
+      input.variables.shown(labels.map(({ label, value }) => `${label.slice(12)}=${value}`).join(" ")),
+    ]);
+    t.deepEqual(Object.fromEntries(shown), gives);
+    const textOf = (isRemark: boolean) =>
+      notes.flatMap(({ kind, text }) => ((kind === "remark") === isRemark ? text : [])).join("\n");
+    t.regex(textOf(false), lacks);
+    t.regex(textOf(true), remarks);
+  });
+}
