@@ -3,6 +3,7 @@
 import type { Duration } from "../api/generated/google/protobuf/duration.js";
 import type { FieldChange } from "../api/generated/tswarm/v1/history.js";
 import { BACKUP_LABEL } from "./backups/labels.js";
+import { isSecretHeader } from "./http-settings.js";
 import { isHookLabel } from "./lifecycle-hooks.js";
 import { PRE_START_LABEL } from "./pre-start.js";
 import { formatDuration } from "./text/duration.js";
@@ -42,6 +43,7 @@ export class Fields {
       if (key === PRE_START_LABEL) this.hide("pre-start", value);
       else if (key === BACKUP_LABEL.dump || key === BACKUP_LABEL.load || isHookLabel(key) || SECRET_LABEL.test(key))
         this.hide(`${prefix} ${key}`, value);
+      else if (isSecretHeader(key, value)) this.hide(`${prefix} ${key}`, value);
       else this.set(`${prefix} ${key}`, value || '""');
     }
   }

@@ -1,6 +1,7 @@
 /** Declares the service labels of HTTP routes. This module is pure. */
 import {
   HEADER_PREFIX,
+  REQUEST_HEADER_PREFIX,
   readSwitch,
   readUrl,
   SECRET_SOURCE,
@@ -64,6 +65,7 @@ export const HTTP_LABELS: readonly Label[] = [
     }),
   ),
   label(HEADER_PREFIX, "a response header, whose name follows the dot", "its value, or nothing to remove it"),
+  label(REQUEST_HEADER_PREFIX, "a request header, whose name follows the dot", "its value, or nothing to remove it"),
   label("policy", "the policies whose settings it takes", {
     form: `up to ${MAX_POLICIES} names, separated by commas`,
     parse: (text) => text.split(",").every((name, at) => at < MAX_POLICIES && HTTP_NAME.test(name.trim())),

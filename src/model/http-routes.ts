@@ -10,8 +10,8 @@ import { HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from ".
 import {
   canonicalKey,
   combinationProblem,
-  HEADER_PREFIX,
   type HttpSettings,
+  isHeaderKey,
   isSettingKey,
   NONE,
   readSwitch,
@@ -120,7 +120,7 @@ function groupByRoute(labels: Labels): ReadonlyMap<string, Labels> {
     const [fault] = labelFaults([["service", HTTP_LABEL_PREFIX + key, text]], [], HTTP_LABELS);
     if (fault)
       throw new HttpLabelError(fault.text.replace(/(?<=^label |did you mean )tswarm\.http\./g, routeLabel(name, "")));
-    const problem = key.startsWith(HEADER_PREFIX) && settingProblem(key, text);
+    const problem = isHeaderKey(key) && settingProblem(key, text);
     if (problem) throw refuse(problem);
     const keys = getOrAdd(routes, name, () => ({}) as Record<string, string>);
     if (Object.hasOwn(keys, canonicalKey(key))) throw refuse("another label names the same header: remove one");

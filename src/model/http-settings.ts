@@ -1,12 +1,13 @@
-/** Reads the settings that a route and a policy can both have: access rules, response headers and compression. This module is pure. */
+/** Reads the settings that a route and a policy can both have: access rules, headers and compression. This module is pure. */
 import { isIPv4 } from "node:net";
-import type { Cors, RateLimit, ResponseHeader } from "../api/generated/tswarm/v1/route_rules.js";
+import type { Cors, RateLimit, RequestHeader, ResponseHeader } from "../api/generated/tswarm/v1/route_rules.js";
 import { formatRange, rangeOf } from "./address.js";
 import { quoted } from "./labels/label-faults.js";
 
 /** Switches off what a route would inherit. */
 export const NONE = "none";
 export const HEADER_PREFIX = "header.";
+export const REQUEST_HEADER_PREFIX = "request-header.";
 export const SECRET_SOURCE = /^secret:([A-Za-z0-9][\w.-]{0,63})$/;
 
 const MAX_ITEMS = 100;
@@ -14,6 +15,9 @@ const MAX_HEADERS = 30;
 const MAX_HEADER_LENGTH = 4096;
 /** HAProxy keeps only so much room in a response. */
 const MAX_HEADER_BYTES = 12_000;
+/** They share the room in a request with the headers of a login service. */
+const MAX_REQUEST_HEADER_BYTES = 8000;
+const HOST_AND_PORT = /^[A-Za-z0-9][\w.-]{0,252}(?::\d{1,5})?$/;
 const HEADER_NAME = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 /** These frame or route a message, so nobody but the proxy may change them. */
 const FRAMING_HEADERS = "connection content-encoding content-length host keep-alive te transfer-encoding upgrade".split(
@@ -24,6 +28,8 @@ const PROXY_HEADERS = [
   "x-real-ip",
   ...["for", "host", "port", "proto"].map((one) => `x-forwarded-${one}`),
 ];
+/** The proxy finds a loop by CDN-Loop. */
+const FIXED_REQUEST_HEADERS = [...FRAMING_HEADERS.filter((name) => name !== "host"), "cdn-loop"];
 const PERIODS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600 };
 const SECONDS_PER_DAY = 86_400;
 
@@ -44,11 +50,14 @@ export const SETTING_KEYS = {
     description: "the clients that are admitted",
     form: `up to ${MAX_ITEMS} addresses and prefixes such as 10.0.0.0/8, separated by commas`,
     restrictsAccess: true,
-    read: (text) =>
-      readList(text, (item) => {
-        const range = rangeOf(item);
-        return range && formatRange(range);
-      }),
+    read: (text) => readList(text, readRange),
+  },
+  listen: {
+    description: "the nodes' own addresses at which the route answers",
+    form: `up to ${MAX_ITEMS} addresses of nodes and prefixes such as 10.8.0.0/24, separated by commas, without ports`,
+    restrictsAccess: true,
+    // No client connects to these two, which other programs take for all addresses.
+    read: (text) => readList(text, (item) => (["0.0.0.0", "::"].includes(item) ? undefined : readRange(item))),
   },
   deny: {
     description: "whether everybody is refused with 403",
@@ -114,17 +123,29 @@ export const SETTING_KEYS = {
 type Key = keyof typeof SETTING_KEYS;
 
 export function isSettingKey(key: string): boolean {
-  return Object.hasOwn(SETTING_KEYS, key) || key.startsWith(HEADER_PREFIX);
+  return Object.hasOwn(SETTING_KEYS, key) || isHeaderKey(key);
+}
+
+/** Whether the key names a header of responses or of requests. */
+export function isHeaderKey(key: string): boolean {
+  return key.startsWith(HEADER_PREFIX) || key.startsWith(REQUEST_HEADER_PREFIX);
+}
+
+/** Whether a label or a key of a policy gives a request header a value, which may be a token. A Host is none. */
+export function isSecretHeader(key: string, text: string): boolean {
+  const isHeader = /^(?:tswarm\.http\.(?:routes\.[^.]*\.)?)?request-header\.(?!host$)/i.test(key);
+  return isHeader && text !== "" && text !== NONE;
 }
 
 /** Returns the key under which a setting is kept. */
 export function canonicalKey(key: string): string {
-  return key.startsWith(HEADER_PREFIX) ? key.toLowerCase() : key;
+  return isHeaderKey(key) ? key.toLowerCase() : key;
 }
 
 /** Returns what is wrong with the value of a key that {@link isSettingKey} knows. */
 export function settingProblem(key: string, text: string): string | undefined {
   if (key.startsWith(HEADER_PREFIX)) return headerProblem(canonicalKey(key).slice(HEADER_PREFIX.length), text);
+  if (isHeaderKey(key)) return requestHeaderProblem(canonicalKey(key).slice(REQUEST_HEADER_PREFIX.length), text);
   const { form, read } = SETTING_KEYS[key as Key];
   if (text === NONE || read(text) !== undefined) return undefined;
   // Users of other proxies write the hashes here, which the message must not repeat.
@@ -134,10 +155,14 @@ export function settingProblem(key: string, text: string): string | undefined {
 
 /** Returns what is wrong with settings as a whole, once all that they inherit is merged into them. */
 export function combinationProblem(settings: HttpSettings): string | undefined {
-  const headers = responseHeadersOf(settings);
-  const bytes = headers.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
-  if (headers.length > MAX_HEADERS || bytes > MAX_HEADER_BYTES) {
-    return `a route has at most ${MAX_HEADERS} response headers of ${MAX_HEADER_BYTES} bytes in all: remove some`;
+  for (const [kind, headers, maxBytes] of [
+    ["response", responseHeadersOf(settings), MAX_HEADER_BYTES],
+    ["request", requestHeadersOf(settings), MAX_REQUEST_HEADER_BYTES],
+  ] as const) {
+    const bytes = headers.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
+    if (headers.length > MAX_HEADERS || bytes > maxBytes) {
+      return `a route has at most ${MAX_HEADERS} ${kind} headers of ${maxBytes} bytes in all: remove some`;
+    }
   }
   const cors = corsOf(settings);
   if (!cors?.allowsCredentials || cors.origins[0] !== "*") return undefined;
@@ -165,8 +190,17 @@ export function corsOf(settings: HttpSettings): Cors | undefined {
 }
 
 export function responseHeadersOf(settings: HttpSettings): ResponseHeader[] {
-  const keys = Object.keys(settings).filter((key) => key.startsWith(HEADER_PREFIX));
-  return keys.sort().map((key) => ({ name: key.slice(HEADER_PREFIX.length), value: settings[key]!.trim() }));
+  return headersOf(settings, HEADER_PREFIX);
+}
+
+/** With the value "none", a route passes the client's header on, whatever it would inherit. */
+export function requestHeadersOf(settings: HttpSettings): RequestHeader[] {
+  return headersOf(settings, REQUEST_HEADER_PREFIX).filter(({ value }) => value !== NONE);
+}
+
+function headersOf(settings: HttpSettings, prefix: string): { name: string; value: string }[] {
+  const keys = Object.keys(settings).filter((key) => key.startsWith(prefix));
+  return keys.sort().map((key) => ({ name: key.slice(prefix.length), value: settings[key]!.trim() }));
 }
 
 export function readSwitch(text: string): boolean | undefined {
@@ -180,6 +214,11 @@ export function readUrl(text: string): URL | undefined {
   const url = isPlain.test(text) && URL.canParse(text) ? new URL(text) : undefined;
   if (!url || url.hostname === "localhost") return undefined;
   return isIPv4(url.hostname) && /^(?:127|0)\./.test(url.hostname) ? undefined : url;
+}
+
+function readRange(text: string): string | undefined {
+  const range = rangeOf(text);
+  return range && formatRange(range);
 }
 
 function readOrigin(text: string): string | undefined {
@@ -198,9 +237,18 @@ function readList(text: string, read: (item: string) => string | undefined): str
   return items.length > MAX_ITEMS || items.includes(undefined) ? undefined : [...new Set(items as string[])];
 }
 
-function headerProblem(name: string, value: string): string | undefined {
+/** Returns why a request cannot get a header. The text never repeats a value that may be secret. @param name in lower case */
+export function requestHeaderProblem(name: string, value: string): string | undefined {
+  // A header is removed in all of its spellings.
+  if (name !== "host") return headerProblem(name.replace(/(?<!^)_/g, "-"), value, FIXED_REQUEST_HEADERS);
+  return HOST_AND_PORT.test(value.trim())
+    ? undefined
+    : `${quoted(value)} is not a host, such as nas.lan or nas.lan:5001`;
+}
+
+function headerProblem(name: string, value: string, fixed = FRAMING_HEADERS): string | undefined {
   if (!HEADER_NAME.test(name)) return `${quoted(name)} is not the name of a header, such as X-Frame-Options`;
-  if (FRAMING_HEADERS.includes(name)) return `only the proxy can set ${name}: remove this setting`;
+  if (fixed.includes(name)) return `only the proxy can set ${name}: remove this setting`;
   if (value.length <= MAX_HEADER_LENGTH && /^[ -~]*$/.test(value.trim())) return undefined;
   return `the value is not one line of up to ${MAX_HEADER_LENGTH} ASCII characters`;
 }

@@ -16,7 +16,13 @@ const TOO_OLD = "older proxy";
 /** Returns whether rules keep some clients out. */
 export function isProtected(rules: RouteRules | undefined): boolean {
   return Boolean(
-    rules && (rules.closedBecause || rules.denies || rules.allowed.length > 0 || rules.basicAuth || rules.forwardAuth),
+    rules &&
+      (rules.closedBecause ||
+        rules.denies ||
+        rules.listenAddresses.length > 0 ||
+        rules.allowed.length > 0 ||
+        rules.basicAuth ||
+        rules.forwardAuth),
   );
 }
 

@@ -8,7 +8,12 @@ interface Condition {
   isIn?(rules: RouteRules): unknown;
 }
 
-const CONDITIONS: readonly Condition[] = [{ key: "path-match" }, { key: "deny", isIn: (rules) => rules.denies }];
+const CONDITIONS: readonly Condition[] = [
+  { key: "path-match" },
+  { key: "deny", isIn: (rules) => rules.denies },
+  { key: "listen", isIn: (rules) => rules.listenAddresses.length > 0 },
+  { key: "request-header.", isIn: (rules) => rules.requestHeaders.length > 0 },
+];
 
 function conditionOf(key: string): Condition | undefined {
   return CONDITIONS.find((one) => (one.key.endsWith(".") ? key.startsWith(one.key) : key === one.key));

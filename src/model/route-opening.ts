@@ -7,7 +7,7 @@ type Labels = Readonly<Record<string, string>>;
 /** The routes of a service by host, and then by path. */
 type Routes = ReadonlyMap<string, ReadonlyMap<string, HttpRoute>>;
 
-const RULE_KEYS = ["allow", "basic-auth", "forward-auth"];
+const RULE_KEYS = ["listen", "allow", "basic-auth", "forward-auth"];
 
 /**
  * Returns a host and path that both sets of labels route, and that loses a kind of access rule or a policy. A rule that only gets another value does not

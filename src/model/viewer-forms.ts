@@ -7,13 +7,14 @@ import type { Cluster, Config, Service, Task } from "../api/generated/docker/swa
 import type { ContainerSpec, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import type { Annotations, Driver, Mount } from "../api/generated/docker/swarmkit/v1/types.js";
 import type { FieldChange, Revision } from "../api/generated/tswarm/v1/history.js";
-import type { IngressStatus } from "../api/generated/tswarm/v1/ingress.js";
+import type { IngressStatus, RouteShare } from "../api/generated/tswarm/v1/ingress.js";
 import type { ScheduleStatus } from "../api/generated/tswarm/v1/schedules.js";
 import type { ListPinsResponse, VolumeMove } from "../api/generated/tswarm/v1/volume_pins.js";
 import type { NodeVolume } from "../api/generated/tswarm/v1/volumes.js";
 import { getOrAdd } from "../async/get-or-add.js";
 import { BACKUP_LABEL } from "./backups/labels.js";
 import { HIDDEN, stepValues, withoutValues } from "./hidden-values.js";
+import { isSecretHeader } from "./http-settings.js";
 import { isHookLabel, readableHooks, writeHooks } from "./lifecycle-hooks.js";
 import { PRE_START_LABEL, PreStartError, readPreStart, writePreStart } from "./pre-start.js";
 import { volumeKind } from "./volume-use.js";
@@ -84,10 +85,27 @@ export function viewerCluster({ rootCa, spec, ...cluster }: Cluster): Cluster {
   };
 }
 
-/** The URLs of a CA and of a DNS provider may hold a token. The diagnosis needs the domains. */
+/** Request headers, and the URLs of a CA and of a DNS provider, may hold a token. The diagnosis needs the domains. */
 export function viewerIngress({ settings, ...status }: IngressStatus): IngressStatus {
   const dns = settings?.dns && { ...settings.dns, secret: "", endpoint: settings.dns.endpoint && HIDDEN };
-  return { ...status, settings: settings && { ...settings, acmeDirectory: settings.acmeDirectory && HIDDEN, dns } };
+  return {
+    ...status,
+    settings: settings && { ...settings, acmeDirectory: settings.acmeDirectory && HIDDEN, dns },
+    policies: status.policies.map(({ policy, ...rest }) => ({
+      ...rest,
+      policy: policy && { ...policy, settings: viewerLabels(policy.settings) },
+    })),
+    routes: status.routes.map(({ route, ...rest }) => ({
+      ...rest,
+      route: route && { ...route, shares: route.shares.map(viewerShare) },
+    })),
+  };
+}
+
+function viewerShare(share: RouteShare): RouteShare {
+  if (!share.rules) return share;
+  const requestHeaders = share.rules.requestHeaders.map(({ name, value }) => ({ name, value: value && HIDDEN }));
+  return { ...share, rules: { ...share.rules, requestHeaders } };
 }
 
 /** The reason of a run under way is its task's error, as the node has sent it. */
@@ -174,12 +192,13 @@ function viewerAnnotations(annotations: Annotations | undefined): Annotations | 
   return annotations && { ...annotations, labels: viewerLabels(annotations.labels) };
 }
 
-/** The label with the pre-start steps holds their environment, and the commands of a dump may hold a password. */
+/** The label with the pre-start steps holds their environment, and the commands of a dump and request headers may hold a password. */
 function viewerLabels(labels: Values): Values {
   const steps = labels[PRE_START_LABEL];
   const shown = steps === undefined ? labels : { ...labels, [PRE_START_LABEL]: viewerSteps(steps) };
   const commands = [BACKUP_LABEL.dump, BACKUP_LABEL.load].filter((key) => key in labels);
-  return { ...shown, ...Object.fromEntries(commands.map((key) => [key, HIDDEN])) };
+  const headers = Object.keys(labels).filter((key) => isSecretHeader(key, labels[key]!));
+  return { ...shown, ...Object.fromEntries([...commands, ...headers].map((key) => [key, HIDDEN])) };
 }
 
 /** The labels with a container's hooks hold their environment. */

@@ -12,10 +12,11 @@ export function destinationText(rules: RouteRules | undefined): string {
 
 /** Lists what protects a route, by the keys of the labels. */
 export function protectionsOf(rules: RouteRules | undefined): readonly string[] {
-  const { closedBecause, denies, allowed, rateLimit, basicAuth, forwardAuth } = rules ?? {};
+  const { closedBecause, denies, listenAddresses, allowed, rateLimit, basicAuth, forwardAuth } = rules ?? {};
   const all = {
     closed: closedBecause,
     deny: denies,
+    listen: listenAddresses?.length,
     allow: allowed?.length,
     "rate-limit": rateLimit,
     "basic-auth": basicAuth,

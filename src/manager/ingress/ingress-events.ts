@@ -1,6 +1,7 @@
 /** Derives the events of the ingress from the changes of its settings. The module is pure. */
 import type { IngressPolicy, IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
 import { Fields } from "../../model/field-changes.js";
+import { isSecretHeader } from "../../model/http-settings.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clippedChanges } from "../events/wording.js";
 
@@ -20,7 +21,10 @@ export function ingressEvent(before: IngressSettings | undefined, settings: Ingr
 export function policyEvent(before: IngressPolicy | undefined, policy: IngressPolicy, isRemoved: boolean): NewEvent {
   const fieldsOfPolicy = ({ settings }: IngressPolicy): Fields => {
     const fields = new Fields();
-    for (const [key, text] of Object.entries(settings)) fields.set(key, text || '""');
+    for (const [key, text] of Object.entries(settings)) {
+      if (isSecretHeader(key, text)) fields.hide(key, text);
+      else fields.set(key, text || '""');
+    }
     return fields;
   };
   const changes = isRemoved ? [] : clippedChanges(fieldsOfPolicy(policy).since(before && fieldsOfPolicy(before)));

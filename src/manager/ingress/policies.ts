@@ -7,6 +7,7 @@ import {
   HEADER_PREFIX,
   isSettingKey,
   NONE,
+  REQUEST_HEADER_PREFIX,
   SETTING_KEYS,
   settingProblem,
 } from "../../model/http-settings.js";
@@ -25,7 +26,7 @@ import { hasBindingPolicy, ingressSettings, storeSettings } from "./settings.js"
 
 const MAX_POLICIES = 200;
 const MAX_POLICY_BYTES = 16 * 1024;
-const KEYS = [...Object.keys(SETTING_KEYS), `${HEADER_PREFIX}NAME`];
+const KEYS = [...Object.keys(SETTING_KEYS), `${HEADER_PREFIX}NAME`, `${REQUEST_HEADER_PREFIX}NAME`];
 
 /** Changes the keys that the request names, and keeps the others. @param selfId this manager's node @throws StatusError */
 export function setPolicy(

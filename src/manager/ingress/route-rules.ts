@@ -9,6 +9,7 @@ import {
   corsOf,
   type HttpSettings,
   NONE,
+  requestHeadersOf,
   responseHeadersOf,
   settingOf,
 } from "../../model/http-settings.js";
@@ -140,6 +141,7 @@ function rulesOf(
   const passwordFile = secret === undefined ? undefined : passwordFileOf(read, secret, stackOf("basic-auth"));
   const copied = login ? [...IDENTITY_HEADERS, ...(settingOf(settings, "forward-auth-headers") ?? [])] : [];
   const rules = RouteRules.fromPartial({
+    listenAddresses: settingOf(settings, "listen"),
     allowed: settingOf(settings, "allow"),
     denies: settingOf(settings, "deny") || undefined,
     rateLimit: settingOf(settings, "rate-limit"),
@@ -147,6 +149,7 @@ function rulesOf(
     identityHeaders: passwordFile ? [...copied, "remote-user"] : copied,
     basicAuth: passwordFile && { secretId: passwordFile.secretId },
     forwardAuth: login && forwardAuthOf(read, login, stackOf("forward-auth")),
+    requestHeaders: requestHeadersOf(settings),
     responseHeaders: responseHeadersOf(settings),
     hsts: settingOf(settings, "hsts"),
     compresses: settingOf(settings, "compress"),

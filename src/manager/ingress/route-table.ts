@@ -20,6 +20,7 @@ import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { isProtected } from "../../model/released-proxy.js";
 import type { StoreReader } from "../../store/tables.js";
+import { ownLoginAdvice } from "./own-login.js";
 import { namesOf, type RoutedService, routedServices, routeNames } from "./route-claims.js";
 import { closedRules, type ResolvedRoute, resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
@@ -30,7 +31,6 @@ export const MAX_CLUSTER_HOSTS = 2000;
 export const MAX_CLUSTER_ROUTES = 5000;
 /** The rules of all routes, each counted for every host and path, and the password files. */
 const MAX_RULES_BYTES = 768 * 1024;
-const OWN_LOGIN = "its login page needs a login itself: give it the label tswarm.http.forward-auth=none";
 const TOO_LARGE = `the settings of all routes exceed ${MAX_RULES_BYTES / 1024} KiB: shorten some, or use wildcards`;
 
 export interface RouteTable {
@@ -115,8 +115,8 @@ function claimantsOf(read: StoreReader, unmet: UnmetClaim[]): readonly Claimant[
     routeCount += count;
     for (const host of routing.hosts) hosts.add(host);
     const routes = resolveRoutes(read, service, routing);
-    if (routes.every(({ rules }) => rules?.forwardAuth?.serviceId === service.id))
-      unmet.push({ serviceId: service.id, text: OWN_LOGIN });
+    const advice = ownLoginAdvice(read, service.id, routes);
+    if (advice) unmet.push({ serviceId: service.id, text: advice });
     for (const wanted of routes) {
       const { route, rules, passwordFile: file } = wanted;
       const names = namesOf(route);
@@ -164,10 +164,10 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
 }
 
 function withAccessOf(
-  { closedBecause, allowed, denies, identityHeaders, basicAuth, forwardAuth }: RouteRules,
+  { closedBecause, listenAddresses, allowed, denies, identityHeaders, basicAuth, forwardAuth }: RouteRules,
   rules = RouteRules.create(),
 ): RouteRules {
-  return { ...rules, closedBecause, allowed, denies, identityHeaders, basicAuth, forwardAuth };
+  return { ...rules, closedBecause, listenAddresses, allowed, denies, identityHeaders, basicAuth, forwardAuth };
 }
 
 function inQueue(claimants: readonly Claimant[], claim: string): readonly Claimant[] {

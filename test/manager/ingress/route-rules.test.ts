@@ -165,6 +165,43 @@ test("a login page behind its own login, and a published port beside a protected
   t.regex(bypass!, /^service shop: port 8000 is also published/);
 });
 
+test("a login service that asks for its own check gets no warning, and the advice names that way too", async (t) => {
+  for (const [labels, isWarned] of [
+    [{}, true],
+    [{ policy: "small" }, true],
+    [{ "forward-auth": LOGIN }, false],
+    [{ policy: "sso" }, false],
+  ] as const) {
+    const { store, policy, unmet } = await world();
+    await policy("small", { compress: "true" });
+    for (const name of ["default", "sso"]) await policy(name, { "forward-auth": LOGIN });
+    await store.update((tx) => tx.create("service", routed("login", labels)));
+    const advice = `forward-auth=none, or tswarm.http.forward-auth=${LOGIN} if it handles its callback in the check`;
+    t.deepEqual(
+      unmet().map((text) => text.includes(advice)),
+      isWarned ? [true] : [],
+    );
+  }
+});
+
+test("listen and request headers are inherited, can be switched off, and are closed for a proxy of 0.3.0", async (t) => {
+  const { policy, rules, table } = await world([
+    routed("git", {
+      ...{ policy: "vpn", "request-header.Authorization": "", weight: "90" },
+      ...{ "routes.api.path": "/api", "routes.api.request-header.authorization": "none" },
+      ...{ "routes.hooks.path": "/hooks", "routes.hooks.listen": "none" },
+    }),
+    routed("canary", { host: "git.test", weight: "10" }),
+  ]);
+  await policy("vpn", { listen: "10.8.0.1, fd00::/8" });
+  const [vpn, removed] = [["10.8.0.1/32", "fd00::/8"], [{ name: "authorization", value: "" }]];
+  const found = (name: string, share = 0) => [rules(name, share)?.listenAddresses, rules(name, share)?.requestHeaders];
+  t.deepEqual([found("git.test/", 0)[0], found("git.test/", 1)[0]], [vpn, vpn]);
+  t.deepEqual(found("git.test/api"), [vpn, []]);
+  t.deepEqual(found("git.test/hooks"), [[], removed]);
+  t.true(forReleasedProxy(table().routes).every(({ shares }) => shares.every(({ rules }) => rules?.closedBecause)));
+});
+
 test("rules past the size of a config close their routes, and leave the others", async (t) => {
   const host = Array.from({ length: 100 }, (_, at) => `h${at}.test`).join();
   const large = routed("large", { host, path: "/a,/b", "header.x-long": "a".repeat(4096) });

@@ -85,7 +85,14 @@ export function placeRoutes(wanted: readonly ProxyRoute[], context: PlacementCon
 function accessOf({ shares }: ProxyRoute): string {
   const texts = shares.map(({ rules = NO_RULES }) =>
     isProtected(rules)
-      ? JSON.stringify([rules.closedBecause, rules.denies, rules.allowed, rules.basicAuth, rules.forwardAuth])
+      ? JSON.stringify([
+          rules.closedBecause,
+          rules.denies,
+          rules.listenAddresses,
+          rules.allowed,
+          rules.basicAuth,
+          rules.forwardAuth,
+        ])
       : "",
   );
   return [...new Set(texts)].sort().join();

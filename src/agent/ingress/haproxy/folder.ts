@@ -3,6 +3,8 @@
  * can read the files, and change none.
  */
 import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import type { RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
+import { RouteRules } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { unlessMissing } from "../../../host/missing-file.js";
 import { selfSignedCertificate } from "../../../security/pki/self-signed.js";
 import type { ProxySettings, ProxyWanted } from "../wanted.js";
@@ -100,7 +102,14 @@ export class HaproxyFolder {
     if (!note) return undefined;
     const { files, hosts, ...rest } = note;
     const certificates = new Map(files.map(([id, name]) => [id, readFileSync(`${paths.certificates}/${name}`)]));
-    return { passwordFiles: [], ...rest, hosts: new Map(hosts.filter(([, id]) => certificates.has(id))), certificates };
+    const routes = rest.routes.map((route) => ({ ...route, shares: route.shares.map(withAllFields) }));
+    return {
+      passwordFiles: [],
+      ...rest,
+      routes,
+      hosts: new Map(hosts.filter(([, id]) => certificates.has(id))),
+      certificates,
+    };
   }
 
   readAddresses(): Outside["addresses"] {
@@ -170,6 +179,11 @@ export class HaproxyFolder {
 
 function readNote<Name extends keyof Notes>(paths: Paths, name: Name): Notes[Name] | undefined {
   return unlessMissing(() => JSON.parse(readFileSync(`${paths.folder}/${name}`, "utf8")) as Notes[Name]);
+}
+
+/** An earlier release has not written the fields that it does not know. */
+function withAllFields(share: RouteShare): RouteShare {
+  return share.rules ? { ...share, rules: RouteRules.fromPartial(share.rules) } : share;
 }
 
 function removeOthers(folder: string, kept: { has(name: string): boolean }): void {

@@ -98,8 +98,18 @@ export function serverSettings(name: string, paths: Paths): string {
     ...(isTls
       ? ["ssl verify", check === "verified" ? `required ca-file ${paths.roots} verifyhost ${host}` : "none"]
       : []),
-    ...(check !== undefined && !isIPv4(host) ? [`sni str(${host})`] : []),
+    ...(isTls ? serverNameIndication(host, check) : []),
   ].join(" ");
+}
+
+/**
+ * A machine is asked for by its name. One without a name, and a task, are asked for the request's host: Apache answers 421 if the two lead to different
+ * sites. HAProxy would check a certificate against that host instead of `verifyhost`, so a checked address gets no name.
+ * @param check undefined for a task
+ */
+function serverNameIndication(host: string, check: string | undefined): string[] {
+  if (check !== undefined && !isIPv4(host)) return [`sni str(${host})`];
+  return check === "verified" ? [] : ["sni req.hdr(host),field(1,:),rtrim(.),lower"];
 }
 
 export function protocolOf({ isH2c, isTls }: HttpTarget): string {

@@ -5,9 +5,10 @@
 
 import { isIPv4 } from "node:net";
 import type { ProxyChallenge, ProxyRoute, RouteShare } from "../../../api/generated/tswarm/v1/ingress.js";
-import type { Cors, Upstream } from "../../../api/generated/tswarm/v1/route_rules.js";
+import type { Cors, RequestHeader, Upstream } from "../../../api/generated/tswarm/v1/route_rules.js";
 import { oneLine } from "../../../log/one-line.js";
 import { MAX_WEIGHT } from "../../../model/http-routes.js";
+import { requestHeaderProblem } from "../../../model/http-settings.js";
 import { ALGORITHMS } from "../../../model/load-balancing.js";
 import { barePath, matchOf } from "../../../model/route-paths.js";
 import type { WantedServer } from "../wanted.js";
@@ -53,6 +54,7 @@ export function invalidPart({ target, rules }: RouteShare): string | undefined {
     return "redirect";
   if (upstream && !isUpstream(upstream)) return "upstream";
   if (!["", ...ALGORITHMS].includes(algorithm)) return "algorithm";
+  if (!rules.requestHeaders.every(isRequestHeader)) return "list of request headers";
   const headers = [...responseHeaders, { name: "hsts", value: hsts }];
   const bytes = headers.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
   const areValid = headers.every(({ name, value }) => HEADER_NAME.test(name) && HEADER_VALUE.test(value));
@@ -75,6 +77,10 @@ export function isChallenge({ token, answer }: ProxyChallenge): boolean {
 /** Returns the line that reports a value which is left out. */
 export function invalid(what: string, value: string): string {
   return `${what} ${oneLine(JSON.stringify(value))} is not valid, and is left out`;
+}
+
+function isRequestHeader({ name, value }: RequestHeader): boolean {
+  return HEADER_NAME.test(name) && HEADER_VALUE.test(value) && requestHeaderProblem(name, value) === undefined;
 }
 
 function isCors({ origins, allowsCredentials }: Cors): boolean {

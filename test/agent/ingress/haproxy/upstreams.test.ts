@@ -1,5 +1,6 @@
 /** Routes to machines outside of the cluster, in a real HAProxy. test/https/route-rules.test.ts has them in a node's sandbox. */
 import { writeFileSync } from "node:fs";
+import { Agent } from "node:http";
 import test from "ava";
 import { until } from "../../../../scripts/fabric/poll.js";
 import { resolveOnHost } from "../../../../src/agent/ingress/haproxy/outside.js";
@@ -91,7 +92,36 @@ test("a machine's certificate must be for its name and from a root of the host, 
     { address: ownLoopbackAddress(), port: nas.port },
     certificatePem + keyPem,
   );
+  moved.handlers.set("/name", nas.handlers.get("/name")!);
   addresses = [moved.address];
   await untilAnswer("moved");
   t.deepEqual(await answers(), ["moved", 503, 503, "moved"], "a server that is added later is checked too");
+  t.is((await send(proxy, "http://right.test/name")).body, "nas.test");
+});
+
+test("a machine without a name, and a task, are asked for the request's host by SNI", async (t) => {
+  const { certificatePem, keyPem } = selfSignedCertificate({ commonName: "any", dnsNames: ["any"] }, Date.now());
+  const nas = await Task.start(t, "nas", undefined, certificatePem + keyPem);
+  nas.handlers.set("/", ({ socket, headers }, response) =>
+    response.end(`${Reflect.get(socket, "servername")} ${headers.host}`),
+  );
+  const rules = { upstream: { url: `https://${nas.address}:${nas.port}`, skipsVerification: true } };
+  const routes = [
+    withRules(plain("*.a.test", "nas"), rules),
+    withRules(plain("b.test", "nas"), { ...rules, requestHeaders: [{ name: "host", value: "nas.lan:5001" }] }),
+    plain("task.test", "web"),
+  ];
+  const proxy = await RunningHaproxy.start(t, { routes });
+  await proxy.apply({ routes, servers: { web: [nas] } });
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  t.teardown(() => agent.destroy());
+  for (const [host, expected] of [
+    ["one.a.test", "one.a.test one.a.test"],
+    ["two.a.test", "two.a.test two.a.test"],
+    ["One.a.test.:80", "one.a.test One.a.test.:80"],
+    ["b.test", "nas.lan nas.lan:5001"],
+    ["task.test", "task.test task.test"],
+  ]) {
+    t.is((await send(proxy, `http://${host}`, { agent })).body, expected!);
+  }
 });

@@ -42,13 +42,17 @@ const CREDENTIALS = ["authorization", "proxy-authorization", "cookie"];
 const NETWORK = "var(txn.client),ipmask(32,64)";
 
 export function accessRules(rules: RouteRules, context: AccessContext): AccessRules {
-  const { allowed, rateLimit, basicAuth, forwardAuth } = rules;
+  const { listenAddresses, allowed, rateLimit, basicAuth, forwardAuth } = rules;
   if (rules.denies) return { admission: [answer(403, "This path is denied")], signIn: [] };
   try {
     const identity = identityHeaders(rules.identityHeaders);
     const isNeeded = (name: string): boolean => CREDENTIALS.includes(name);
     return {
-      admission: [...allowList(allowed), ...(rateLimit ? limit(rateLimit, context.scope) : [])],
+      admission: [
+        ...listenList(listenAddresses),
+        ...allowList(allowed),
+        ...(rateLimit ? limit(rateLimit, context.scope) : []),
+      ],
       signIn: [
         ...(identity.length > 0 ? NO_HOP_HEADERS : []),
         ...removal(identity.filter((name) => !isNeeded(name))),
@@ -82,20 +86,36 @@ function withLua(action: string): string[] {
   return [".if feature(LUA)", `http-request lua.${action}`, ".else", ...withoutLua, ".endif"];
 }
 
-/** Each family has its own list, since HAProxy would find an IPv4 address in IPv6 addresses such as 2002:a00:1::1. */
+/** The listening sockets belong to the host's network namespace, so `dst` is the node's own address. An old worker passes it on by the PROXY protocol. */
+function listenList(addresses: readonly string[]): string[] {
+  if (addresses.length === 0) return [];
+  return [
+    "http-request set-var(txn.listener) dst,regsub(^::ffff:,)",
+    ...addressCheck("listener", "listen", addresses, "This route is not served at this address"),
+  ];
+}
+
 function allowList(allowed: readonly string[]): string[] {
-  if (allowed.length === 0) return [];
-  const ranges = allowed.map((text) => rangeOf(text) ?? notValid("the allowed address", text));
-  const lines = ["acl client_is_ipv6 var(txn.client) -m sub :"];
+  return allowed.length === 0 ? [] : addressCheck("client", "allowed", allowed, "This address is not allowed");
+}
+
+/**
+ * Refuses a request unless a variable has an address of the list. Each family has its own list, since HAProxy would find an IPv4 address in IPv6
+ * addresses such as 2002:a00:1::1.
+ */
+function addressCheck(variable: string, name: string, listed: readonly string[], refusal: string): string[] {
+  const ranges = listed.map((text) => rangeOf(text) ?? notValid(`the ${name} address`, text));
+  const lines = [`acl ${variable}_is_ipv6 var(txn.${variable}) -m sub :`];
   const conditions: string[] = [];
   for (const family of [4, 6]) {
+    const list = `${name}_ipv${family}`;
     const texts = ranges.filter((range) => range.family === family).map(formatRange);
-    if (texts.length > 0) conditions.push(`${family === 4 ? "!" : ""}client_is_ipv6 allowed_ipv${family}`);
+    if (texts.length > 0) conditions.push(`${family === 4 ? "!" : ""}${variable}_is_ipv6 ${list}`);
     while (texts.length > 0) {
-      lines.push(`acl allowed_ipv${family} var(txn.client) -m ip ${texts.splice(0, RANGES_IN_LINE).join(" ")}`);
+      lines.push(`acl ${list} var(txn.${variable}) -m ip ${texts.splice(0, RANGES_IN_LINE).join(" ")}`);
     }
   }
-  return [...lines, answer(403, "This address is not allowed", `unless ${conditions.join(" || ")}`)];
+  return [...lines, answer(403, refusal, `unless ${conditions.join(" || ")}`)];
 }
 
 /** Only admitted requests count, so a client that asks too often still gets its share. */
@@ -129,12 +149,12 @@ function anySpelling(names: readonly string[]): string {
   return `^(${names.map((name) => name.replaceAll("-", "[^a-z0-9]").replace("*", ".*")).join("|")})$`;
 }
 
-function removal(names: readonly string[]): string[] {
+export function removal(names: readonly string[]): string[] {
   return names.length > 0 ? [`http-request del-header '${anySpelling(names)}' -m reg`] : [];
 }
 
 /** A further proxy in the task would remove the headers that the client names in Connection. */
-const NO_HOP_HEADERS = [
+export const NO_HOP_HEADERS = [
   "acl asks_upgrade req.hdr(connection) -i upgrade",
   "http-request del-header connection unless asks_upgrade",
   "http-request set-header connection upgrade if asks_upgrade",

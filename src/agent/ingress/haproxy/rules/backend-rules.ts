@@ -4,6 +4,7 @@ import { type AccessContext, accessRules } from "./access.js";
 import { balancingRules } from "./balancing.js";
 import { CLIENT_VARIABLE, clientRules } from "./client.js";
 import { redirectRules, stripRules } from "./prefix.js";
+import { requestHeaderRules } from "./request-headers.js";
 import { preflightRules, responseRules } from "./responses.js";
 
 /** @param prefix the route's path @returns with a refusal, lines that must not be used */
@@ -21,6 +22,7 @@ export function backendRules(
     ...signIn,
     ...(rules.redirect ? redirectRules(rules.redirect, prefix) : []),
     ...(rules.stripsPrefix ? stripRules(prefix) : []),
+    ...requestHeaderRules(rules.requestHeaders),
     ...balancingRules(rules.algorithm, context.paths),
   ];
   const needsClient = lines.some((line) => line.includes(CLIENT_VARIABLE));
