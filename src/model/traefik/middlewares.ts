@@ -1,5 +1,5 @@
 /** Says what Traefik's middlewares do, in the terms of routes. This module is pure. */
-import { HEADER_PREFIX } from "../http-settings.js";
+import { HEADER_PREFIX, NONE, REQUEST_HEADER_PREFIX } from "../http-settings.js";
 import { readDuration } from "../text/duration.js";
 import {
   findParts,
@@ -120,7 +120,7 @@ const TYPES: Readonly<Record<string, (options: Taker, one: Middleware) => void>>
     one.settings.set("basic-auth", "");
     options.text("realm");
     if (options.left.get("headerfield")?.toLowerCase() === "remote-user") options.text("headerfield");
-    if (options.isOn("removeheader")) one.remarks.push("hides the header Authorization, which the tasks will now get");
+    if (options.isOn("removeheader")) one.settings.set(`${REQUEST_HEADER_PREFIX}authorization`, "");
     if (one.users.lines.length === 0 && !one.users.file) one.faults.push("has no users");
   },
   forwardauth(options, { settings }) {
@@ -229,6 +229,13 @@ function headers(options: Taker, one: Middleware): void {
   ]) {
     const key = `customrequestheaders.x-forwarded-${header}`;
     if (options.left.get(key) === value) options.text(key);
+  }
+  // Traefik adds the client's address to any value, so a fixed one would hide that.
+  if (options.text("customrequestheaders.x-forwarded-for"))
+    remarks.push("sets X-Forwarded-For, which the proxy sets to the client's address instead");
+  for (const [key, value] of options.all(/^customrequestheaders\./)) {
+    if (value === NONE) one.faults.push(`gives a request header the value ${NONE}, which a route cannot`);
+    else settings.set(REQUEST_HEADER_PREFIX + key.slice(key.indexOf(".") + 1), value);
   }
   options.all(
     /^(?:accesscontrolmaxage|addvaryheader|forcestsheader|hostsproxyheaders|ssl(?:proxyheaders\..*|temporaryredirect))$/,

@@ -1,6 +1,7 @@
 /** Finds where a router of Traefik sends requests, and the service whose labels get its route. */
 import { isIP } from "node:net";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { REQUEST_HEADER_PREFIX } from "../../model/http-settings.js";
 import {
   findParts,
   type Part,
@@ -96,8 +97,10 @@ export class Destinations {
     const scheme = urlScheme ?? option("server.scheme") ?? "http";
     const port = named ? (urlPort ?? (scheme === "https" ? "443" : "80")) : option("server.port");
     const keys = new Map<string, string>();
+    const hasOwnHost = host !== "" && readBoolean(option("passhostheader") ?? "") === false;
+    if (hasOwnHost) keys.set(`${REQUEST_HEADER_PREFIX}host`, urlPort ? `${host}:${urlPort}` : host);
     const missing = [...service.options]
-      .filter(([key, value]) => !(key === "loadbalancer.passhostheader" && readBoolean(value)))
+      .filter(([key, value]) => !(key === "loadbalancer.passhostheader" && (hasOwnHost || readBoolean(value))))
       .filter(([key]) => !SERVICE_KEYS.test(key) && key !== TEMPLATE_OPTION)
       .map(([key]) => `${key.split(".", 2).join(".")} has no equivalent`);
     const remarks: string[] = [];

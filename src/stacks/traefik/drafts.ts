@@ -16,7 +16,7 @@ import { ACCESS_KEYS, type Middleware, policyName } from "../../model/traefik/mi
 import { covers, type Match, readRule } from "../../model/traefik/rule.js";
 import type { Destinations } from "./destinations.js";
 import type { KeptVariables } from "./kept-variables.js";
-import { addSettings, type Closure, type Policies, type Policy } from "./policies.js";
+import { addSettings, type Closure, orderFaults, type Policies, type Policy } from "./policies.js";
 import { locationOf } from "./redirects.js";
 
 export interface Draft {
@@ -84,6 +84,7 @@ export function draftsOf(context: Context, router: Part): readonly Draft[] {
     ...(context.hasSeveralTraefiks || router.source.pairs.some(isForPrivateTraefik) ? [MAY_BE_PRIVATE] : []),
     ...unknown.map((key) => (key === TEMPLATE_OPTION ? "it has a Go template" : `its option ${key} has no equivalent`)),
     ...destination.faults,
+    ...orderFaults(members),
     ...(entrance.kind === "https" ? clientCertificateFaults(config, router, entrance.tlsOptions) : []),
   ];
   const rule = router.options.get("rule") ?? "";

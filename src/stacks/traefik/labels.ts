@@ -1,7 +1,7 @@
 /** Writes the routes of one service as labels. */
 import { getOrAdd } from "../../async/get-or-add.js";
 import { routeLabel } from "../../model/http-routes.js";
-import { HEADER_PREFIX, isSettingKey, NONE } from "../../model/http-settings.js";
+import { HEADER_PREFIX, isHeaderKey, isSettingKey, NONE } from "../../model/http-settings.js";
 import { policyName } from "../../model/traefik/middlewares.js";
 import type { Draft } from "./drafts.js";
 import type { KeptVariables } from "./kept-variables.js";
@@ -98,5 +98,5 @@ function ownKeys(route: Draft, main: Draft | undefined): ReadonlyMap<string, str
 
 /** Writes the name of a header as it is usual. */
 export function labelKey(key: string): string {
-  return key.startsWith(HEADER_PREFIX) ? key.replace(/(?<=[.-])[a-z]/g, (letter) => letter.toUpperCase()) : key;
+  return isHeaderKey(key) ? key.replace(/(?<=\.|\..*-)[a-z]/g, (letter) => letter.toUpperCase()) : key;
 }

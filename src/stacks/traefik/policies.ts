@@ -1,6 +1,6 @@
 /** Turns the middlewares that routers name into settings, policies and secrets. */
 import { getOrAdd } from "../../async/get-or-add.js";
-import { settingProblem } from "../../model/http-settings.js";
+import { REQUEST_HEADER_PREFIX, settingProblem } from "../../model/http-settings.js";
 import type { TraefikConfig } from "../../model/traefik/config.js";
 import { ACCESS_KEYS, type Middleware, policyName, readMiddleware } from "../../model/traefik/middlewares.js";
 import type { Input } from "./sources.js";
@@ -103,8 +103,24 @@ export class Policies {
   }
 }
 
-/** Adds the settings of a later middleware. The first one has the last word on a response. @returns the keys for which that would lose a rule */
+/** A route changes request headers last. That differs where Traefik did it before a check that reads them. */
+export function orderFaults(members: readonly Middleware[]): readonly string[] {
+  return members.flatMap(({ name, settings }, at) => {
+    const changes = (header: string) =>
+      [...settings.keys()].some((key) => key.startsWith(REQUEST_HEADER_PREFIX + header));
+    const check = members
+      .slice(at + 1)
+      .find((one) => (one.settings.has("forward-auth") && changes("")) || (one.users && changes("authorization")));
+    return check
+      ? `the middleware ${name} changes request headers before ${check.name} checks them, which a route does after`
+      : [];
+  });
+}
+
+/** Adds the settings of a later middleware. The first one has the last word on a response, and the last one on a request. @returns the keys for which that would lose a rule */
 export function addSettings(settings: Map<string, string>, later: ReadonlyMap<string, string>): readonly string[] {
-  for (const [key, value] of later) getOrAdd(settings, key, () => value);
+  for (const [key, value] of later) {
+    if (!settings.has(key) || key.startsWith(REQUEST_HEADER_PREFIX)) settings.set(key, value);
+  }
   return [...ACCESS_KEYS, "rate-limit"].filter((key) => later.has(key) && later.get(key) !== settings.get(key));
 }

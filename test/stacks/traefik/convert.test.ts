@@ -113,6 +113,31 @@ const CASES: Readonly<Record<string, Case>> = {
     ),
     gives: `${MAIN} header.Server= header.X-Frame-Options=DENY hsts=365d,preload cors=https://b.test`,
   },
+  "request headers, of which the last one counts": {
+    web: [
+      A,
+      "r.a.middlewares=x,y",
+      "m.x.headers.customRequestHeaders.X-Script-Name=/a",
+      "m.x.headers.customRequestHeaders.X-User=",
+      "m.y.headers.customRequestHeaders.X-Script-Name=/b",
+    ],
+    gives: `${MAIN} request-header.X-Script-Name=/b request-header.X-User=`,
+  },
+  "a password that the tasks do not get, beside a path that passes tokens on": {
+    web: [A, "r.a.middlewares=auth", AUTH, "m.auth.basicauth.removeheader=true", "r.api.rule=Host(`b.test`)"],
+    gives: `${MAIN} ${PASSWORD} request-header.Authorization= routes.api.host=b.test routes.api.basic-auth=none routes.api.request-header.Authorization=none`,
+    commands: [SECRET],
+  },
+  "closed: a request header that a login service would not see": {
+    web: [
+      A,
+      "r.a.middlewares=x,y",
+      "m.x.headers.customRequestHeaders.X-A=1",
+      "m.y.forwardauth.address=http://sso.test",
+    ],
+    gives: `${MAIN} request-header.X-A=1 forward-auth=http://sso.test policy=unconverted-a`,
+    lacks: /x changes request headers before y checks them/,
+  },
   "a stripped prefix": {
     web: [
       "r.a.rule=Host(`a.test`) && PathPrefix(`/x`)",

@@ -65,6 +65,10 @@ const CASES: Readonly<Record<string, Case>> = {
     gives: { web: WEB, "route-nas": "host=nas.test upstream=https://192.0.2.1" },
     lacks: /cannot be checked/,
   },
+  "a machine that gets its own name as the host": {
+    file: site("", "http://nas.lan:5000").replace("servers:", "passHostHeader: false\n        servers:"),
+    gives: { web: WEB, "route-nas": "host=nas.test request-header.Host=nas.lan:5000 upstream=http://nas.lan:5000" },
+  },
   "a service that is not at hand": {
     file: "http: { routers: { x: { rule: 'Host(`x.test`)', service: x@docker } } }",
     gives: { web: WEB },
