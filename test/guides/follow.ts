@@ -29,7 +29,9 @@ export async function tryExample(
   usualMachine = "host1",
   log: (text: string) => void,
 ): Promise<void> {
-  const { on = usualMachine, fill = {}, file, complete = String, printedBy } = example;
+  // A prompt names the laptop without its user.
+  const on = example.on && !usualMachine.endsWith(`@${example.on}`) ? example.on : usualMachine;
+  const { fill = {}, file, complete = String, printedBy } = example;
   const text = Object.entries(fill).reduce((all, [name, value]) => all.replaceAll(name, () => value), example.text);
   const run = async (scripts: Scripts = {}) => {
     for (const [name, script] of Object.entries(typeof scripts === "string" ? { [usualMachine]: scripts } : scripts)) {
@@ -72,7 +74,7 @@ async function type(
   for (const [prompt, answer] of answers) replies.set(prompt, await type(machines, on, answer));
   const [program, ...args] = machines[name!]!.command([
     ...["setpriv", `--reuid=${user}`, `--regid=${user}`, "--init-groups", "--reset-env"],
-    ...["env", "--chdir", WORK, "SHELL=/bin/bash", "TERM=dumb", "LC_ALL=C.UTF-8"],
+    ...["env", "--chdir", WORK, "SHELL=/bin/bash", "TERM=dumb", "PAGER=cat", "LC_ALL=C.UTF-8"],
     ...[
       "script",
       "--quiet",

@@ -6,6 +6,7 @@ import { DOCKER, MIGRATE } from "./docker.js";
 import { MAINTENANCE } from "./maintenance.js";
 import { MONITORING } from "./monitoring.js";
 import { REPLICATION } from "./replication.js";
+import { SECOND_DAY } from "./second-day.js";
 import { CONTAINERS, IMAGES, PRE_START, SCHEDULES, STACKS } from "./services.js";
 import { INGRESS, NETWORKING, ROUTES } from "./traffic.js";
 
@@ -14,6 +15,7 @@ export const WALKTHROUGHS: Readonly<Record<string, Walkthrough>> = {
   containers: CONTAINERS,
   stacks: STACKS,
   images: IMAGES,
+  "second-day": SECOND_DAY,
   networking: NETWORKING,
   ingress: INGRESS,
   routes: ROUTES,

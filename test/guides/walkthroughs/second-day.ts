@@ -1,0 +1,50 @@
+/** The walkthrough of the guide about a second day, which a user without root follows on the laptop. */
+import { type Walkthrough, WRITE_DOCKERFILE } from "../walkthrough.js";
+
+const ME = "me@laptop";
+const MANAGERS = "ssh://root@host1,ssh://root@host2,ssh://root@host3";
+const edit = (text: string) =>
+  `sed -i -E 's/echo [a-z]+/echo ${text}/' Dockerfile; git commit --quiet --all -m ${text}`;
+/** The worker is of the same build, and must never be left behind. */
+const runs = (text: string) =>
+  `curl -f host1:8080 | grep ${text} && tsctl exec shop_worker cat /www/index.html | grep ${text}`;
+const FORWARD = "tsctl port-forward shop_db 15432:5432";
+
+export const SECOND_DAY: Walkthrough = {
+  managers: 3,
+  on: ME,
+  steps: [
+    {
+      at: "# compose.yaml",
+      before: {
+        laptop: "chown me . && usermod --append --groups docker me",
+        [ME]: `rm -rf ~/.config/tswarm ~/.session ~/ci.pem; tsctl context create first -s ${MANAGERS}; tsctl context use first
+          git init --quiet; git config user.name me; git config user.email me@laptop; ${WRITE_DOCKERFILE}`,
+      },
+      file: "compose.yaml",
+    },
+    { at: "Open the shop", check: runs("mine") },
+    { at: "New prices", before: edit("wrong"), check: runs("wrong") },
+    { at: "stack rollback", check: runs("mine") },
+    { at: "port-forward", interruptAt: "15432" },
+    {
+      at: "psql",
+      before: { laptop: `systemd-run --collect --unit forward --uid me ${FORWARD}` },
+      repeat: true,
+      after: { laptop: "systemctl stop forward" },
+    },
+    { at: "tsctl run", answers: [["# ", "echo exit"]], check: "[ $(tsctl service ls --quiet | wc -l) = 3 ]" },
+    { at: "tsctl cp", check: "grep mine /tmp/index.html" },
+    { at: "stack logs", shown: "ready to accept connections" },
+    { at: "context create", before: `rm -rf ~/.config/tswarm .env; ${edit("right")}` },
+    { at: "stack deploy", status: 1, check: runs("mine") },
+    { at: "--images-only", check: runs("right") },
+    {
+      at: "--certificate",
+      before: edit("free"),
+      check: `${runs("free")} && tsctl stack history shop | grep 'ci .*Free shipping'
+        tsctl exec shop_web env | grep -E 'shop:[0-9a-f]{32}@db'
+        tsctl events --until 0s | grep 'task forward .*author=me '`,
+    },
+  ],
+};
