@@ -181,6 +181,14 @@ async function compareRates(host: string, path: string, peer: Peer, target: numb
       },
       { what: "of that, in each pair, %", value: spread(percent, 0), beside: `target ≥ ${target}` },
       { what: "CPU time for a request, µs", value: spread(ownCpu, 0), beside: spread(peerCpu, 0) },
+      {
+        what: "requests per CPU second, of the peer's in each pair, %",
+        value: spread(
+          ownCpu.map((microseconds, at) => (100 * peerCpu[at]!) / microseconds),
+          0,
+        ),
+        beside: "",
+      },
     );
   }
   return figures;
@@ -192,11 +200,11 @@ function rates(): Promise<readonly Figure[]> {
       await untilAnswer(`https://${host}:${port}/`, /:8000$/);
       return compareRates(host, "/", { name, port, pid }, target);
     };
-    const byHand = await compare("HAProxy by hand", PORTS.haproxy, await peers.startHaproxy(PORTS.haproxy), 95);
+    const byHand = await compare("HAProxy by hand", PORTS.haproxy, await peers.startHaproxy(PORTS.haproxy), 90);
     if (!existsSync(TRAEFIK)) return byHand;
     return [
       ...byHand,
-      ...(await compare("Traefik 3", PORTS.traefik, await peers.startTraefik(TRAEFIK, PORTS.traefik), 100)),
+      ...(await compare("Traefik 3", PORTS.traefik, await peers.startTraefik(TRAEFIK, PORTS.traefik), 170)),
     ];
   });
 }

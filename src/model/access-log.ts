@@ -23,6 +23,7 @@ export const REFUSALS = {
   "no-task": "without a task",
   "no-connection": "that got no connection",
   "no-response": "that got no response",
+  "connection-closed": "whose task closed a reused connection",
   "response-timeout": "that got no response in time",
   "invalid-response": "with an invalid or too large response",
   "proxy-error": "that failed in the proxy",

@@ -65,6 +65,12 @@ export const SETTING_KEYS = {
     restrictsAccess: true,
     read: readSwitch,
   },
+  "trusted-proxies-only": {
+    description: "whether only the trusted proxies, such as a CDN, may connect",
+    form: "true or false",
+    restrictsAccess: true,
+    read: readSwitch,
+  },
   "rate-limit": {
     description: "the requests that one client may send to one proxy",
     form: "a number for each second, minute or hour, such as 100/m",
@@ -118,6 +124,11 @@ export const SETTING_KEYS = {
     read: readSwitch,
   },
   compress: { description: "whether text is compressed with gzip", form: "true or false", read: readSwitch },
+  retry: {
+    description: "whether a GET is repeated if its reused connection closes",
+    form: "true or false",
+    read: readSwitch,
+  },
 } as const satisfies Record<string, SettingKey>;
 
 type Key = keyof typeof SETTING_KEYS;

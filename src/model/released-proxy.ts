@@ -20,6 +20,7 @@ export function isProtected(rules: RouteRules | undefined): boolean {
       (rules.closedBecause ||
         rules.denies ||
         rules.listenAddresses.length > 0 ||
+        rules.needsTrustedProxy ||
         rules.allowed.length > 0 ||
         rules.basicAuth ||
         rules.forwardAuth),

@@ -13,6 +13,8 @@ const CONDITIONS: readonly Condition[] = [
   { key: "deny", isIn: (rules) => rules.denies },
   { key: "listen", isIn: (rules) => rules.listenAddresses.length > 0 },
   { key: "request-header.", isIn: (rules) => rules.requestHeaders.length > 0 },
+  { key: "trusted-proxies-only", isIn: (rules) => rules.needsTrustedProxy },
+  { key: "retry" },
 ];
 
 function conditionOf(key: string): Condition | undefined {

@@ -300,8 +300,9 @@ export class ProxyRunner {
 
   #controlOf({ owner, hasIpv6, maxDescriptors }: ProxyLaunch): HaproxyControl {
     const listeners = listenerNumbers(hasIpv6);
-    const logPort = this.#options.recorder && LOG_PORT;
-    return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors, logPort });
+    const { recorder } = this.#options;
+    const recording = recorder && { logPort: LOG_PORT, onLost: recorder.countLost.bind(recorder) };
+    return new HaproxyControl({ folder: this.#folder.haproxy, owner, listeners, maxDescriptors, ...recording });
   }
 }
 

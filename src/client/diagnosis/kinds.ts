@@ -27,6 +27,7 @@ import { missedNameProblems } from "./reports/missed-names.js";
 import { nameServerProblems } from "./reports/name-servers.js";
 import { taskLimitProblems } from "./reports/task-limits.js";
 import { clockProblems, pauseProblems } from "./reports/time-problems.js";
+import { retryProblems } from "./retry-problems.js";
 import { routeProblems } from "./route-problems.js";
 import { restoredScheduleProblems } from "./schedule-problems.js";
 import { spreadProblems } from "./spread-problems.js";
@@ -101,6 +102,7 @@ export const KINDS = table({
   "route-middlewares": { area: "ingress" },
   "route-unconverted": { inCluster: unconvertedProblems, area: "ingress" },
   "route-traffic": { area: "ingress", followsCallee: true },
+  "route-retry": { inService: retryProblems, area: "ingress" },
   "route-missing": { area: "ingress" },
 
   "node-disk": { inReports: diskProblems, ofManyNodes: "have full disks" },

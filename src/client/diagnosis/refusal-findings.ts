@@ -19,7 +19,7 @@ export function routeRefusals(
 ): readonly Finding[] {
   const all = recordsOf(snapshot).flatMap(({ refusals }) => refusals);
   const isOwn = ({ host, serviceId }: RefusalCount) =>
-    hosts.includes(host) && (serviceId === "" || serviceIds.includes(serviceId));
+    serviceId === "" ? hosts.includes(host) : serviceIds.includes(serviceId) && (host === "" || hosts.includes(host));
   // Each of these may be the request that the user misses.
   const unread = all.filter(({ cause, host }) => hosts.length > 0 && host === "" && cause === "unreadable-request");
   return [...refusalFindings(all.filter(isOwn), ""), ...refusalFindings(unread, " for unknown hosts")];
@@ -44,7 +44,7 @@ export function clusterRecords(snapshot: ClusterSnapshot): readonly string[] {
   ];
 }
 
-function recordsOf(snapshot: ClusterSnapshot): readonly ProxyRecords[] {
+export function recordsOf(snapshot: ClusterSnapshot): readonly ProxyRecords[] {
   return snapshot.ingress?.records?.nodes ?? [];
 }
 

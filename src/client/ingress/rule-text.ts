@@ -17,6 +17,7 @@ export function protectionsOf(rules: RouteRules | undefined): readonly string[] 
     closed: closedBecause,
     deny: denies,
     listen: listenAddresses?.length,
+    "trusted-proxies-only": rules?.needsTrustedProxy,
     allow: allowed?.length,
     "rate-limit": rateLimit,
     "basic-auth": basicAuth,

@@ -164,6 +164,8 @@ export class ProxyFeed implements Proxies {
       if (this.#choose(event.object.id)) this.#flush.trigger();
       this.#checkWaiters();
     } else {
+      // The trusted proxies decide whether some routes are closed.
+      this.#table = undefined;
       this.#isStale = true;
       this.#chooseAll();
       this.#flush.trigger();

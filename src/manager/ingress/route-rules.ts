@@ -22,6 +22,7 @@ import { nameKey, type StoreReader } from "../../store/tables.js";
 import { rehearsalId } from "../state-restore.js";
 import { POLICIES } from "./policy-records.js";
 import { secretNamed } from "./route-secrets.js";
+import { ingressSettings } from "./settings.js";
 
 /** What Authelia, authentik and oauth2-proxy tell about a user. */
 const IDENTITY_HEADERS = [
@@ -34,6 +35,8 @@ const IDENTITY_HEADERS = [
 ];
 /** A login service may set these, but on a route without one they are the client's own credentials. */
 const CREDENTIAL_HEADERS = ["authorization", "cookie"];
+const NONE_TRUSTED =
+  'trusted-proxies-only would admit nobody, since no proxy is trusted: run "tsctl ingress enable --trusted-proxy PREFIX" first';
 const NO_RULES = JSON.stringify(RouteRules.create());
 
 export interface ResolvedRoute {
@@ -136,6 +139,8 @@ function rulesOf(
   const settings: HttpSettings = Object.assign({}, ...layers.map((layer) => layer.settings));
   const problem = combinationProblem(settings);
   if (problem) throw new Closed(problem);
+  const needsTrustedProxy = settingOf(settings, "trusted-proxies-only") || undefined;
+  if (needsTrustedProxy && ingressSettings(read).trustedProxies.length === 0) throw new Closed(NONE_TRUSTED);
   const stackOf = (key: string) => layers.findLast((layer) => key in layer.settings)?.stack;
   const [secret, login] = [settingOf(settings, "basic-auth"), settingOf(settings, "forward-auth")];
   const passwordFile = secret === undefined ? undefined : passwordFileOf(read, secret, stackOf("basic-auth"));
@@ -144,6 +149,7 @@ function rulesOf(
     listenAddresses: settingOf(settings, "listen"),
     allowed: settingOf(settings, "allow"),
     denies: settingOf(settings, "deny") || undefined,
+    needsTrustedProxy,
     rateLimit: settingOf(settings, "rate-limit"),
     cors: corsOf(settings),
     identityHeaders: passwordFile ? [...copied, "remote-user"] : copied,
@@ -153,6 +159,7 @@ function rulesOf(
     responseHeaders: responseHeadersOf(settings),
     hsts: settingOf(settings, "hsts"),
     compresses: settingOf(settings, "compress"),
+    retries: settingOf(settings, "retry") || undefined,
   });
   return { rules, passwordFile };
 }

@@ -164,10 +164,29 @@ function sharesOf(name: string, queue: readonly Claimant[], unmet: UnmetClaim[])
 }
 
 function withAccessOf(
-  { closedBecause, listenAddresses, allowed, denies, identityHeaders, basicAuth, forwardAuth }: RouteRules,
+  {
+    closedBecause,
+    listenAddresses,
+    allowed,
+    denies,
+    needsTrustedProxy,
+    identityHeaders,
+    basicAuth,
+    forwardAuth,
+  }: RouteRules,
   rules = RouteRules.create(),
 ): RouteRules {
-  return { ...rules, closedBecause, listenAddresses, allowed, denies, identityHeaders, basicAuth, forwardAuth };
+  return {
+    ...rules,
+    closedBecause,
+    listenAddresses,
+    allowed,
+    denies,
+    needsTrustedProxy,
+    identityHeaders,
+    basicAuth,
+    forwardAuth,
+  };
 }
 
 function inQueue(claimants: readonly Claimant[], claim: string): readonly Claimant[] {

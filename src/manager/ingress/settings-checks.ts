@@ -13,6 +13,7 @@ import { checkedLogSettings } from "./access-log.js";
 import { checkDnsSecret, checkedDns } from "./certificates/dns-settings.js";
 import { isProxyNode } from "./proxy-nodes.js";
 import { clashText, portClashes } from "./proxy-ports.js";
+import { routeTable } from "./route-table.js";
 import { ingressSettings } from "./settings.js";
 
 const MAX_CONSTRAINTS = 32;
@@ -59,6 +60,7 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
     if (!before.dns) checkManagers(read, selfId, "route-rules", "DNS-01");
     checkDnsSecret(read, settings.dns);
   }
+  if (before.trustedProxies.length > 0 && settings.trustedProxies.length === 0) checkNoneNeedsTrust(read);
   if (!settings.isEnabled) return;
   if (!before.isEnabled) {
     checkManagers(read, selfId, "http-routes", "the ingress");
@@ -84,6 +86,14 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
       );
     }
   }
+}
+
+function checkNoneNeedsTrust(read: StoreReader): void {
+  const route = routeTable(read).routes.find(({ shares }) => shares.some(({ rules }) => rules?.needsTrustedProxy));
+  if (!route) return;
+  throw failedPrecondition(
+    `a route of ${route.host} admits only trusted proxies, and none would be left: keep one, or remove trusted-proxies-only first`,
+  );
 }
 
 function listOf(what: string, items: readonly string[], limit: number, check: (item: string) => string): string[] {

@@ -26,9 +26,11 @@ export const LABEL_NAMES: readonly Label[] = [
     tswarm.http.path-match tswarm.http.protocol tswarm.http.weight tswarm.http.certificate tswarm.http.strip-prefix
     tswarm.http.redirect tswarm.http.redirect-status tswarm.http.upstream tswarm.http.upstream-verify
     tswarm.http.rate-limit tswarm.http.forward-auth-headers tswarm.http.hsts tswarm.http.cors
-    tswarm.http.cors-credentials tswarm.http.compress tswarm.http.header. tswarm.http.request-header.`),
+    tswarm.http.cors-credentials tswarm.http.compress tswarm.http.retry tswarm.http.header.
+    tswarm.http.request-header.`),
   ...named({ places: ["service"], restrictsAccess: true }, `tswarm.http.allow tswarm.http.listen tswarm.http.deny
-    tswarm.http.basic-auth tswarm.http.forward-auth tswarm.http.policy tswarm.http.routes.`),
+    tswarm.http.trusted-proxies-only tswarm.http.basic-auth tswarm.http.forward-auth tswarm.http.policy
+    tswarm.http.routes.`),
   ...named({ places: ["service", "mount", "volume"] }, `tswarm.volume.scope`),
   ...named({ places: ["service", "mount"], reserves: /^tswarm\.backup/ }, `tswarm.backup.schedule
     tswarm.backup.time-zone tswarm.backup.target tswarm.backup.keep tswarm.backup.dump tswarm.backup.load

@@ -53,3 +53,15 @@ test("the cluster's page has the sums, which are no problem", (t) => {
   t.regex(clusterRecords(SNAPSHOT).join(" "), /^The HTTPS proxy refused 948 requests .* is incomplete on h1: /);
   t.deepEqual(findProblems(SNAPSHOT, NOW_MS), []);
 });
+
+test("a service that loses requests on reused connections is told of retry, until it has that label", (t) => {
+  const problems = (count: number, retries = false) => {
+    const lost = [{ cause: "connection-closed", serviceId: WEB.id, count }];
+    const records = { nodes: [{ nodeId: H1.id, refusals: lost }] };
+    const cluster = serving([WEB, API], { records, rules: { [WEB.id]: { retries } } });
+    return findProblems(snapshotOf(cluster), NOW_MS).map(({ kind, command }) => `${kind}: ${command}`);
+  };
+  t.deepEqual(problems(3), ["route-retry: tsctl service update --label-add tswarm.http.retry=true web"]);
+  t.deepEqual(problems(2), []);
+  t.deepEqual(problems(3, true), []);
+});

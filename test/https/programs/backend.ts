@@ -1,6 +1,7 @@
 /**
  * A web application that makes no allowance for a proxy or for updates: SIGTERM ends it at once. It listens on port 8000, and describes each request in JSON.
  * /page is a page that opens a WebSocket, and every WebSocket gets its messages back. `?wait=MS` delays the response, and /bytes/N has so many.
+ * /close closes the connection without an answer.
  */
 import { createHash } from "node:crypto";
 import { createServer, type IncomingHttpHeaders } from "node:http";
@@ -33,6 +34,7 @@ const server = createServer((request, response) => {
   const { url = "", headers } = request;
   if (url === "/page") return void response.setHeader("content-type", "text/html").end(PAGE);
   if (url.startsWith("/bytes/")) return void response.end(Buffer.alloc(Number(url.slice("/bytes/".length))));
+  if (url === "/close") return void request.socket.end();
   const hash = createHash("sha256");
   let bodyBytes = 0;
   request.on("data", (chunk: Buffer) => {

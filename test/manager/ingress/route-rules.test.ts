@@ -11,6 +11,7 @@ import { checkRoutes, routeWarnings } from "../../../src/manager/ingress/route-c
 import { routeTable } from "../../../src/manager/ingress/route-table.js";
 import { ROUTE_RULES } from "../../../src/manager/ingress/rules-feature.js";
 import { ingressSettings, SETTINGS } from "../../../src/manager/ingress/settings.js";
+import { checkAgainstCluster } from "../../../src/manager/ingress/settings-checks.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { STACK_LABEL, VERSION_LABEL } from "../../../src/model/labels/stack-labels.js";
 import { forReleasedProxy, withTrueWeights } from "../../../src/model/released-proxy.js";
@@ -296,4 +297,21 @@ test("a proxy of an earlier release gets the weight 0 for what it would serve wr
   const [older, current] = store.view((read) => proxyStatuses(read, () => progress, 0, routes));
   t.regex(older!.problem, /earlier release of tswarm, which answers 503 for a-guarded.test\/: upgrade it/);
   t.is(current!.problem, "");
+});
+
+test("trusted-proxies-only closes its route while no proxy is trusted, and the last one cannot be removed", async (t) => {
+  const { store, policy, rules } = await world([routed("shop", { "trusted-proxies-only": "true" }), routed("blog")]);
+  t.regex(rules("shop.test/")!.closedBecause, /no proxy is trusted: run "tsctl ingress enable --trusted-proxy/);
+  await t.throwsAsync(policy("cdn", { "trusted-proxies-only": "true" }), { message: /no proxy is trusted/ });
+  await store.update((tx) => putSettings(tx, enabled({ trustedProxies: ["192.0.2.0/24"] })));
+  await policy("default", { retry: "true" });
+  t.like(rules("shop.test/"), { closedBecause: "", needsTrustedProxy: true, retries: true });
+  const forOlder = forReleasedProxy(store.view(routeTable).routes);
+  t.deepEqual(
+    forOlder.filter(({ shares }) => shares[0]!.rules?.closedBecause).map(({ host }) => host),
+    ["shop.test"],
+  );
+  t.throws(() => store.view((read) => checkAgainstCluster(read, enabled(), "n1")), {
+    message: /shop.test admits only trusted proxies, and none would be left/,
+  });
 });

@@ -136,6 +136,11 @@ export class RequestRecorder {
     }
   }
 
+  /** Counts requests of which HAProxy sends no line, so their host is not known. */
+  countLost(serviceId: string, count: number): void {
+    this.#refuse("connection-closed", "", serviceId, count);
+  }
+
   /** Returns what the leader is to know, and keeps it for the next agent. */
   records(): ProxyRecords {
     const nowMs = Date.now();
@@ -249,9 +254,13 @@ export class RequestRecorder {
       const name = hostName(header);
       // Clients choose the header, so only routed hosts are told apart.
       const host = [name, wildcardOf(name)].find((one) => this.#hosts.has(one)) ?? "";
-      this.#refusals[cause] = (this.#refusals[cause] ?? 0) + 1;
-      this.#recentRefusals.add(`${cause} ${host} ${serviceId}`, 1, Date.now(), MAX_REFUSAL_COUNTS, cause);
+      this.#refuse(cause, host, serviceId, 1);
     });
+  }
+
+  #refuse(cause: Refusal, host: string, serviceId: string, count: number): void {
+    this.#refusals[cause] = (this.#refusals[cause] ?? 0) + count;
+    this.#recentRefusals.add(`${cause} ${host} ${serviceId}`, count, Date.now(), MAX_REFUSAL_COUNTS, cause);
   }
 
   /** @param count 0 for an unknown number */

@@ -11,6 +11,7 @@ import { oneLine } from "../../../log/one-line.js";
 import { isProtected, withTrueWeights } from "../../../model/released-proxy.js";
 import type { Paths } from "./paths.js";
 import { backendRules } from "./rules/backend-rules.js";
+import { RETRY_ALL } from "./rules/retry.js";
 import { digest, type Machine, ownName, protocolOf, type TaskChoice } from "./servers.js";
 import { invalid, invalidPart, isRoute, isRouteAddress } from "./values.js";
 
@@ -89,6 +90,7 @@ function accessOf({ shares }: ProxyRoute): string {
           rules.closedBecause,
           rules.denies,
           rules.listenAddresses,
+          rules.needsTrustedProxy,
           rules.allowed,
           rules.basicAuth,
           rules.forwardAuth,
@@ -135,7 +137,7 @@ function loginBackend(serviceId: string, upstream: Upstream, context: PlacementC
   const target = { port: machine.port, isH2c: false, isTls: machine.isTls };
   const backend = serviceId ? { serviceId, tasks: { target, isMain: false } } : { serviceId: undefined, machine };
   // Each question comes on a new connection, and has no body.
-  return ownBackend({ ...backend, isWaiting: true }, ["http-reuse always"], context);
+  return ownBackend({ ...backend, isWaiting: true }, ["http-reuse always", RETRY_ALL], context);
 }
 
 function ownBackend(backend: Backend, rules: readonly string[], context: PlacementContext): Backend {

@@ -121,10 +121,9 @@ function defaults(): string {
   balance roundrobin
   # Long enough for a second SYN.
   timeout connect 2s
-  # A failed connection is tried again on another server. So is a GET or HEAD whose reused connection closes before any answer; the
-  # frontends switch that off for all other requests. HAProxy has one count for both.
+  # A failed connection is tried again on another server.
   retries 3
-  retry-on conn-failure empty-response
+  retry-on conn-failure
   option redispatch 1
   timeout http-request 10s
   timeout http-keep-alive 3m
@@ -170,7 +169,6 @@ function successor(paths: Paths, scheme: Scheme): string {
   const server = `unix@${paths.sockets}/${scheme} send-proxy-v2`;
   return `backend successor-${scheme}
   http-reuse never
-  retry-on conn-failure
   use-server h2 if { fc_http_major eq 2 }
   server h1 ${server}
   server h2 ${server} proto h2 weight 0

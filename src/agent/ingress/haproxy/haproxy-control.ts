@@ -15,12 +15,22 @@ import { HaproxyError } from "./haproxy-error.js";
 import { createLayOut, type Entries, FIRST_POOL, type LayOut, type Layout, type Pool } from "./layout.js";
 import { LingeringBackends } from "./lingering.js";
 import { logSettings } from "./log-rules.js";
-import { observe, observeCounts, observeMap, observeRetired, observeWorker, type Worker } from "./observe.js";
+import { LostRequests } from "./lost-requests.js";
+import {
+  observe,
+  observeCounters,
+  observeCounts,
+  observeMap,
+  observeRetired,
+  observeWorker,
+  type Worker,
+} from "./observe.js";
 import { OutsideWatch, type Resolve } from "./outside.js";
 import { type Paths, pathsOf } from "./paths.js";
 import { needsReload, plan, planSweep, planWithoutReload, type Served, type Step, servedAfter } from "./plan.js";
 import { reloadWorker, unlessSilent } from "./reload.js";
 import { EMPTY_LEDGER, withReading } from "./request-ledger.js";
+import { RETRY_ALL } from "./rules/retry.js";
 
 export { HaproxyError } from "./haproxy-error.js";
 
@@ -35,6 +45,8 @@ export interface HaproxyOptions extends Omit<StartSettings, "log"> {
   readonly sweepSeconds?: number;
   /** Finds the machines outside of the cluster; by default as the host's programs do. */
   readonly resolve?: Resolve;
+  /** Is told by {@link HaproxyControl.counts} of the requests that a repeat might have saved: see lost-requests.ts. */
+  readonly onLost?: (serviceId: string, count: number) => void;
 }
 
 const SWEEP_SECONDS = 30;
@@ -56,6 +68,8 @@ export class HaproxyControl {
   readonly #outside: OutsideWatch;
   readonly #passwords: PasswordChecker;
   readonly #lingering: LingeringBackends;
+  readonly #lost = new LostRequests();
+  readonly #onLost: HaproxyOptions["onLost"];
   #wanted: ProxyWanted | undefined;
   #layout: Layout | undefined;
   #checked: ReadonlyMap<string, CheckedCertificate> = new Map();
@@ -72,7 +86,9 @@ export class HaproxyControl {
     logPort,
     sweepSeconds = SWEEP_SECONDS,
     resolve,
+    onLost,
   }: HaproxyOptions) {
+    this.#onLost = onLost;
     this.#paths = pathsOf(folder);
     this.#configFor = (accessLog) =>
       configOf(this.#paths, { listeners, maxDescriptors, log: logSettings(logPort, accessLog) });
@@ -139,7 +155,13 @@ export class HaproxyControl {
 
   /** Returns the counts of the routed services, by their ids. They go on rising through reloads and restarts. */
   counts(): Promise<ReadonlyMap<string, RequestCounts>> {
-    return this.#inTurn(() => this.#withWorker((session, worker) => this.#count(session, worker)));
+    return this.#inTurn(() =>
+      this.#withWorker(async (session, worker) => {
+        const { counts, unanswered } = await observeCounters(session);
+        await this.#noteLost(session, worker, unanswered);
+        return this.#count(session, worker, counts);
+      }),
+    );
   }
 
   /** From now on nothing is written, not even by a call that is under way, so the folder can be removed. HAProxy runs on. */
@@ -269,10 +291,25 @@ export class HaproxyControl {
     });
   }
 
-  async #count(session: ApiSession, worker: Worker): Promise<ReadonlyMap<string, RequestCounts>> {
+  async #noteLost(session: ApiSession, worker: Worker, unanswered: Map<string, number>): Promise<void> {
+    if (this.#known?.workerId !== worker.id) return;
+    const { served } = this.#known;
+    for (const [backend, rules] of this.#layout?.backends ?? [])
+      if (rules.includes(RETRY_ALL)) unanswered.delete(backend);
+    const retired = served.retired.size > 0 ? await observeRetired(session, this.#sweepSeconds) : [];
+    for (const [serviceId, count] of this.#lost.add(worker.id, unanswered, served, retired))
+      this.#onLost?.(serviceId, count);
+  }
+
+  async #count(
+    session: ApiSession,
+    worker: Worker,
+    reading?: ReadonlyMap<string, RequestCounts>,
+  ): Promise<ReadonlyMap<string, RequestCounts>> {
     const known = this.#known?.workerId === worker.id ? this.#known.served : undefined;
     const owners: Entries = known?.maps.services ?? (await observeMap(session, this.#paths.maps.services));
-    const ledger = withReading(this.#folder.readLedger(), worker.id, await observeCounts(session), owners);
+    const counts = reading ?? (await observeCounts(session));
+    const ledger = withReading(this.#folder.readLedger(), worker.id, counts, owners);
     this.#folder.writeLedger(ledger);
     return new Map(Object.entries(ledger.totals));
   }

@@ -62,16 +62,30 @@ export async function observeRetired(session: ApiSession, settleSeconds: number)
   });
 }
 
-/** Returns the counts of each backend since the worker started. HAProxy counts a request when it has ended. */
-export async function observeCounts(session: ApiSession): Promise<Map<string, RequestCounts>> {
+/** By backend, since the worker started. */
+export interface Counters {
+  /** HAProxy counts a request when it has ended with a status. */
+  readonly counts: Map<string, RequestCounts>;
+  /** The requests that have ended without one. */
+  readonly unanswered: Map<string, number>;
+}
+
+export async function observeCounters(session: ApiSession): Promise<Counters> {
   const rows = rowsOf(await session.ask("show stat -1 2 -1"), ",").filter((row) => isManaged(row.pxname ?? ""));
   const count = (text: string | undefined): number => Number(text) || 0;
-  return new Map(
-    rows.map((row) => [
-      row.pxname ?? "",
-      { requests: count(row.req_tot), clientErrors: count(row.hrsp_4xx), serverErrors: count(row.hrsp_5xx) },
-    ]),
-  );
+  const byBackend = <Value>(read: (row: Row) => Value) => new Map(rows.map((row) => [row.pxname ?? "", read(row)]));
+  return {
+    counts: byBackend((row) => ({
+      requests: count(row.req_tot),
+      clientErrors: count(row.hrsp_4xx),
+      serverErrors: count(row.hrsp_5xx),
+    })),
+    unanswered: byBackend((row) => Math.max(0, count(row.stot) - count(row.scur) - count(row.req_tot))),
+  };
+}
+
+export async function observeCounts(session: ApiSession): Promise<Map<string, RequestCounts>> {
+  return (await observeCounters(session)).counts;
 }
 
 export async function observeMap(session: ApiSession, path: string): Promise<Entries> {

@@ -27,16 +27,14 @@ export const DRAINED = "drained";
 const PORTS: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
 const CLIENT = "%[var(sess.client)]";
 /** CGI and its heirs read "_" and "." in a header's name as "-". */
-const FORWARDING_HEADERS = "^(x[^a-z0-9]forwarded[^a-z0-9]|x[^a-z0-9]real[^a-z0-9]ip$|forwarded$)";
-const MISSPELT_HEADERS = "^x([^a-z0-9-](forwarded[^a-z0-9]|real[^a-z0-9]ip$)|-(forwarded[^a-z0-9-]|real[^a-z0-9-]ip$))";
+const FORWARDING_HEADERS = "(x[^a-z0-9]forwarded[^a-z0-9]|x[^a-z0-9]real[^a-z0-9]ip$|forwarded$)";
+const STATED_HEADERS = "x-forwarded-(for|proto|host|port)$";
 
 export function requestRules(paths: Paths, scheme: Scheme): string {
   return [
     `acl trusted src,map_ip(${paths.maps.trusted}) -m found`,
     // Formatting an address costs as much as several rules, so it is done once for a connection.
     "tcp-request session set-var(sess.client) src,regsub(^::ffff:,)",
-    // The first request of a client's connection gets a new connection to the task, so no closing of an idle one can cross it.
-    "http-request disable-l7-retry if !METH_GET || { http_first_req }",
     ...shortcut(paths, scheme),
     // Without a route, it goes to the default backend.
     "http-request allow if { stopping }",
@@ -44,7 +42,9 @@ export function requestRules(paths: Paths, scheme: Scheme): string {
     ...health(paths),
     ...forwarding(scheme),
     ...clientRules(paths),
+    `http-request add-header x-real-ip %[var(${CLIENT_VARIABLE})]`,
     ...pathRules(paths),
+    ...forwardedHost(paths),
     ...(scheme === "http" ? [REDIRECT] : []),
     ...sharing(paths),
     "use_backend %[var(txn.route),field(1,:)]",
@@ -92,31 +92,41 @@ function health(paths: Paths): string[] {
   ];
 }
 
+/** A CDN passes on the headers that it does not know, so only those are kept that every proxy writes, or that can be checked. */
 function forwarding(scheme: Scheme): string[] {
-  const has = (name: string): string => `{ req.fhdr(${name}) -m found }`;
-  const supply = (name: string, value: string, condition = ""): string =>
-    `http-request add-header ${name} ${value} if !${has(name)} ${condition}`.trimEnd();
-  const lastClient = "req.hdr_ip(x-forwarded-for,-1)";
   return [
-    `http-request del-header '${FORWARDING_HEADERS}' -m reg if odd_headers !trusted`,
-    `http-request del-header '${MISSPELT_HEADERS}' -m reg if trusted`,
+    `http-request del-header '^${FORWARDING_HEADERS}' -m reg if odd_headers !trusted`,
+    `http-request del-header '^(?!${STATED_HEADERS})${FORWARDING_HEADERS}' -m reg if trusted`,
+    "http-request del-header x-forwarded-port if trusted !{ req.fhdr_cnt(x-forwarded-port) eq 1 } || trusted !{ req.fhdr(x-forwarded-port) -m reg '^[0-9]{1,5}$' }",
     // After an upgrade to HTTP/2 the client would talk to the task directly, past all of these rules.
     "http-request del-header upgrade if { req.hdr(upgrade) -i -m beg h2 }",
-    supply("x-real-ip", `%[${lastClient}]`, `{ ${lastClient} -m found }`),
-    supply("x-real-ip", CLIENT),
     // Many servers read only the first line of a header.
     "acl one_line req.fhdr_cnt(x-forwarded-for) eq 1",
     `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for)], ${CLIENT}" if one_line`,
     `http-request add-header x-forwarded-for ${CLIENT} unless one_line`,
-    `http-request add-header forwarded for=${CLIENT} if ${has("forwarded")} !{ var(sess.client) -m sub : }`,
-    `http-request add-header forwarded 'for="[${CLIENT}]"' if ${has("forwarded")} { var(sess.client) -m sub : }`,
     supply("x-forwarded-proto", scheme),
     "acl secure req.hdr(x-forwarded-proto,1) -i https",
-    supply("x-forwarded-host", "%[req.fhdr(host)]"),
     supply("x-forwarded-port", "%[req.fhdr(host),field(2,:)]", "{ req.fhdr(host) -m sub : }"),
     supply("x-forwarded-port", `${PORTS.https}`, "secure"),
     supply("x-forwarded-port", `${PORTS.http}`),
   ];
+}
+
+/** Applications make links of X-Forwarded-Host, such as for a new password. So a trusted proxy can only state a host that has the same route. */
+function forwardedHost(paths: Paths): string[] {
+  const stated = "req.fhdr(x-forwarded-host)";
+  const isHost = `{ req.fhdr_cnt(x-forwarded-host) eq 1 } { ${stated} -m reg '^[A-Za-z0-9._-]+(:[0-9]{1,5})?$' }`;
+  const find = (host: string): string =>
+    `http-request set-var(txn.stated) '${stated},field(1,:),lower,${host}concat(,txn.path,${END}),map_beg(${paths.maps.routes}),field(1,:)' if trusted ${isHost}`;
+  return [
+    find(""),
+    `${find('regsub("^[^.]+",*),')} !{ var(txn.stated) -m found }`,
+    "http-request set-header x-forwarded-host %[req.fhdr(host)] unless trusted { var(txn.route),field(1,:),strcmp(txn.stated) eq 0 }",
+  ];
+}
+
+function supply(name: string, value: string, condition = ""): string {
+  return `http-request add-header ${name} ${value} if !{ req.fhdr(${name}) -m found } ${condition}`.trimEnd();
 }
 
 const REDIRECT =

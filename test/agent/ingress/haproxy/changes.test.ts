@@ -91,7 +91,7 @@ test("certificates, challenges and trusted proxies change without a reload", asy
   t.deepEqual(await served("a.test", "b.test", "weak.test"), ["renewed", "none", "none"]);
   t.deepEqual(await served("x.w.test", "rsa.w.test", "x.y.w.test"), ["wildcard", "rsa", "none"]);
   t.regex(proxy.control.refusals.join("\n"), /^the certificate of weak.test .*too small\n.*keyless.test .*key in PEM$/);
-  const client = async () => seenIn(await send(proxy, URL, { headers: { "x-real-ip": "192.0.2.1" } })).headers;
+  const client = async () => seenIn(await send(proxy, URL, { headers: { "x-forwarded-for": "192.0.2.1" } })).headers;
   t.true((await client()).includes("x-real-ip: 192.0.2.1"));
   t.is((await send(proxy, "http://a.test/.well-known/acme-challenge/t")).body, "t.a");
 

@@ -8,7 +8,7 @@ import { rounds } from "../../../soak.js";
 import { answerer, http2Session, seenIn, send, sendHttp2, WebSocketClient } from "./clients.js";
 import { RunningHaproxy } from "./running-haproxy.js";
 import { certificate, Task } from "./tasks.js";
-import { plain, route } from "./wanted.js";
+import { plain, route, withRules } from "./wanted.js";
 
 const SITE = {
   routes: [route("tls.test", "web"), route("tls.test/h2c", "h2c"), plain("shop.test", "web")],
@@ -72,9 +72,10 @@ test("a client of HTTP/2 may send megabytes without waiting for the proxy", asyn
   t.true(session.remoteSettings.initialWindowSize! >= 2 << 20);
 });
 
-test("a GET or HEAD is repeated when a reused connection closes before any answer, and no other request is", async (t) => {
+test("with retry, a GET or HEAD is repeated when a reused connection closes before any answer, and no other request is", async (t) => {
   const web = await Task.start(t, "web");
-  const proxy = await RunningHaproxy.start(t, { ...SITE, servers: { web: [web] } });
+  const routes = [withRules(plain("shop.test", "web"), { retries: true })];
+  const proxy = await RunningHaproxy.start(t, { routes, servers: { web: [web] } });
   /** Returns whether the client has got an answer, and how often the task has got the request. */
   const outcome = async (method: string, fail: (request: IncomingMessage) => void, isFirst = false) => {
     const agent = new Agent({ keepAlive: true });

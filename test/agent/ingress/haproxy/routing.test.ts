@@ -148,10 +148,10 @@ test("a task learns the client's address, which only a trusted proxy can state",
     ...Object.fromEntries(misspelt.map((name) => [name, "192.0.2.66"])),
     ...{ "x-forwarded-for": "192.0.2.1, 2001:db8::2", "x-forwarded-proto": "https", forwarded: "for=192.0.2.1" },
   };
-  t.deepEqual(await seen("http://shop.test", { ...TRUSTED, headers: stated }), [
-    ...["forwarded: for=127.0.9.1", "forwarded: for=192.0.2.1"],
-    ...told("192.0.2.1, 2001:db8::2, 127.0.9.1", "2001:db8::2", "shop.test", 443, "https"),
-  ]);
+  t.deepEqual(
+    await seen("http://shop.test", { ...TRUSTED, headers: stated }),
+    told("192.0.2.1, 2001:db8::2, 127.0.9.1", "2001:db8::2", "shop.test", 443, "https"),
+  );
   t.deepEqual(await seen("http://shop.test", TRUSTED), told("127.0.9.1", "127.0.9.1", "shop.test", 80, "http"));
 });
 

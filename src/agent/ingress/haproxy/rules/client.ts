@@ -27,3 +27,9 @@ export function clientRules(paths: Paths): string[] {
     `${set(`var(${CLIENT_VARIABLE}),regsub(^::ffff:,),ipmask(32,128)`)} if relayed { var(${CLIENT_VARIABLE}) -m beg ::ffff: }`,
   ];
 }
+
+/** It looks at the connection, which no header can change. */
+export function trustedOnlyRule(paths: Paths): string {
+  const answer = 'status 403 content-type text/plain string "403 This route admits only trusted proxies\\n"';
+  return `http-request return ${answer} unless { src,map_ip(${paths.maps.trusted}) -m found }`;
+}
