@@ -31,6 +31,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   timed: ["cluster/failover-time", "cluster/postgres-ha", "cluster/upgrade-under-load", "packaging/three-commands"],
   /** `npm run soak`: long tests of whole clusters. */
   soak: [
+    "agent/ingress/released-proxy",
     "agent/volumes/transfer-upgrade",
     "backups/*",
     "cluster/access-old-node",
@@ -147,6 +148,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
     "packaging/upgrade",
   ],
   "2b5ef5b7": [
+    "agent/ingress/released-proxy",
     "cluster/access-old-node",
     "cluster/one-off-old-node",
     "cluster/primaries-old-node",

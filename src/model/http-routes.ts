@@ -8,6 +8,7 @@ import { attempt } from "../async/attempt.js";
 import { getOrAdd } from "../async/get-or-add.js";
 import { HTTP_LABEL_PREFIX, HTTP_LABELS, HTTP_NAME, NAMED_ROUTE_PREFIX } from "./http-labels.js";
 import {
+  allowNoneWarning,
   canonicalKey,
   combinationProblem,
   type HttpSettings,
@@ -19,8 +20,9 @@ import {
   settingProblem,
 } from "./http-settings.js";
 import { labelFaults, quoted } from "./labels/label-faults.js";
+import { type RedirectSite, redirectLoops } from "./redirects.js";
 import { isConditionKey } from "./route-conditions.js";
-import { markedPath, type PathMatch } from "./route-paths.js";
+import { markedPath, matchOf, type PathMatch } from "./route-paths.js";
 import { isJob } from "./service-spec.js";
 
 export { HTTP_LABEL_PREFIX, MAX_WEIGHT } from "./http-labels.js";
@@ -194,10 +196,24 @@ function checkTogether(routes: readonly HttpRoute[]): void {
         if (owner !== route)
           throw refuse("path", `${other} has ${host + path} already: give this one another path or host`);
         if (!redirectsToItself(route, host, path)) continue;
-        throw refuse("redirect", `${host + path} would redirect to itself: give the redirect a route of its own`);
+        const exact = route.redirect?.location.endsWith(`${path}/`) ? ", with path-match=exact" : "";
+        throw refuse(
+          "redirect",
+          `${host + path} would redirect to itself: give the redirect a route of its own${exact}`,
+        );
       }
     }
   }
+  // Any other loop depends on the routes of other services.
+  for (const [{ route }, loop] of redirectLoops(redirectSites(routes).filter(({ path }) => matchOf(path) === "exact")))
+    throw new HttpLabelError(`label ${routeLabel(route.name, "redirect")}: it would loop (${loop}): change its target`);
+}
+
+export function redirectSites(routes: readonly HttpRoute[]): (RedirectSite & { readonly route: HttpRoute })[] {
+  return routes.flatMap((route) => {
+    const shared = { route, isPlain: route.certificate.kind === "none", location: route.redirect?.location };
+    return route.hosts.flatMap((host) => route.paths.map((path) => ({ ...shared, host, path })));
+  });
 }
 
 function redirectsToItself({ redirect, certificate }: HttpRoute, host: string, path: string): boolean {
@@ -239,6 +255,14 @@ export function conditionLabel(labels: Labels = {}): string | undefined {
 /** Returns what a node must be capable of to read the labels of a routed service. */
 export function routeCapability(labels: Labels | undefined): "http-routes" | "route-rules" | "route-conditions" {
   return conditionLabel(labels) ? "route-conditions" : needsRouteRules(labels) ? "route-rules" : "http-routes";
+}
+
+/** Returns a warning for each label that newly says allow=none. */
+export function allowNoneWarnings(labels: Labels = {}, before: Labels = {}): readonly string[] {
+  return (httpRoutingOf(labels)?.routes ?? []).flatMap(({ name }) => {
+    const label = routeLabel(name, "allow");
+    return labels[label] === NONE && before[label] !== NONE ? allowNoneWarning(routeLabel(name, "")) : [];
+  });
 }
 
 /** Lists the policies that a route names. */
@@ -320,7 +344,8 @@ export function parsePath(text: string, label = HTTP_PATH_LABEL, match: PathMatc
   const isSegment = (segment: string) => PATH_SEGMENT.test(segment) && segment !== "." && segment !== "..";
   if (root !== "" || segments.length === 0 || !segments.every(isSegment) || path.length > MAX_PATH_LENGTH) {
     const form = `up to ${MAX_PATH_LENGTH} letters, digits and . _ ~ - /`;
-    throw badValue(label, text, `a path prefix such as /api, of ${form}`);
+    const sign = /[*$]$/.test(text) ? "; path-match says how it matches" : "";
+    throw badValue(label, text, `a path prefix such as /api, of ${form}${sign}`);
   }
   return markedPath(text, match);
 }

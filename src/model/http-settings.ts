@@ -47,7 +47,7 @@ export interface SettingKey<Value = unknown> {
 
 export const SETTING_KEYS = {
   allow: {
-    description: "the clients that are admitted",
+    description: "the clients that are admitted; none admits all",
     form: `up to ${MAX_ITEMS} addresses and prefixes such as 10.0.0.0/8, separated by commas`,
     restrictsAccess: true,
     read: (text) => readList(text, readRange),
@@ -193,6 +193,11 @@ export function restrictsAccess(settings: HttpSettings): boolean {
   return Object.entries<SettingKey>(SETTING_KEYS).some(
     ([key, { restrictsAccess }]) => restrictsAccess && ![NONE, "false"].includes(settings[key] ?? NONE),
   );
+}
+
+/** "none" reads as "nobody". @param prefix what precedes the keys where they are written */
+export function allowNoneWarning(prefix: string): string {
+  return `${prefix}allow=none switches the address list off, and admits every address: to admit nobody, set ${prefix}deny=true`;
 }
 
 export function corsOf(settings: HttpSettings): Cors | undefined {

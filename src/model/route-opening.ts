@@ -2,12 +2,18 @@
 import { getOrAdd } from "../async/get-or-add.js";
 import { HTTP_LABEL_PREFIX, type HttpRoute, httpRoutingOf, policiesOf, routeLabel } from "./http-routes.js";
 import { NONE } from "./http-settings.js";
+import { routeOfRequest, sampleRequests } from "./route-paths.js";
 
 type Labels = Readonly<Record<string, string>>;
-/** The routes of a service by host, and then by path. */
-type Routes = ReadonlyMap<string, ReadonlyMap<string, HttpRoute>>;
+interface Site {
+  readonly host: string;
+  readonly path: string;
+  readonly route: HttpRoute;
+}
+/** The routes of a service by host. */
+type Routes = ReadonlyMap<string, readonly Site[]>;
 
-const RULE_KEYS = ["listen", "allow", "basic-auth", "forward-auth"];
+const RULE_KEYS = ["deny", "listen", "allow", "basic-auth", "forward-auth"];
 
 /**
  * Returns a host and path that both sets of labels route, and that loses a kind of access rule or a policy. A rule that only gets another value does not
@@ -16,12 +22,15 @@ const RULE_KEYS = ["listen", "allow", "basic-auth", "forward-auth"];
 export function openedRoute(before: Labels, after: Labels): string | undefined {
   const both = [routesOf(before), routesOf(after)];
   for (const host of new Set(both.flatMap((routes) => [...routes.keys()]))) {
-    const paths = both.flatMap((routes) => pathsOfHost(routes, host)).flatMap((byPath) => [...byPath.keys()]);
-    for (const path of new Set(paths)) {
-      const [known, wanted] = both.map((routes) => routeOf(routes, host, path));
+    const opens = (request: string): boolean => {
+      const [known, wanted] = both.map((routes) => routeOf(routes, host, request));
       const guards = wanted && guardsOf(wanted);
-      if (known && guards && guardsOf(known).some((guard) => !guards.includes(guard))) return host + path;
-    }
+      if (!known || !guards || guards.includes("deny")) return false;
+      return guardsOf(known).some((guard) => !guards.includes(guard));
+    };
+    const paths = new Set(both.flatMap((routes) => sitesOfHost(routes, host)).map(({ path }) => path));
+    const opened = [...paths].find((path) => sampleRequests(path).some(opens));
+    if (opened !== undefined) return host + opened;
   }
   return undefined;
 }
@@ -46,14 +55,14 @@ export function withAccessRulesOf(strict: Labels, base: Labels): Labels | undefi
   const added = (httpRoutingOf(strict)?.routes ?? []).filter(
     ({ name, hosts, paths }) =>
       !known.some((one) => one.name === name) &&
-      hosts.every((host) => paths.every((path) => isPlainMain(routeOf(served, host, path)))),
+      hosts.every((host) => paths.flatMap(sampleRequests).every((path) => isPlainMain(routeOf(served, host, path)))),
   );
   for (const route of [...known, ...added]) {
     const label = (key: string) => routeLabel(route.name, key);
-    const isTaken = (key: string) => isAdded(label(key)) || (strict[label(key)] === NONE && isFirst(key));
+    const isTaken = (key: string) => isAdded(label(key)) || (strictness(strict[label(key)]) === 0 && isFirst(key));
     const taken = [...RULE_KEYS, "policy"].filter(isTaken).map(label);
     if (taken.includes(label("forward-auth"))) taken.push(label("forward-auth-headers"));
-    if (taken.length > 0 && added.includes(route)) taken.push(label("host"), label("path"));
+    if (taken.length > 0 && added.includes(route)) taken.push(label("host"), label("path"), label("path-match"));
     for (const one of taken) take(one);
     const [had = [], has = []] = [labels, strict].map((one) => one[label("policy")]?.split(/\s*,\s*/));
     const more = has.filter((name) => name !== NONE && !had.includes(name));
@@ -68,7 +77,7 @@ function isPlainMain(route: HttpRoute | undefined): boolean {
 
 /** Without its label a route has what it inherits. */
 function strictness(text: string | undefined): number {
-  return text === undefined ? 1 : text === NONE ? 0 : 2;
+  return text === undefined ? 1 : text === NONE || text === "false" ? 0 : 2;
 }
 
 /** Names what protects a route, or may: the contents of its policies are not known here. */
@@ -82,23 +91,19 @@ function guardsOf(route: HttpRoute): readonly string[] {
 }
 
 function routesOf(labels: Labels): Routes {
-  const routes = new Map<string, Map<string, HttpRoute>>();
+  const routes = new Map<string, Site[]>();
   for (const route of httpRoutingOf(labels)?.routes ?? []) {
     for (const host of route.hosts) {
-      for (const path of route.paths) getOrAdd(routes, host, () => new Map()).set(path, route);
+      for (const path of route.paths) getOrAdd(routes, host, () => []).push({ host, path, route });
     }
   }
   return routes;
 }
 
-/** Those of the host itself come before those of its wildcard. */
-function pathsOfHost(routes: Routes, host: string): readonly ReadonlyMap<string, HttpRoute>[] {
+function sitesOfHost(routes: Routes, host: string): readonly Site[] {
   return [host, host.replace(/^[^.]+/, "*")].flatMap((name) => routes.get(name) ?? []);
 }
 
-/** Chooses a route as the proxies do. */
 function routeOf(routes: Routes, host: string, path: string): HttpRoute | undefined {
-  const segments = path.split("/");
-  const prefixes = segments.map((_, at) => segments.slice(0, segments.length - at).join("/") || "/");
-  return pathsOfHost(routes, host).flatMap((byPath) => prefixes.flatMap((prefix) => byPath.get(prefix) ?? []))[0];
+  return routeOfRequest(sitesOfHost(routes, host), host, path)?.route;
 }

@@ -45,6 +45,14 @@ export function routeOfRequest<Route extends { readonly host: string; readonly p
   )[0];
 }
 
+/** Lists paths of requests that stand for all that a path matches. Those of all routes together meet every route that can get a request. */
+export function sampleRequests(marked: string): readonly string[] {
+  const bare = barePath(marked);
+  // No route has this sign in its path.
+  const below = matchOf(marked) === "starts-with" || bare === "/" ? `${bare}%` : `${bare}/%`;
+  return matchOf(marked) === "exact" ? [bare] : [bare, below];
+}
+
 /** Returns the longest path of whole segments that covers all that a path matches. */
 export function enclosingPath(marked: string): string {
   return barePath(marked).replace(matchOf(marked) === "starts-with" ? /\/[^/]*$/ : /\/$/, "") || "/";

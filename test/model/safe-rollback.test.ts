@@ -21,6 +21,7 @@ function spec(text: string, ports: readonly number[] = [5432, 8080]): ServiceSpe
 const AUTH = "basic-auth=secret:users";
 const LOGIN = "forward-auth=http://login:9091/check";
 const ADMIN = `routes.admin.path=/admin routes.admin.${AUTH}`;
+const DENIED = "routes.x.path=/admin routes.x.path-match=starts-with routes.x.deny=true";
 const OPEN_API = "routes.api.path=/api routes.api.basic-auth=none";
 
 const CASES: Record<string, readonly [previous: string, failed: string, restored: string | undefined]> = {
@@ -45,6 +46,9 @@ const CASES: Record<string, readonly [previous: string, failed: string, restored
   "another policy": ["policy=headers", "policy=staff", "policy=headers,staff"],
   "the return of the default policy": ["policy=none", "", ""],
   "a protected path": ["", `${ADMIN} routes.admin.port=81`, ADMIN],
+  "a denied path": ["", `${DENIED} compress=true`, DENIED],
+  "a password where everybody was denied": ["deny=true", AUTH, "deny=true"],
+  "a protected path that was exact": [`${ADMIN} routes.admin.path-match=exact`, ADMIN, undefined],
   "a protected host that was not routed": ["", `routes.b.host=b.test routes.b.${AUTH}`, ""],
   "a protected host below a wildcard": [
     "host=*.a.test",

@@ -29,6 +29,7 @@ const POLICIES: Readonly<Record<string, HttpSettings>> = {
   frames: { "header.x-frame-options": "DENY" },
 };
 const PASSWORD = { "basic-auth": "secret:users" };
+const STARTS_WITH = { "routes.x.path": "/admin", "routes.x.path-match": "starts-with" };
 const ADMIN = "Host(`a.test`) && PathPrefix(`/admin`)";
 
 const CASES: readonly (readonly [title: string, middlewares: string, own: Labels, lacks: string, rule?: string])[] = [
@@ -43,6 +44,9 @@ const CASES: readonly (readonly [title: string, middlewares: string, own: Labels
   ["another host name", "auth", { host: "new.test" }, "auth"],
   ["a part of the site", "auth", { path: "/api" }, "auth"],
   ["a protected path", "auth", { "routes.x.path": "/admin", "routes.x.basic-auth": "secret:users" }, "", ADMIN],
+  ["a path that starts so", "auth", { ...STARTS_WITH, "routes.x.basic-auth": "secret:users" }, "", ADMIN],
+  ["such a path without a password", "auth", STARTS_WITH, "auth", ADMIN],
+  ["a denied path", "auth", { ...STARTS_WITH, "routes.x.deny": "true" }, "", ADMIN],
   ["the wrong path", "auth", { "routes.x.path": "/api", "routes.x.basic-auth": "secret:users" }, "auth", ADMIN],
   ["a path that is not routed", "auth", { path: "/api" }, "", ADMIN],
   ["an unknown middleware", "x@file", { policy: "frames" }, "x@file"],

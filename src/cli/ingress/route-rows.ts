@@ -54,9 +54,9 @@ export function detailsText({ name, rules }: RouteRow): string {
   return name && words ? `${name}: ${words}` : name || words;
 }
 
-/** A redirect and an upstream need no tasks. */
+/** A redirect, an upstream and a denied route need no tasks. */
 export function backendsText({ backend, rules }: RouteRow): string {
-  return destinationText(rules) ? "-" : String(backend.activeTasks);
+  return destinationText(rules) || rules?.denies ? "-" : String(backend.activeTasks);
 }
 
 /** Returns the source and the time that is left: "acme, 61 days". */

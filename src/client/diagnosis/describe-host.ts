@@ -123,10 +123,11 @@ function rivalClaims(snapshot: ClusterSnapshot, routes: readonly HttpRoute[], no
 
 function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: boolean): string {
   const all = routes.flatMap((route) => route.shares);
-  const targets = all.map(
-    ({ service, rules }) => rules?.redirect?.location ?? rules?.upstream?.url ?? serviceName(service),
-  );
-  const routed = `${all.every(({ rules }) => rules?.redirect) ? "redirected" : "routed"} to ${nameList([...new Set(targets)])}`;
+  if (all.every(({ rules }) => rules?.denies)) return `denied by ${nameList(servicesOf(routes).map(serviceName))}`;
+  const targets = all
+    .filter(({ rules }) => !rules?.denies)
+    .map(({ service, rules }) => rules?.redirect?.location ?? rules?.upstream?.url ?? serviceName(service));
+  const routed = `${all.every(({ rules }) => rules?.redirect ?? rules?.denies) ? "redirected" : "routed"} to ${nameList([...new Set(targets)])}`;
   if (!isOn) return routed;
   if (routes.every(isClosed)) return `${routed}, but closed`;
   if (!all.some(usesTasks)) return hasCertificate ? routed : `${routed}, with no valid certificate`;

@@ -69,7 +69,7 @@ function shareText(route: HttpRoute, share: Share): string {
     ...protectionsOf(rules),
   ].filter(Boolean);
   const port = routingOf(service)?.routes.find((one) => one.name === name)?.target?.port;
-  const target = destinationText(rules) || `${serviceName(service)}${port ? `:${port}` : ""}`;
+  const target = rules?.denies ? "403" : destinationText(rules) || `${serviceName(service)}${port ? `:${port}` : ""}`;
   return `${target}${facts.length > 0 ? ` (${facts.join(", ")})` : ""}`;
 }
 

@@ -4,6 +4,7 @@ import type { BackendStatus, CertificateStatus, ProxyStatus } from "../../api/ge
 import { RouteRules } from "../../api/generated/tswarm/v1/route_rules.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type HttpRouting, MAX_WEIGHT, serviceRouting } from "../../model/http-routes.js";
+import { barePath, routeOfRequest } from "../../model/route-paths.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { byName } from "../objects.js";
 
@@ -12,7 +13,7 @@ export interface Share {
   /** The name of the service's route; empty for the main one. */
   readonly name: string;
   readonly weight: number;
-  /** Unless the ingress is on, only a redirect and an upstream are known. */
+  /** Unless the ingress is on, only a redirect, an upstream and the label deny are known. */
   readonly rules: RouteRules | undefined;
   /** Undefined unless the ingress is known to be on. */
   readonly backend: BackendStatus | undefined;
@@ -84,12 +85,13 @@ function labelledRoutes({ services }: ClusterSnapshot): HttpRoute[] {
   const routes = new Map<string, HttpRoute & { readonly shares: Share[] }>();
   for (const service of services.values()) {
     for (const routing of routingOf(service)?.routes ?? []) {
-      const { name, weight = MAX_WEIGHT, redirect, upstream } = routing;
+      const { name, weight = MAX_WEIGHT, redirect, upstream, layers } = routing;
+      const denies = layers.flatMap((layer) => (typeof layer === "string" ? [] : (layer.deny ?? []))).at(-1) === "true";
       const share = {
         service,
         name,
         weight,
-        rules: RouteRules.fromPartial({ redirect, upstream }),
+        rules: RouteRules.fromPartial({ redirect, upstream, ...(denies && { denies }) }),
         backend: undefined,
       };
       const isPlain = routing.certificate.kind === "none";
@@ -134,13 +136,13 @@ export function routesOfHost({ byHost }: Routes, host: string): readonly HttpRou
   return byHost.get(host) ?? byHost.get(wildcardOf(host)) ?? [];
 }
 
-/** Returns all routes of a host, or the one that takes the requests for a path: the host's own with the longest prefix, or else the wildcard's. */
+/** Returns all routes of a host, or the one that takes the requests for a path, or that has it as its name. */
 export function routesOfSite(routes: Routes, { host, path }: Site): readonly HttpRoute[] {
   if (path === "") return routesOfHost(routes, host);
-  const fits = (route: HttpRoute) => route.path === "/" || `${path}/`.startsWith(`${route.path}/`);
-  return [host, wildcardOf(host)]
-    .flatMap((name) => (routes.byHost.get(name) ?? []).filter(fits).sort((a, b) => b.path.length - a.path.length))
-    .slice(0, 1);
+  const rivals = [host, wildcardOf(host)].flatMap((name) => routes.byHost.get(name) ?? []);
+  const named = path !== barePath(path) && rivals.find((route) => route.path === path);
+  const route = named || routeOfRequest(rivals, host, path);
+  return route ? [route] : [];
 }
 
 function wildcardOf(host: string): string {
@@ -151,9 +153,9 @@ export function servicesOf(routes: readonly HttpRoute[]): readonly Service[] {
   return [...new Set(routes.flatMap(({ shares }) => shares.map(({ service }) => service)))];
 }
 
-/** Returns whether the requests of a share go to tasks, and not to a redirect or an upstream. */
+/** Returns whether the requests of a share go to tasks, and not to a redirect, an upstream or a refusal. */
 export function usesTasks({ rules }: Share): boolean {
-  return !rules?.redirect && !rules?.upstream;
+  return !rules?.redirect && !rules?.upstream && !rules?.denies;
 }
 
 export function isClosed({ shares }: HttpRoute): boolean {

@@ -134,6 +134,7 @@ function routeStatus(snapshot: ClusterSnapshot, route: HttpRoute, nowMs: number)
   if (lacksTasks(route)) return { tone: "error", text: "No active task" };
   if (route.shares.some((share) => deadLogin(snapshot, share))) return { tone: "error", text: "No login service" };
   const isFailing = route.shares.some(({ backend }) => hasManyErrors(backend?.lastMinute ?? NO_COUNTS));
+  if (route.shares.every(({ rules }) => rules?.denies)) return { tone: "ok", text: "Denied" };
   return isFailing ? { tone: "warning", text: "Server errors" } : { tone: "ok", text: "Serving" };
 }
 

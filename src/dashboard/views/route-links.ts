@@ -8,6 +8,7 @@ import {
   urlOf,
 } from "../../client/diagnosis/routes.js";
 import { isWildcard } from "../../model/http-routes.js";
+import { barePath } from "../../model/route-paths.js";
 import type { Route } from "../protocol.js";
 
 export interface RouteLink {
@@ -17,7 +18,7 @@ export interface RouteLink {
 }
 
 export function routeLink(route: HttpRoute): RouteLink {
-  return { name: siteName(route), url: isWildcard(route.host) ? "" : urlOf(route) };
+  return { name: siteName(route), url: isWildcard(route.host) ? "" : urlOf({ ...route, path: barePath(route.path) }) };
 }
 
 /** Returns the routes that serve the search `q` as a host name or a URL, which a search for text misses: a wildcard, or a prefix of its path. */

@@ -1,11 +1,18 @@
 /** The keys of routes and policies that came after the release 0.3.0. src/model/route-conditions.ts lists them. */
 import { harmful } from "../../model/docker-limits.js";
-import { conditionLabel } from "../../model/http-routes.js";
+import { allowNoneWarnings, conditionLabel } from "../../model/http-routes.js";
 import { isConditionKey } from "../../model/route-conditions.js";
 import type { Feature } from "../feature.js";
+import { serviceName } from "../names.js";
 import { POLICIES } from "./policy-records.js";
 
 export const ROUTE_CONDITIONS: Feature = {
+  reviewDryRun: ({ writes }) =>
+    writes.flatMap(({ spec, stored }) =>
+      allowNoneWarnings(spec.annotations?.labels, stored?.spec?.annotations?.labels).map(
+        (text) => `service ${serviceName({ spec })}: ${text}`,
+      ),
+    ),
   use: {
     capability: "route-conditions",
     byService({ spec }) {

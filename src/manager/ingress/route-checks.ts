@@ -35,6 +35,7 @@ import { checkWildcards } from "./certificates/dns-domains.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
 import { POLICIES } from "./policy-records.js";
+import { checkRedirects } from "./redirect-checks.js";
 import { namesOf, queueClaims, type RoutedService, routedServices, routeNames, sourceOfHost } from "./route-claims.js";
 import { resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
@@ -57,6 +58,13 @@ export function checkRoutes(write: ServiceWrite, read: StoreReader): void {
   const newHosts = routing.hosts.filter((host) => !before?.hosts.includes(host));
   checkSources(read, spec, newHosts, rivals);
   checkLimits(routing, before, others);
+  // A deployment is checked as a whole beforehand, and may create the target of a redirect next.
+  if (!write.takesOverRoutes)
+    checkRedirects(
+      routing,
+      before,
+      others.map((one) => one.routing),
+    );
   for (const route of routing.routes) {
     const isKnown = (host: string) => isDeepStrictEqual(sourceOfHost(before, host), route.certificate);
     if (!route.hosts.every(isKnown)) checkCertificate(read, spec, route, context.store.clock.now());

@@ -21,6 +21,7 @@ import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { isProtected } from "../../model/released-proxy.js";
 import type { StoreReader } from "../../store/tables.js";
 import { ownLoginAdvice } from "./own-login.js";
+import { loopingRoutes } from "./redirect-checks.js";
 import { namesOf, type RoutedService, routedServices, routeNames } from "./route-claims.js";
 import { closedRules, type ResolvedRoute, resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
@@ -78,6 +79,7 @@ export function routeTable(read: StoreReader): RouteTable {
       routes.push({ host, path, shares, isPlain: source.kind === "none" });
     }
   }
+  unmet.push(...loopingRoutes(routes));
   const passwordFiles = new Map(
     all.flatMap(({ passwordFile: file }) => (file ? [[file.secretId, file] as const] : [])),
   );

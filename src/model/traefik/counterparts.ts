@@ -5,9 +5,10 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { DEFAULT_POLICY } from "../http-labels.js";
 import { type HttpRoute, policiesOf, serviceRouting } from "../http-routes.js";
 import { HEADER_PREFIX, type HttpSettings, NONE } from "../http-settings.js";
+import { barePath, routeOfRequest } from "../route-paths.js";
 import { entranceOf, readConfig, sourceOfSpec, type TraefikConfig } from "./config.js";
 import { ACCESS_KEYS, type Middleware, policyName, readMiddleware } from "./middlewares.js";
-import { covers, type Match, readRule, takerOf } from "./rule.js";
+import { covers, type Match, readRule } from "./rule.js";
 
 export interface Surroundings {
   /** Any service may define a middleware. It is called only for a routed service that has Traefik's labels. */
@@ -73,7 +74,9 @@ function heirsOf({ host = "", path: written = "/" }: Match, sites: readonly Site
   const byHost = new Map<string, Site[]>();
   for (const site of ofHost.length > 0 ? ofHost : sites) getOrAdd(byHost, site.host, () => []).push(site);
   return [...byHost].flatMap(
-    ([name, some]) => takerOf(some, { host: name, path }) ?? some.filter((site) => covers({ host: name, path }, site)),
+    ([name, some]) =>
+      routeOfRequest(some, name, written) ??
+      some.filter((site) => covers({ host: name, path }, { ...site, path: barePath(site.path) })),
   );
 }
 
@@ -91,6 +94,7 @@ function lackedBy(
   );
   const own: HttpSettings = Object.assign({}, ...layers);
   const all = { ...(route.layers.includes(NONE) ? {} : policy(DEFAULT_POLICY)), ...own };
+  if (all.deny === "true") return [];
   const has = (settings: HttpSettings, key: string) =>
     key in settings && (key.startsWith(HEADER_PREFIX) || ![NONE, "false"].includes(settings[key]!));
   // One way to sign in may replace another.

@@ -1,0 +1,107 @@
+/** Tests exact, denied and redirected paths as a user sets and sees them, with a real manager. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import test, { type ExecutionContext } from "ava";
+import { TestCluster } from "../manager/test-cluster.js";
+import { execute } from "./run.js";
+
+async function startCluster(t: ExecutionContext) {
+  const { socket } = await TestCluster.start(t, 0);
+  const tsctl = (line: string) => execute(["-s", socket, ...line.split(" ")]);
+  /** @param keys those of its routes, as "KEY=VALUE KEY=VALUE" */
+  const create = (name: string, keys: string) => {
+    const labels = `host=a.test certificate=none ${keys}`.replace(/(^| )/g, "$1--label tswarm.http.");
+    return tsctl(`service create --detach --replicas 0 --name ${name} ${labels} -- sleep 1`);
+  };
+  await tsctl("ingress enable --detach --email admin@example.org");
+  return { tsctl, create };
+}
+
+test("routes that match one path differently are claimed and shown apart", async (t) => {
+  const { tsctl, create } = await startCluster(t);
+  t.like(await create("app", "port=80 path=/app"), { status: 0, stderr: "" });
+  t.like(await create("slash", "path=/app path-match=exact redirect=/app/"), { status: 0, stderr: "" });
+  t.like(await create("guard", "path=/app/admin path-match=starts-with deny=true"), { status: 0, stderr: "" });
+  t.regex(
+    (await create("rival", "port=80 path=/app path-match=exact")).stderr,
+    /a\.test\/app\$ is already in use by service slash/,
+  );
+  t.is((await tsctl("service update --detach --http-path-add /tmp/ guard")).status, 0);
+  const { stdout } = await tsctl("ingress ls");
+  t.deepEqual(
+    stdout
+      .trim()
+      .split("\n")
+      .slice(1)
+      .map((line) => line.replace(/ +/g, " ").trim()),
+    [
+      "a.test/app app 0 0 0 none",
+      "a.test/app$ slash - 0 0 none redirect to /app/",
+      "a.test/app/admin* guard - 0 0 none deny",
+      "a.test/tmp/* guard - 0 0 none deny",
+    ],
+  );
+  const summaries = {
+    "a.test/app": /redirected to \/app\//,
+    "a.test/app/": /routed to app/,
+    "a.test/app/admin.php": /denied by guard/,
+    "a.test/app$": /redirected to \/app\//,
+    "a.test/tmp": /no service routes it/,
+  };
+  for (const [address, summary] of Object.entries(summaries))
+    t.regex((await tsctl(`why ${address}`)).stdout.split("\n")[0]!, summary, address);
+  t.notRegex((await tsctl("why guard")).stdout, /no task takes the requests/);
+});
+
+test("a loop is refused, within a service and across two, and named when a removal makes one", async (t) => {
+  const { tsctl, create } = await startCluster(t);
+  const refusals = {
+    "path=/app redirect=/app/": /would redirect to itself: .* with path-match=exact\n$/,
+    "path=/app path-match=exact redirect=/app": /redirect: it would loop \(a\.test\/app → a\.test\/app\): change/,
+    "redirect=/app/": /it would loop \(a\.test\/ → a\.test\/app\/\): .* or set tswarm\.http\.path-match=exact\n$/,
+    "path=/x$ port=80": /path-match says how it matches\n$/,
+    "path-match=prefix port=80": /"prefix" is not segments, exact or starts-with/,
+    "deny=false": /tswarm\.http\.port is missing/,
+  };
+  for (const [keys, message] of Object.entries(refusals)) t.regex((await create("bad", keys)).stderr, message);
+  t.is((await create("one", "path=/x path-match=exact redirect=/y")).status, 0);
+  t.regex((await create("two", "path=/y path-match=exact redirect=/x")).stderr, /a\.test\/y → a\.test\/x → a\.test\/y/);
+  t.is((await create("app", "port=80 path=/app")).status, 0);
+  t.is((await create("root", "redirect=/app/")).status, 0);
+  await tsctl("service rm app");
+  t.regex((await tsctl("why root")).stdout, /route a\.test\/ redirects in a loop/);
+  t.is((await tsctl("service update --detach --label-add tswarm.http.compress=true root")).status, 0);
+});
+
+test("a stack may have a redirect before its target, but no loop", async (t) => {
+  const { tsctl } = await startCluster(t);
+  const folder = mkdtempSync(join(tmpdir(), "route-paths-"));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const service = (keys: string) => {
+    const labels = `host=a.test certificate=none ${keys}`.split(" ").map((pair) => `tswarm.http.${pair}`);
+    return { image: "web:1", deploy: { replicas: 0, labels } };
+  };
+  const deploy = (target: string) => {
+    const services = { first: service("redirect=/app/"), second: service(target) };
+    writeFileSync(join(folder, "compose.yaml"), JSON.stringify({ services }));
+    return tsctl(`stack deploy --detach --resolve-image never -c ${folder}/compose.yaml shop`);
+  };
+  t.regex((await deploy("port=80 path=/other")).stderr, /it would loop/);
+  t.is((await tsctl("service ls -q")).stdout, "");
+  t.like(await deploy("port=80 path=/app"), { status: 0 });
+});
+
+test("a new allow=none gets a warning that names deny, in a label and in a policy", async (t) => {
+  const { tsctl, create } = await startCluster(t);
+  const created = await create("web", "port=80 routes.x.path=/x routes.x.allow=none");
+  t.is(created.status, 0);
+  t.regex(
+    created.stderr,
+    /service web: tswarm\.http\.routes\.x\.allow=none .* admits every address: .*routes\.x\.deny=true/,
+  );
+  t.like(await tsctl("service update --detach --label-add tswarm.http.compress=true web"), { status: 0, stderr: "" });
+  const policy = await tsctl("ingress policy set --detach office allow=none");
+  t.is(policy.status, 0);
+  t.regex(policy.stderr, /allow=none .* to admit nobody, set deny=true/);
+});
