@@ -250,6 +250,8 @@ if [ "$mode" = soak ]; then
   bash scripts/setup/fetch-engine.sh forky 9>&-
   # It reads the access log. An installed one would change this machine's packet filter.
   bash scripts/setup/fetch-package.sh fail2ban usr/bin/fail2ban-regex 9>&-
+  # An HTTPS upstream that insists on SNI. Its libraries come with apache2-utils.
+  bash scripts/setup/fetch-package.sh apache2-bin usr/sbin/apache2 9>&-
   bash scripts/setup/fetch-oauth2-proxy.sh 9>&- || say "test/https/sign-in.test.ts will fail without oauth2-proxy"
 fi
 

@@ -89,6 +89,41 @@ test("only the login service sets identity headers, also on an exempt path", asy
   t.deepEqual(reply.headers["set-cookie"], ["a=1", "b=2"]);
 });
 
+test("a callback is answered in the check, also on the login service's own route", async (t) => {
+  const { web, login, setup, proxy } = await start(t);
+  const rules = login.rules(["x-forwarded-user"]);
+  await proxy.apply({
+    ...setup,
+    routes: [withRules(plain("web.test", "web"), rules), withRules(plain("auth.test", "login"), rules)],
+  });
+  const callback = "/_oauth?code=a%2Fb&state=nonce:oidc:http://web.test/a/../b";
+  const headers = { location: "http://web.test/", "set-cookie": ["csrf=; Max-Age=0", "session=ann; Domain=test"] };
+  login.answer = (_, response) => response.writeHead(307, headers).end();
+  for (const host of ["web.test", "auth.test"]) {
+    const reply = await send(proxy, `http://${host}${callback}`, { headers: { cookie: "csrf=nonce" } });
+    t.deepEqual(
+      [reply.status, reply.headers.location, reply.headers["set-cookie"]],
+      [307, headers.location, headers["set-cookie"]],
+    );
+    t.deepEqual(
+      login.questions
+        .pop()
+        ?.filter((line) => /^(cookie|x-forwarded-(host|uri)):/.test(line))
+        .sort(),
+      ["cookie: csrf=nonce", `x-forwarded-host: ${host}`, `x-forwarded-uri: ${callback}`],
+    );
+  }
+  t.deepEqual([web.requests, login.task.requests], [0, 2]);
+  login.answer = (_, response) => response.setHeader("X-Forwarded-User", "ann@example.test").end();
+  const { headers: seen } = seenIn(
+    await send(proxy, URL, { localAddress: CDN, headers: { "x-forwarded-user": "root" } }),
+  );
+  t.deepEqual(
+    seen.filter((line) => line.startsWith("x-forwarded-user")),
+    ["x-forwarded-user: ann@example.test"],
+  );
+});
+
 test("any other answer of the login service goes to the client", async (t) => {
   const { web, login, proxy } = await start(t);
   const page = "<p>Sign in</p>\r\n".repeat(2000);
