@@ -253,6 +253,7 @@ if [ "$mode" = soak ]; then
   # An HTTPS upstream that insists on SNI. Its libraries come with apache2-utils.
   bash scripts/setup/fetch-package.sh apache2-bin usr/sbin/apache2 9>&-
   bash scripts/setup/fetch-oauth2-proxy.sh 9>&- || say "test/https/sign-in.test.ts will fail without oauth2-proxy"
+  bash scripts/setup/fetch-traefik.sh 9>&- || say "test/stacks/traefik/differential.test.ts is skipped without Traefik"
 fi
 
 case $mode in migrate | test | promises | soak | engines | systems) bash scripts/setup/fetch-package.sh postgresql-15 usr/lib/postgresql/15/bin/postgres 9>&- ;; esac

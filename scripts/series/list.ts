@@ -88,6 +88,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "packaging/upgrade",
     "simulation/planted",
     "simulation-cluster/planted",
+    "stacks/traefik/differential",
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
   replication: ["cluster/replication"],

@@ -24,7 +24,10 @@ const convertLabels: Action = async (invocation) => {
   const [input, remarks] = isCompose
     ? [await composeInput(invocation, others), []]
     : await clusterInput(invocation, others);
-  const conversion = convert(input);
+  const conversion = convert(input, {
+    isPublic: flags.assumePublic === true,
+    publicEntryPoints: new FlagReader(flags).values("--public-entry-point", nonEmpty),
+  });
   const { services, commands } = conversion;
   const notes = [
     ...conversion.notes,
@@ -72,11 +75,14 @@ function failureOf({ services, notes }: Conversion, hasFiles: boolean): string |
     closed.some((text) => text.includes("${")) && "set the variables named above",
   ].filter(Boolean);
   const retry = steps.length > 0 ? `; to convert more, ${steps.join(", and ")}` : "";
+  const accept = closed.some((text) => text.startsWith("all routes"))
+    ? "; if Traefik serves everybody on the ports 80 and 443, --assume-public accepts that its settings are not known"
+    : "";
   const state =
     closed.length > 0
       ? `: the cluster refuses labels with a policy ${UNCONVERTED}… until you create that policy or remove it from the label`
       : "";
-  return `not everything was converted${state}${retry}`;
+  return `not everything was converted${state}${retry}${accept}`;
 }
 
 async function composeInput(invocation: Invocation, others: readonly string[]): Promise<Input> {
@@ -118,6 +124,15 @@ export const INGRESS_CONVERT_COMMAND: CommandDefinition = {
       .option(
         "--traefik-file <path>",
         "Traefik's own file in YAML, a folder of them, or another Compose file with middlewares or entry points (repeatable)",
+        repeated,
+      )
+      .option(
+        "--assume-public",
+        "Where Traefik's own settings or ports are not found, assume that they keep nobody out",
+      )
+      .option(
+        "--public-entry-point <name>",
+        "Entry point of Traefik that the internet reaches, on whatever port; others then count as private (repeatable)",
         repeated,
       )
       .option("--env-file <path>", "File of variables for interpolation (default: .env) (repeatable)", repeated);

@@ -1,6 +1,7 @@
 /** Reads Traefik's configuration, of versions 2 and 3, from labels, flags and files. This module is pure. */
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import type { AskedPort } from "../ports.js";
 import { containerOf } from "../workload.js";
 
 export type Pair = readonly [key: string, value: string];
@@ -15,7 +16,21 @@ export interface Source {
   readonly pairs: readonly Pair[];
   /** The settings with which Traefik starts, in the same form. */
   readonly startup: readonly Pair[];
+  /** All labels of a service. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Present for a service that runs Traefik itself. */
+  readonly proxy?: OwnService | undefined;
 }
+
+export interface OwnService {
+  /** "host" on the network of the node itself; undefined if it publishes none, so that the way to it is not known. */
+  readonly ports: readonly AskedPort[] | "host" | undefined;
+  /** Whether it has a file of settings, beside which Traefik ignores its flags. */
+  readonly readsFile: boolean;
+}
+
+/** Fits a mount or a flag that gives Traefik such a file. */
+export const STATIC_FILE = /traefik\.(?:ya?ml|toml)(?::\w+)?$|^--configfile/i;
 
 /** A router, a middleware, a service of Traefik, or a set of TLS options. */
 export interface Part {
@@ -60,14 +75,18 @@ export function serviceSource(
       /^TRAEFIK_((?:ENTRYPOINTS|PROVIDERS|CERTIFICATESRESOLVERS|SERVERSTRANSPORT)_[^=]+)=(.*)$/s.exec(text) ?? [];
     return key === undefined ? [] : [[key.replaceAll("_", "."), value]];
   });
-  return { name, isFile: false, pairs, startup: [...flags, ...variables] };
+  return { name, isFile: false, pairs, startup: [...flags, ...variables], labels };
 }
 
 /** Labels of containers count too, since Traefik reads those where it does not run in swarm mode. */
 export function sourceOfSpec(spec: ServiceSpec | undefined): Source {
-  const { labels, command = [], args = [], env } = containerOf(spec?.task) ?? {};
+  const { image = "", labels, command = [], args = [], env, mounts = [], configs = [] } = containerOf(spec?.task) ?? {};
   const all = { ...labels, ...spec?.annotations?.labels };
-  return serviceSource(spec?.annotations?.name ?? "", all, [...command, ...args], env);
+  const source = serviceSource(spec?.annotations?.name ?? "", all, [...command, ...args], env);
+  if (source.startup.length === 0 && !isTraefikImage(image)) return source;
+  const files = configs.map(({ target }) => (target?.$case === "file" ? target.value.name : ""));
+  const readsFile = [...files, ...mounts.map(({ target }) => target), ...args].some((text) => STATIC_FILE.test(text));
+  return { ...source, proxy: { readsFile, ports: spec?.endpoint?.ports.length ? spec.endpoint.ports : undefined } };
 }
 
 export function isTraefikImage(image = ""): boolean {
@@ -158,12 +177,16 @@ function kindOf(name: string, entryPoints: TraefikConfig["entryPoints"]): Entran
   const addresses = listOf(options.get("address"));
   if (addresses.some((address) => !/^(?:0\.0\.0\.0|\[::\])?:/.test(address))) return "other";
   const hasPort = (port: string) => addresses.some((address) => address.replace(/^.*:|\/tcp$/g, "") === port);
-  if (hasPort("443") || /^(?:https|web[-_]?secured?)$/.test(name)) return "https";
-  if (!hasPort("80") && !/^(?:http|web)$/.test(name)) return "other";
+  if (hasPort("443") || usualKind(name) === "https") return "https";
+  if (!hasPort("80") && usualKind(name) !== "http") return "other";
   return hasTls(options, "http.tls") ? "https" : "http";
 }
 
-function hasTls(options: Options, prefix: string): boolean {
+export function usualKind(name: string): "https" | "http" | undefined {
+  return /^(?:https|web[-_]?secured?)$/.test(name) ? "https" : /^(?:http|web)$/.test(name) ? "http" : undefined;
+}
+
+export function hasTls(options: Options, prefix: string): boolean {
   return [...options].some(
     ([key, value]) => key.startsWith(`${prefix}.`) || (key === prefix && readBoolean(value) !== false),
   );

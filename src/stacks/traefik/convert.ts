@@ -1,8 +1,11 @@
 /** Converts Traefik's labels into those of routes. What cannot be converted is left out or closed, and never open to more clients than before. */
+import { getOrAdd } from "../../async/get-or-add.js";
 import { HttpLabelError, parseHttpRouting } from "../../model/http-routes.js";
-import { isOfPart, readBoolean, readConfig, type Source } from "../../model/traefik/config.js";
+import { isOfPart, type Part, readConfig, type Source, type TraefikConfig } from "../../model/traefik/config.js";
+import { admissionsOf } from "./admission.js";
 import { Destinations } from "./destinations.js";
-import { type Draft, draftsOf } from "./drafts.js";
+import { DOUBT, type Draft, draftsOf, isInternal } from "./drafts.js";
+import { type Assumptions, EntryPoints } from "./entry-points.js";
 import type { KeptVariables } from "./kept-variables.js";
 import { labelKey, labelsOf, type RouteLabel, sharedPolicies } from "./labels.js";
 import { type Settled, settleOverlaps } from "./overlaps.js";
@@ -32,57 +35,60 @@ export interface Conversion {
 const NEEDLESS = /^(?:enable|(?:docker|swarm)\.(?:network|lbswarm))$/i;
 const VERSION_1 = /^(?:[\w-]+\.)?(?:frontend\.|backend(?:\.|$)|port$|protocol$|weight$)/i;
 
-export function convert(input: Input): Conversion {
+export function convert(input: Input, assumptions: Assumptions): Conversion {
   const { variables } = input;
   const startup = input.sources.flatMap((source) => source.startup);
-  const isOptIn = startup.some(([key, value]) => /\.exposedbydefault$/i.test(key) && readBoolean(value) === false);
-  const isEnabled = ({ isFile, pairs }: Source) => {
-    const value = pairs.find(([key]) => key.toLowerCase() === "enable")?.[1];
-    return isFile || (value === undefined ? !isOptIn : readBoolean(value) !== false);
-  };
-  const config = readConfig(input.sources.map((source) => (isEnabled(source) ? source : { ...source, pairs: [] })));
-  const constraints = new Set(startup.flatMap(([key, value]) => (/\.constraints$/i.test(key) ? value : [])));
+  const admissions = admissionsOf(input.sources, variables);
+  const config = readConfig(input.sources.map((one) => (admissions.get(one)!.skippedBy ? { ...one, pairs: [] } : one)));
   const context = {
-    config,
-    variables,
+    ...{ config, variables, admissions, clashing: clashingRouters(config) },
     policies: new Policies(config, input),
     destinations: new Destinations(config, input),
-    hasSeveralTraefiks: constraints.size > 1,
+    entryPoints: new EntryPoints(input.sources, config, assumptions),
   };
-  const routers = config.routers.filter(({ options }) => !/^(?!noop@).*@internal$/.test(options.get("service") ?? ""));
-  const { routes, leftOut } = settleOverlaps(
-    routers.flatMap((router) => draftsOf(context, router)),
-    variables,
-  );
+  const drafts = config.routers.flatMap((router) => draftsOf(context, router));
+  const subjects = [...input.subjects, ...(input.hasFileRouters ? context.destinations.carriers : [])];
+  const settled = settle(drafts, subjects, variables);
+  const { routes, leftOut, unused, results } = settled;
+  const served = new Set(routes.map(({ router }) => router));
+  const notesBySource = new Map<Source | undefined, Note[]>();
+  const add = (source: Source | undefined, kind: Note["kind"], { name }: Part, text: string) =>
+    getOrAdd(notesBySource, source, () => []).push({ kind, text: `router ${name} ${text}` });
+  for (const router of config.routers.filter((one) => isInternal(one) && !served.has(one)))
+    add(router.source, "remark", router, "is skipped, since it leads to Traefik itself");
+  for (const [{ router, owner }, why] of leftOut)
+    add(owner, "missing", router, `is ${served.has(router) ? "partly " : ""}left out: ${why}`);
+  for (const { router, owner } of unused.filter((one) => !isInternal(one.router)))
+    add(owner, "remark", router, "is skipped, since Traefik gives all of its requests to other routers");
+  for (const { router, owner } of routes.filter((one) => one.owner && !results.has(one.owner)))
+    add(
+      router.source,
+      "missing",
+      router,
+      `is left out: its route belongs to the service ${owner?.name}: convert that too`,
+    );
   const notes: Note[] = [];
   const printed: Draft[] = [];
-  const subjects = [...input.subjects, ...(input.hasFileRouters ? context.destinations.carriers : [])];
   const services = subjects.flatMap((subject) => {
     const { source } = subject;
     const note = (kind: Note["kind"], text: string) => notes.push({ kind, text: `service ${source.name}: ${text}` });
-    const own = routes.filter(({ owner }) => owner === source);
-    const labels = labelsOf(own, variables);
-    const refusal = refusalOf(labels, variables);
-    if (isEnabled(source)) for (const { kind, text } of labelNotes(source, own.length > 0)) note(kind, text);
-    else if (source.pairs.some(([key]) => isOfPart(key)))
-      note("remark", "it is skipped, since traefik.enable is not true");
-    for (const router of config.routers.filter((one) => one.source === source && !routers.includes(one))) {
-      note("remark", `router ${router.name} is skipped, since it leads to Traefik itself`);
+    const { own, labels, refusal } = results.get(source)!;
+    const { skippedBy } = admissions.get(source) ?? {};
+    if (!skippedBy) for (const { kind, text } of labelNotes(source, own.length > 0)) note(kind, text);
+    else if (source.pairs.some(([key]) => isOfPart(key))) {
+      if (skippedBy === "enable") note("remark", "it is skipped, since traefik.enable is not true");
+      else
+        note("missing", "it is left out, since it fails Traefik's constraints: another Traefik may serve it privately");
     }
-    for (const [{ router, owner }, why] of leftOut)
-      if (owner === source) note("missing", `router ${router.name} is left out: ${why}`);
-    for (const { router, owner } of routes) {
-      const isElsewhere = router.source === source && !input.subjects.some((one) => one.source === owner);
-      if (isElsewhere)
-        note(
-          "missing",
-          `router ${router.name} is left out: its route belongs to the service ${owner?.name}: convert that too`,
-        );
-    }
+    for (const { kind, text } of notesBySource.get(source) ?? []) note(kind, text);
     if (refusal) note("missing", `its routers are left out: ${refusal}`);
     if (refusal || own.length === 0) return [];
     for (const { router, closures, missing, remarks } of own) {
-      for (const { text } of closures) note("closed", `router ${router.name} stays closed: ${text}`);
+      for (const { name, text } of closures) {
+        if (name === DOUBT)
+          notes.push({ kind: "closed", text: `all routes stay closed: ${text}, and may keep clients out` });
+        else note("closed", `router ${router.name} stays closed: ${text}`);
+      }
       for (const text of missing) note("missing", text);
       for (const text of remarks) note("remark", `router ${router.name}: ${text}`);
     }
@@ -97,19 +103,54 @@ export function convert(input: Input): Conversion {
     ...(usesDns
       ? ['Traefik gets certificates by DNS: for the same, see --dns-provider of "tsctl ingress enable"']
       : []),
-    ...(printed.length > 0 && config.entryPoints.size === 0 ? [NO_ENTRY_POINTS] : []),
     ...(variables.used.size > 0
       ? [`the result depends on the present values of ${[...variables.used].join(", ")}`]
       : []),
   ];
-  notes.push(...fileNotes(input, { routes, leftOut }, subjects), ...frontNotes(startup));
+  notes.push(...fileNotes(input, settled, subjects), ...frontNotes(startup));
   notes.push(...remarks.map((text): Note => ({ kind: "remark", text })));
   const distinct = new Map(notes.map(({ kind, text }) => [text, { kind, text: variables.shown(text) }]));
   return { services, commands: commandsFor(printed, variables), notes: [...distinct.values()] };
 }
 
-const NO_ENTRY_POINTS =
-  "Traefik's entry points were not found, and may add middlewares to all routers: name the file that has them with --traefik-file";
+interface Result {
+  readonly own: readonly Draft[];
+  readonly labels: readonly RouteLabel[];
+  readonly refusal: string | undefined;
+}
+
+/** A service whose labels would be refused has no routes, so the others are settled again without it. */
+function settle(
+  drafts: readonly Draft[],
+  subjects: readonly Subject[],
+  variables: KeptVariables,
+): Settled & { readonly results: ReadonlyMap<Source | undefined, Result> } {
+  const results = new Map<Source | undefined, Result>();
+  const printed = new Set<Source | undefined>(subjects.map(({ source }) => source));
+  for (;;) {
+    const settled = settleOverlaps(drafts, variables, ({ owner }) => printed.has(owner));
+    const byOwner = new Map<Source | undefined, Draft[]>();
+    for (const route of settled.routes) getOrAdd(byOwner, route.owner, () => []).push(route);
+    const count = printed.size;
+    for (const source of printed) {
+      const own = byOwner.get(source) ?? [];
+      const labels = labelsOf(own, variables);
+      const refusal = refusalOf(labels, variables);
+      results.set(source, { own, labels, refusal });
+      if (refusal) printed.delete(source);
+    }
+    if (printed.size === count) return { ...settled, results };
+  }
+}
+
+/** Traefik drops a router that two services define differently, and of two files it takes one. */
+function clashingRouters({ routers }: TraefikConfig): ReadonlySet<Part> {
+  const byName = new Map<string, Part[]>();
+  for (const one of routers) getOrAdd(byName, `${one.source.isFile} ${one.name}`, () => []).push(one);
+  const textOf = ({ options, source }: Part) =>
+    JSON.stringify([[...options].sort(), options.has("service") || source.name]);
+  return new Set([...byName.values()].filter((same) => new Set(same.map(textOf)).size > 1).flat());
+}
 
 /** Says what becomes of the routers in Traefik's own files. */
 function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonly Subject[]): readonly Note[] {
@@ -117,7 +158,7 @@ function fileNotes(input: Input, { routes, leftOut }: Settled, subjects: readonl
     (text): Note => ({ kind: "missing", text: `a config of Traefik is left out: ${text}` }),
   );
   const shown = new Set<Source | undefined>(subjects.map(({ source }) => source));
-  const elsewhere = routes.filter(({ router, owner }) => router.source.isFile && !shown.has(owner));
+  const elsewhere = routes.filter(({ router, owner }) => router.source.isFile && owner && !shown.has(owner));
   if (!input.hasFileRouters) {
     const text = "Traefik's files have routers too: name no service to convert them";
     return elsewhere.length > 0 ? [...notes, { kind: "remark", text }] : notes;

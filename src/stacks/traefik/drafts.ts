@@ -1,20 +1,20 @@
-/** Turns a router of Traefik into routes, one for each host and path, without regard to other routers. */
+/** Turns a router of Traefik into routes, one for each entry point, host and path, without regard to other routers. */
 import { attempt } from "../../async/attempt.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { HTTP_LABEL_PREFIX, HttpLabelError, parseHost, parseHttpRouting, parsePath } from "../../model/http-routes.js";
 import {
-  entranceOf,
   findParts,
-  type Pair,
+  listOf,
   type Part,
-  readBoolean,
   type Source,
   TEMPLATE_OPTION,
   type TraefikConfig,
 } from "../../model/traefik/config.js";
-import { ACCESS_KEYS, type Middleware, policyName } from "../../model/traefik/middlewares.js";
-import { covers, type Match, readRule } from "../../model/traefik/rule.js";
+import { type Middleware, policyName } from "../../model/traefik/middlewares.js";
+import { covers, type Match, type PathTest, readRule } from "../../model/traefik/rule.js";
+import type { Admission } from "./admission.js";
 import type { Destinations } from "./destinations.js";
+import type { EntryPoints, Listener } from "./entry-points.js";
 import type { KeptVariables } from "./kept-variables.js";
 import { addSettings, type Closure, orderFaults, type Policies, type Policy } from "./policies.js";
 import { locationOf } from "./redirects.js";
@@ -25,7 +25,18 @@ export interface Draft {
   readonly owner: Source | undefined;
   /** With the variables filled in, for comparisons. The host is empty where the rule has none that a route can have. */
   readonly host: string;
+  readonly hostPattern: string | undefined;
+  /** Unless it is exact, it stands for all paths that start so. */
   readonly path: string;
+  readonly isExact: boolean;
+  /** The paths that it does not take, also with their variables. */
+  readonly excluded: readonly (PathTest & { readonly written: string })[];
+  /** What else chooses its requests: the addresses of clients, or something that no route can express. */
+  readonly condition: "clients" | "other" | undefined;
+  /** Whether its key allow comes from the rule. */
+  readonly isForClients: boolean;
+  readonly isUnread: boolean;
+  readonly listener: Listener;
   /** The keys of the route, with the settings of its policies. */
   readonly keys: Map<string, string>;
   readonly policies: readonly Policy[];
@@ -33,8 +44,8 @@ export interface Draft {
   /** What has no equivalent, and does not close the route. */
   readonly missing: readonly string[];
   readonly remarks: string[];
-  readonly priority: number;
-  readonly isPlain: boolean;
+  /** By default it is the length of the rule, which is not known where that has variables without a value. */
+  readonly priority: { readonly least: number; readonly most: number; readonly variables: string };
   readonly redirectsToHttps: boolean;
 }
 
@@ -43,27 +54,36 @@ export interface Context {
   readonly policies: Policies;
   readonly destinations: Destinations;
   readonly variables: KeptVariables;
-  /** Whether constraints divide the services among several instances, of which one often serves only a private network. */
-  readonly hasSeveralTraefiks: boolean;
+  readonly entryPoints: EntryPoints;
+  readonly admissions: ReadonlyMap<Source, Admission>;
+  /** The routers that several services or files define differently. */
+  readonly clashing: ReadonlySet<Part>;
 }
 
+/** Names what closes all routes while Traefik's own settings are not known. */
+export const DOUBT = "traefik-settings";
+/** That of a label in a host name. */
+const MAX_VALUE_LENGTH = 63;
 const ROUTER_KEYS = /^(?:rule|rulesyntax|entrypoints|middlewares|service|priority|tls(?:\..*)?|observability\..*)$/;
 
-const MAY_BE_PRIVATE = "its Traefik may serve only a private network, but every proxy serves every route";
-
-/** Recognizes a label such as traefik.constraint-label=internal. */
-function isForPrivateTraefik([key, value]: Pair): boolean {
-  return !/^(?:http|tcp|udp|docker|swarm)\./i.test(key) && /internal|private/i.test(key + value);
-}
-
-export function restricts({ keys, closures }: Draft): boolean {
-  return ACCESS_KEYS.some((key) => keys.has(key)) || closures.some((one) => one.restricts);
+/** Leads to the dashboard and the like, or to nothing. */
+export function isInternal({ options }: Part): boolean {
+  return options.get("service")?.endsWith("@internal") === true;
 }
 
 export function draftsOf(context: Context, router: Part): readonly Draft[] {
+  return context.entryPoints.of(router).flatMap((listener) => draftsAt(context, router, listener));
+}
+
+function draftsAt(context: Context, router: Part, listener: Listener): readonly Draft[] {
   const { config, variables } = context;
-  const entrance = entranceOf(config, router);
-  const policies = entrance.middlewares.map((name) => context.policies.of(name));
+  const { options, source } = router;
+  const inFile = (name: string) => (source.isFile && !name.includes("@") ? `${name}@file` : name);
+  const names = [
+    ...listOf(listener.options.get("http.middlewares")),
+    ...listOf(options.get("middlewares")).map(inFile),
+  ];
+  const policies = [...new Set(names)].map((name) => context.policies.of(name));
   const members = policies.flatMap((policy) => policy.members);
   const destination = context.destinations.of(router);
   const settings = new Map<string, string>();
@@ -73,60 +93,87 @@ export function draftsOf(context: Context, router: Part): readonly Draft[] {
     text,
     restricts,
   });
-  const enable = router.source.pairs.find(([key]) => key.toLowerCase() === "enable")?.[1] ?? "true";
+  const isRedirected =
+    listener.options.has("http.redirections.entrypoint.to") || members.some((one) => one.redirectsToHttps);
+  const tlsOptions = listOf(options.get("tls.options") ?? listener.options.get("http.tls.options"));
+  const { doubt } = context.entryPoints;
   const unknown = [...router.options.keys()].filter((key) => !ROUTER_KEYS.test(key));
   const faults = [
     ...clashes.map((key) => `its middlewares need ${key} twice`),
-    ...(entrance.kind === "other"
-      ? [`its entry point ${router.options.get("entrypoints")} may not be public, as ports 80 and 443 are`]
-      : []),
-    ...(readBoolean(enable) ? [] : [`traefik.enable is ${enable}`]),
-    ...(context.hasSeveralTraefiks || router.source.pairs.some(isForPrivateTraefik) ? [MAY_BE_PRIVATE] : []),
+    ...(listener.fault ? [listener.fault] : []),
+    ...context.admissions.get(source)!.faults,
+    ...(context.clashing.has(router) ? ["another router has its name, so Traefik may serve neither"] : []),
+    ...(listener.isPlain && isRedirected ? ["it redirects to HTTPS, but no router for HTTPS was found"] : []),
     ...unknown.map((key) => (key === TEMPLATE_OPTION ? "it has a Go template" : `its option ${key} has no equivalent`)),
     ...destination.faults,
     ...orderFaults(members),
-    ...(entrance.kind === "https" ? clientCertificateFaults(config, router, entrance.tlsOptions) : []),
+    ...(listener.isPlain ? [] : clientCertificateFaults(config, router, tlsOptions)),
   ];
   const rule = router.options.get("rule") ?? "";
-  const matches = sitesOf(readRule(rule) ?? [{ others: [] }], variables);
-  const redirects = matches.map((match) => redirectOf(members, match, entrance.kind === "http"));
-  return matches.map(({ host = "", path = "/", clients, others }, at) => {
-    const keys = new Map([["host", host], ["path", path], ...destination.keys, ...settings]);
-    const closures = [...policies.flatMap((policy) => policy.closures), ...faults.map((text) => closure(text))];
-    closures.push(...others.map((text) => closure(`its rule has ${text}, which no route can express`, false)));
-    const site = { host: variables.filled(host), path: variables.sample("path", path).replace(/(?<=.)\/$/, "") };
-    if (clients && addSettings(keys, new Map([["allow", clients.join(",")]])).length > 0) {
-      closures.push(closure("its rule and a middleware both list addresses"));
-    }
-    const stripped = members.flatMap((one) => one.strippedPrefixes ?? []);
-    const prefixes = stripped.map((prefix) => variables.sample("path", prefix).replace(/\/$/, ""));
-    if (prefixes.includes(site.path)) keys.set("strip-prefix", "true");
-    else if (prefixes.some((prefix) => site.path.startsWith(prefix) || covers(site, { ...site, path: prefix }))) {
-      closures.push(closure("it strips a prefix that is not its path"));
-    }
-    const redirect = redirects[at];
-    // A pattern that fits none of the tried URLs is for some path below them.
-    if (!redirect || (members.some((one) => one.redirect) && !redirects.some((one) => one?.size))) {
-      closures.push(closure("its redirect does more than replace the host and the path prefix"));
-    }
-    for (const [key, value] of redirect ?? []) keys.set(key, value);
-    for (const key of ["port", "upstream", "redirect", "allow"]) {
-      if (!keys.has(key) || takes(key, variables.sample(key, keys.get(key)!))) continue;
-      closures.push(closure(`a route cannot have its ${key}`));
-      for (const one of [key, ...(DEPENDENT_KEYS[key] ?? [])]) keys.delete(one);
-    }
-    if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
-      keys.set("port", "80");
-      if (destination.faults.length === 0) closures.push(closure("no port was found for it, and 80 is a guess"));
-    }
-    return {
-      ...{ router, owner: destination.owner, ...site, keys, policies, closures, missing: destination.missing },
-      remarks: [...destination.remarks, ...policies.flatMap((policy) => policy.remarks)],
-      priority: Number(router.options.get("priority")) || variables.filled(rule).length,
-      isPlain: entrance.kind === "http",
-      redirectsToHttps: entrance.redirects || members.some((one) => one.redirectsToHttps),
-    };
-  });
+  const read = readRule(rule);
+  const matches = sitesOf(read ?? [{ others: ["a mistake"] }], variables);
+  const redirects = matches.map((match) => redirectOf(members, match, listener.isPlain));
+  return matches.map(
+    ({ host = "", hostPattern, path = "/", isExact = false, excluded = [], clients, others }, at): Draft => {
+      const keys = new Map([["host", host], ["path", path], ...destination.keys, ...settings]);
+      const closures = [...policies.flatMap((policy) => policy.closures), ...faults.map((text) => closure(text))];
+      closures.push(...others.map((text) => closure(`its rule has ${text}, which no route can express`, false)));
+      if (doubt) closures.push({ name: DOUBT, text: doubt, restricts: true });
+      const site = { host: variables.filled(host), path: variables.sample("path", path).replace(/(?<=.)\/$/, "") };
+      if (clients && addSettings(keys, new Map([["allow", clients.join(",")]])).length > 0) {
+        closures.push(closure("its rule and a middleware both list addresses"));
+      }
+      const stripped = members.flatMap((one) => one.strippedPrefixes ?? []);
+      const prefixes = stripped.map((prefix) => variables.sample("path", prefix).replace(/\/$/, ""));
+      if (prefixes.includes(site.path)) keys.set("strip-prefix", "true");
+      else if (prefixes.some((prefix) => site.path.startsWith(prefix) || covers(site, { ...site, path: prefix }))) {
+        closures.push(closure("it strips a prefix that is not its path"));
+      }
+      const redirect = redirects[at];
+      // A pattern that fits none of the tried URLs is for some path below them.
+      if (!redirect || (members.some((one) => one.redirect) && !redirects.some((one) => one?.size))) {
+        closures.push(closure("its redirect does more than replace the host and the path prefix"));
+      }
+      for (const [key, value] of redirect ?? []) keys.set(key, value);
+      for (const key of ["port", "upstream", "redirect", "allow"]) {
+        if (!keys.has(key) || takes(key, variables.sample(key, keys.get(key)!))) continue;
+        closures.push(closure(`a route cannot have its ${key}`));
+        for (const one of [key, ...(DEPENDENT_KEYS[key] ?? [])]) keys.delete(one);
+      }
+      // Nothing here does what Traefik's own services do, and no other route may get their requests.
+      const isDenied =
+        isInternal(router) &&
+        !keys.has("redirect") &&
+        (options.get("service") !== "noop@internal" || !members.some((one) => one.redirect));
+      if (isDenied) keys.set("deny", "true");
+      else if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
+        keys.set("port", "80");
+        if (destination.faults.length === 0) closures.push(closure("no port was found for it, and 80 is a guess"));
+      }
+      return {
+        ...{ router, owner: destination.owner, keys, policies, missing: destination.missing, listener },
+        ...{ host: site.host, path: variables.sample("path", path), isExact, closures: isDenied ? [] : closures },
+        hostPattern: hostPattern && variables.filled(hostPattern),
+        excluded: excluded.map((one) => ({ ...one, path: variables.sample("path", one.path), written: one.path })),
+        condition: others.length > 0 ? "other" : clients && "clients",
+        isForClients: clients !== undefined && !settings.has("allow"),
+        isUnread: !read,
+        remarks: [...destination.remarks, ...policies.flatMap((policy) => policy.remarks)],
+        priority: priorityOf(router, variables),
+        redirectsToHttps: isRedirected,
+      };
+    },
+  );
+}
+
+function priorityOf({ options }: Part, variables: KeptVariables): Draft["priority"] {
+  const given = Number(options.get("priority") ?? 0);
+  if (Number.isNaN(given)) return { least: -Infinity, most: Infinity, variables: options.get("priority")! };
+  if (given !== 0) return { least: given, most: given, variables: "" };
+  const rule = variables.filled(options.get("rule") ?? "");
+  const unknown = variables.wordsIn(rule);
+  const least = Buffer.byteLength(rule) - unknown.join("").length;
+  return { least, most: least + unknown.length * MAX_VALUE_LENGTH, variables: unknown.sort().join() };
 }
 
 const DEPENDENT_KEYS: Readonly<Record<string, readonly string[]>> = {
@@ -146,15 +193,21 @@ function sitesOf(matches: readonly Match[], variables: KeptVariables): readonly 
   const fits = (key: string, parse: (text: string) => string, text: string) =>
     attempt(() => variables.sample(key, text).split(",").map(parse), HttpLabelError) !== undefined;
   const sites = new Map<string, Match>();
-  for (const { host = "", path: written = "/", clients, others } of matches) {
+  const isPath = (path: string) => !path.includes(",") && fits("path", (text) => parsePath(text), path);
+  for (const { host, hostPattern, path: written = "/", isExact = false, excluded = [], clients, others } of matches) {
     let path = written;
-    while (path !== "/" && (path.includes(",") || !fits("path", (text) => parsePath(text), path))) {
-      path = path.replace(/[^/]*\/?$/, "") || "/";
-    }
+    while (path !== "/" && !isPath(path)) path = path.replace(/[^/]*\/?$/, "") || "/";
+    const isHost = host !== undefined && !host.includes(",") && fits("host", (text) => parseHost(text), host);
+    const pattern = hostPattern ?? (host === undefined || isHost ? undefined : `^${host.replace(/\W/g, "\\$&")}$`);
+    const odd = [
+      ...(path === written ? [] : [written]),
+      ...excluded.map((one) => one.path).filter((one) => !isPath(one)),
+    ];
     const match: Match = {
-      ...(!host.includes(",") && fits("host", (text) => parseHost(text), host) && { host }),
-      path,
-      others: path === written ? others : [...others, `the path ${written}`],
+      ...(isHost && { host }),
+      ...(pattern !== undefined && { hostPattern: pattern }),
+      ...{ path, isExact: isExact && path === written, excluded: excluded.filter((one) => isPath(one.path)) },
+      others: [...others, ...odd.map((one) => `the path ${one}`)],
     };
     const id = JSON.stringify([match, clients === undefined]);
     const before = getOrAdd(sites, id, () => match).clients ?? [];

@@ -73,6 +73,11 @@ export class KeptVariables extends Variables {
     return items(/(tsvar\d+x)(?::\/\/)?/, "https://$1").replace(/:tsvar\d+x/g, ":1");
   }
 
+  /** Lists the words in a text that stand for variables. */
+  wordsIn(text: string): string[] {
+    return text.match(WORD) ?? [];
+  }
+
   /** Returns a text for a message. */
   shown(text: string): string {
     return this.#replace(text, (reference) => reference);

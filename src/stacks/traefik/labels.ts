@@ -18,7 +18,7 @@ export interface RouteLabel {
 
 /** The values that switch off what a named route inherits, where that is not "none". */
 const DEFAULTS: Readonly<Record<string, string>> = { protocol: "http", certificate: "acme" };
-const OWN_KEYS = ["path", "redirect", "redirect-status", "strip-prefix"];
+const OWN_KEYS = ["path", "path-match", "redirect", "redirect-status", "strip-prefix"];
 const MAX_CLOSURES = 3;
 /** Leaves room for the closures below the limit of a label. */
 const MAX_POLICIES = 7;
@@ -38,7 +38,11 @@ function policyNames(draft: Draft): readonly string[] {
 export function labelsOf(drafts: readonly Draft[], variables: KeptVariables): readonly RouteLabel[] {
   // A named route inherits the policies of the main one, and so would be closed with it.
   const rank = ({ closures, keys, path }: Draft) =>
-    4 * Math.sign(closures.length) + 2 * Number(keys.has("redirect")) + Number(path !== "/");
+    16 * Number(keys.has("deny")) +
+    8 * Math.sign(closures.length) +
+    4 * Number(keys.has("redirect")) +
+    2 * Number(keys.has("path-match")) +
+    Number(path !== "/");
   const routes = joined(
     joined(
       drafts.toSorted((a, b) => rank(a) - rank(b)),
@@ -49,7 +53,7 @@ export function labelsOf(drafts: readonly Draft[], variables: KeptVariables): re
   const [main] = routes;
   const names = new Set<string>();
   return routes.flatMap((route) => {
-    const wanted = policyName(variables.named(route.router.name));
+    const wanted = route.keys.has("deny") ? "denied" : policyName(variables.named(route.router.name));
     let name = route === main ? "" : wanted;
     for (let count = 2; names.has(name); count++) name = `${wanted}-${count}`;
     names.add(name);
@@ -72,7 +76,7 @@ function joined(drafts: readonly Draft[], key: "host" | "path"): readonly Draft[
     ).push(draft);
   }
   return [...groups.values()].map((group) => {
-    const values = group.map(({ keys }) => keys.get(key)!.replace(/(?<=.)\/$/, ""));
+    const values = group.map(({ keys }) => keys.get(key)!.replace(/(?<=.)\/$/, keys.has("path-match") ? "/" : ""));
     return { ...group[0]!, keys: new Map(group[0]!.keys).set(key, values.join(",")) };
   });
 }
@@ -86,6 +90,7 @@ function ownKeys(route: Draft, main: Draft | undefined): ReadonlyMap<string, str
     ...[...(main?.keys ?? [])].filter(([key]) => !OWN_KEYS.includes(key)),
     ...sharedPolicies(route).flatMap(({ name, settings }) => (policies.includes(name) ? [...settings] : [])),
   ]).set("path", "/");
+  if (keys.has("path-match")) given.delete("path");
   const own = new Map([...keys].filter(([key, value]) => given.get(key) !== value));
   for (const key of given.keys()) {
     if (keys.has(key) || (key === "protocol" && !keys.has("port"))) continue;

@@ -1,123 +1,232 @@
 /**
- * Settles the routers of Traefik that overlap. Traefik chooses among them by any condition and by priority, the proxy only by the longest path. Where
- * that could let a request around an access rule, the route is closed.
+ * Settles the routers of Traefik that overlap. Traefik chooses among them by any condition and by priority, the proxy only by the host and the path.
+ * So the paths that the routers of a host name cut it into regions, and each region gets the route of the router that wins there. A region without one
+ * is denied, if another route would take its requests.
  */
-import { getOrAdd } from "../../async/get-or-add.js";
-import { ACCESS_KEYS, policyName } from "../../model/traefik/middlewares.js";
-import { covers, takerOf } from "../../model/traefik/rule.js";
-import { type Draft, restricts } from "./drafts.js";
+import { policyName } from "../../model/traefik/middlewares.js";
+import type { PathTest } from "../../model/traefik/rule.js";
+import { type Contender, chooseRoute, isAsStrict, restricts } from "./contest.js";
+import type { Draft } from "./drafts.js";
+import { HostIndex } from "./host-index.js";
 import type { KeptVariables } from "./kept-variables.js";
+import { isIn, PathTable } from "./path-table.js";
 
 export interface Settled {
   readonly routes: readonly Draft[];
-  /** The routers that have no route, with the reason. */
+  /** The routers that lose requests, with the reason. */
   readonly leftOut: readonly (readonly [Draft, string])[];
+  /** The routers to which Traefik gives no request. */
+  readonly unused: readonly Draft[];
 }
 
-export function settleOverlaps(drafts: readonly Draft[], variables: KeptVariables): Settled {
-  const close = (route: Draft | undefined, text: string): void => {
-    route?.closures.push({ name: policyName(variables.named(route.router.name)), text, restricts: true });
-  };
-  const leftOut: (readonly [Draft, string])[] = [];
-  const lost: Draft[] = [];
-  const sites = new Map<string, Draft[]>();
-  const secure = drafts.filter(({ isPlain, host }) => !isPlain && host !== "");
+/** The routes of one host. The paths of their keys are not simplified yet. */
+type Routes = PathTable<Draft>;
+
+/** @param isPrinted tells whether a route will exist; if not, no other route may take its requests with fewer access rules */
+export function settleOverlaps(
+  drafts: readonly Draft[],
+  variables: KeptVariables,
+  isPrinted: (route: Draft) => boolean,
+): Settled {
+  const index = new HostIndex(drafts, variables);
+  const settler = new Settler(variables, isPrinted);
   for (const draft of drafts) {
-    const { host, path, owner, isPlain, redirectsToHttps, keys } = draft;
-    const isSecured = secure.some((other) => other.host === host);
-    // The proxy redirects to HTTPS by itself.
-    if (redirectsToHttps && (host === "" ? !restrictsByKey(draft) : isPlain && isSecured)) continue;
-    if (isPlain && isSecured) {
-      if (!takerOf(secure, draft)) leftOut.push([draft, `it serves plain HTTP, but ${host} has HTTPS`]);
-    } else if (host === "" || !owner) {
-      leftOut.push([
-        draft,
-        host === ""
-          ? "its rule cannot be read, or has no host name that a route can have"
-          : "its service was not found",
-      ]);
-      lost.push(draft);
-    } else {
-      if (isPlain && redirectsToHttps) close(draft, "it redirects to HTTPS, but no router for HTTPS was found");
-      else if (isPlain) keys.set("certificate", "none");
-      getOrAdd(sites, host + path, () => []).push(draft);
-    }
+    const isNeedless = draft.keys.has("deny") || (draft.redirectsToHttps && draft.policies.every(isHarmless));
+    if (draft.host === "" && !isNeedless)
+      settler.leftOut.push([draft, "its rule cannot be read, or has no host name that a route can have"]);
+    else if (!draft.owner && !isNeedless) settler.leftOut.push([draft, "its service was not found"]);
   }
-  const routes = [...sites.values()].map((rivals) => {
-    const [route, ...others] = rivals.toSorted((a, b) => rank(b) - rank(a)) as [Draft, ...Draft[]];
-    for (const other of others) {
-      const isSameTarget = other.owner === route.owner && isWithin(other, route, ["port", "upstream", "redirect"]);
-      if (!isSameTarget || !isAsStrict(route, other))
-        close(route, `the router ${other.router.name} has the same host and path`);
-      const isTwin =
-        isSameTarget &&
-        other.closures.every(({ text }) => route.closures.some((one) => one.text === text)) &&
-        isWithin(
-          other,
-          route,
-          [...other.keys.keys()].filter((key) => key !== "path"),
-        ) &&
-        isAsStrict(other, route);
-      if (!isTwin && !(other.redirectsToHttps && !restrictsByKey(other))) {
-        leftOut.push([other, `the router ${route.router.name} has the same host and path`]);
+  // A host falls back on its wildcard.
+  const hosts = index.hosts.toSorted((a, b) => Number(b.startsWith("*")) - Number(a.startsWith("*")));
+  const byHost = new Map(hosts.map((host) => [host, settler.settle(host, index.contenders(host))]));
+  const isUnused = ({ host, router, listener }: Draft) => host !== "" && !listener.isPlain && !settler.used.has(router);
+  return {
+    routes: index.hosts.flatMap((host) => byHost.get(host)!),
+    leftOut: settler.leftOut,
+    unused: drafts.filter(isUnused),
+  };
+}
+
+function isHarmless({ settings, closures }: Draft["policies"][number]): boolean {
+  return closures.length === 0 && !["allow", "basic-auth", "forward-auth"].some((key) => settings.has(key));
+}
+
+class Settler {
+  readonly leftOut: (readonly [Draft, string])[] = [];
+  readonly used = new Set<Draft["router"]>();
+  readonly #variables: KeptVariables;
+  readonly #isPrinted: (route: Draft) => boolean;
+  readonly #wildcards = new Map<string, readonly Draft[]>();
+
+  constructor(variables: KeptVariables, isPrinted: (route: Draft) => boolean) {
+    this.#variables = variables;
+    this.#isPrinted = isPrinted;
+  }
+
+  settle(host: string, contenders: readonly Contender[]): readonly Draft[] {
+    const own = contenders.filter(({ draft }) => draft.host === host).map(({ draft }) => draft);
+    const open = own.filter(
+      ({ listener, redirectsToHttps }) => !listener.fault && !(listener.isPlain && redirectsToHttps),
+    );
+    const isPlain = (open.length > 0 ? open : own).every(({ listener }) => listener.isPlain);
+    const byPath = new PathTable<Contender[]>();
+    const regions = new PathTable<PathTest & { written: string }>();
+    for (const contender of contenders) {
+      const { draft } = contender;
+      if (draft.host !== host && draft.listener.isPlain !== isPlain) continue;
+      (byPath.get(draft) ?? byPath.set(draft, [])).push(contender);
+      for (const region of [{ ...draft, written: draft.keys.get("path")! }, ...draft.excluded])
+        regions.set(region, region);
+    }
+    const wildcard = this.#wildcards.get(host.replace(/^[^.]+/, "*")) ?? [];
+    const routes: Routes = new PathTable();
+    for (const region of regions.values()) {
+      const covering = byPath.covering(region).flat();
+      const named = covering.find(({ draft }) => draft.host === host)?.draft;
+      if (!named) continue;
+      const here = covering.filter(({ draft }) => !draft.excluded.some((test) => isIn(region, test)));
+      const chosen = this.#choose(host, region, here, isPlain);
+      const [parent] = routes.covering(region);
+      if (parent && chosen && isSame(chosen, parent)) continue;
+      const site = { host, path: region.path, isExact: region.isExact === true };
+      const keys = (base: Draft) => {
+        const all = new Map(base.keys).set("host", named.keys.get("host")!).set("path", region.written);
+        return isPlain ? all.set("certificate", "none") : all;
+      };
+      if (chosen && !chosen.keys.has("deny")) {
+        const route = { ...chosen, ...site, keys: keys(chosen) };
+        const isMoved = chosen.path !== site.path || (chosen.keys.has("redirect") && chosen.host !== host);
+        const text = `it takes ${host}${site.path} too, where a route cannot change the path as it does`;
+        routes.set(region, isMoved && movesPrefix(chosen) ? this.#closed(route, text) : route);
+      } else if (parent ? !parent.keys.has("deny") : wildcard.length > 0) {
+        const base = parent ?? named;
+        routes.set(region, denied({ ...base, ...site, keys: keys(base) }));
       }
     }
-    return route;
+    const all = routes.values();
+    if (host.startsWith("*")) this.#wildcards.set(host, all);
+    return [...simplified(routes, wildcard), ...this.#standIns(all, wildcard, isPlain)];
+  }
+
+  #choose(host: string, region: PathTest, all: readonly Contender[], isPlain: boolean): Draft | undefined {
+    const choice = chooseRoute(
+      host,
+      all.filter(({ draft }) => draft.listener.isPlain === isPlain),
+    );
+    for (const { draft } of all.filter(({ draft }) => draft.listener.isPlain !== isPlain)) {
+      if (draft.listener.fault) this.used.add(draft.router);
+      // The proxy redirects to HTTPS by itself.
+      if (draft.listener.fault) this.leftOut.push([draft, draft.listener.fault]);
+      else if (!choice && !draft.redirectsToHttps && !draft.keys.has("deny"))
+        this.leftOut.push([draft, `it serves plain HTTP, but ${host} has HTTPS`]);
+    }
+    if (!choice) return undefined;
+    const { route, winners, losers, guards } = choice;
+    for (const { router } of winners) this.used.add(router);
+    for (const loser of losers) {
+      if (loser.router === route.router && route.closures.length > 0) continue;
+      const isSameSite = loser.path === route.path && loser.isExact === route.isExact;
+      const why = isSameSite
+        ? `the router ${route.router.name} has the same host and path`
+        : `a route cannot tell its requests for ${host}${region.path} from those of the router ${route.router.name}`;
+      this.leftOut.push([loser, loser.listener.fault ?? why]);
+    }
+    const texts = guards.map(
+      ({ router }) => `it may get the requests of the router ${router.name}, which has other access rules`,
+    );
+    return texts.reduce((one, text) => this.#closed(one, text), route);
+  }
+
+  /** Closes the paths of routes that are not printed, where a route that is would take their requests. */
+  #standIns(routes: readonly Draft[], wildcard: readonly Draft[], isPlain: boolean): readonly Draft[] {
+    const printed: Routes = new PathTable();
+    const standIns: Draft[] = [];
+    for (const route of routes) {
+      const takers = printed.covering(route).slice(0, 1);
+      const taker = (takers.length > 0 ? takers : wildcard.filter(this.#isPrinted)).find(
+        (one) => !keepsOut(one, route),
+      );
+      if (this.#isPrinted(route)) printed.set(route, route);
+      else if (taker) {
+        const { host, path, isExact } = route;
+        const keys = new Map([...taker.keys].filter(([key]) => !MOVING_KEYS.includes(key) && key !== "certificate"));
+        for (const key of ["host", "path"]) keys.set(key, route.keys.get(key)!);
+        if (isPlain) keys.set("certificate", "none");
+        if (!keys.has("upstream") && !keys.has("port")) keys.set("port", "80");
+        const standIn = { ...taker, host, path, isExact, keys };
+        const text = `${host}${path} belongs to the router ${route.router.name}, which has other access rules and is not converted here`;
+        standIns.push(printed.set(route, route.keys.has("deny") ? denied(standIn) : this.#closed(standIn, text)));
+      }
+    }
+    return standIns.map((route) => withMatch(route, route.isExact ? "exact" : "starts-with"));
+  }
+
+  #closed(route: Draft, text: string): Draft {
+    const name = policyName(this.#variables.named(route.router.name));
+    return { ...route, closures: [...route.closures, { name, text, restricts: true }] };
+  }
+}
+
+const MOVING_KEYS = ["strip-prefix", "redirect", "redirect-status"];
+
+/** Such a route depends on its own path. */
+function movesPrefix({ keys }: Draft): boolean {
+  return MOVING_KEYS.some((key) => keys.has(key));
+}
+
+/** It keeps the other keys, so that it needs no labels to switch off what it inherits. */
+function denied(base: Draft): Draft {
+  const keys = new Map([...base.keys].filter(([key]) => !MOVING_KEYS.includes(key))).set("deny", "true");
+  return { ...base, keys, closures: [], missing: [], remarks: [] };
+}
+
+function isSame(a: Draft, b: Draft): boolean {
+  const textOf = ({ keys, closures, path }: Draft) =>
+    JSON.stringify([
+      [...keys].filter(([key]) => !["host", "path", "certificate"].includes(key)),
+      closures,
+      movesPrefix(a) && path,
+    ]);
+  return a.router === b.router && textOf(a) === textOf(b);
+}
+
+/** Returns whether a route admits nobody whom another keeps out, at any address. */
+function keepsOut(route: Draft, other: Draft): boolean {
+  const listen = other.keys.get("listen");
+  return isAsStrict(route, other) && (!listen || listen === route.keys.get("listen") || route.keys.has("deny"));
+}
+
+/** A route matches whole segments unless it says otherwise. That will do wherever the difference lets nobody in, and moves no path that a rule names. */
+function simplified(routes: Routes, wildcard: readonly Draft[]): readonly Draft[] {
+  const all = routes.values();
+  const continued = new Set<Draft>();
+  for (const route of all) {
+    for (const above of routes.covering(route)) {
+      const rest = route.path.slice(above.path.length);
+      if (/^[^/]/.test(rest) && !above.path.endsWith("/")) continued.add(above);
+    }
+  }
+  return all.flatMap((route) => {
+    const { path, isExact } = route;
+    if (isExact) return withMatch(route, "exact");
+    if (path === "/") return route;
+    const parent = routes.covering(route)[1];
+    if (path.endsWith("/")) {
+      const stem = path.slice(0, -1);
+      const isAlike = parent && parent.path !== stem && keepsOut(route, parent) && keepsOut(parent, route);
+      const isHidden = routes.get({ path: stem, isExact: true }) && parent?.path !== stem;
+      return (isAlike || isHidden) && !route.keys.has("deny") ? route : withMatch(route, "starts-with");
+    }
+    // A route that is not known here, as of another stack, may take the other paths.
+    const isHarmless = !restricts(route) && !route.keys.has("listen");
+    const takers = parent ? [parent] : wildcard;
+    const isSafe = isHarmless || (takers.length > 0 && takers.every((one) => keepsOut(one, route)));
+    return isSafe && !continued.has(route) && /[^._~-]$/.test(path) ? route : withMatch(route, "starts-with");
   });
-  for (const draft of lost.filter(restricts)) {
-    const heirs = draft.host === "" ? routes.filter(({ owner }) => owner === draft.owner) : [takerOf(routes, draft)];
-    for (const route of heirs) {
-      if (route && !isAsStrict(route, draft))
-        close(route, `it may get the requests of the router ${draft.router.name}, which has other middlewares`);
-    }
-  }
-  for (const guard of drafts.filter((draft) => restricts(draft) && !draft.isPlain && draft.host !== "")) {
-    for (const route of routes.filter((one) => one !== guard && !isAsStrict(one, guard))) {
-      if (covers(guard, route) && guard.priority >= route.priority && !hasSameSite(guard, route)) {
-        close(route, `Traefik prefers the router ${guard.router.name}, which has other middlewares`);
-      } else if (
-        ACCESS_KEYS.some((key) => guard.keys.has(key)) &&
-        route.host === guard.host &&
-        route.path !== guard.path &&
-        covers(route, guard) &&
-        !guard.keys.get("path")?.endsWith("/")
-      ) {
-        guard.remarks.push(
-          `Traefik also applies its access rules to paths such as ${guard.path}.php, but a route matches whole segments`,
-        );
-      }
-    }
-  }
-  return { routes, leftOut };
 }
 
-function restrictsByKey({ keys, policies }: Draft): boolean {
-  return ACCESS_KEYS.some((key) => keys.has(key)) || policies.some(({ closures }) => closures.length > 0);
-}
-
-/** Of the routers for one site, the one that takes all requests and has the most access rules becomes the route. */
-function rank(draft: Draft): number {
-  const isConditional = draft.closures.some((one) => !one.restricts);
-  return (
-    ACCESS_KEYS.filter((key) => draft.keys.has(key)).length -
-    8 * Number(isConditional) -
-    Number(draft.redirectsToHttps) / 2
-  );
-}
-
-function hasSameSite(a: Draft, b: Draft): boolean {
-  return a.host === b.host && a.path === b.path;
-}
-
-/** Returns whether the second has each of these keys that the first has, with the same value. */
-function isWithin(a: Draft, b: Draft, keys: readonly string[]): boolean {
-  return keys.every((key) => !a.keys.has(key) || a.keys.get(key) === b.keys.get(key));
-}
-
-/** Returns whether a route keeps out all whom a router keeps out. */
-function isAsStrict(route: Draft, other: Draft): boolean {
-  const isShared = (text: string) => route.closures.some((one) => one.text === text);
-  return (
-    isWithin(other, route, ACCESS_KEYS) && other.closures.every(({ restricts, text }) => !restricts || isShared(text))
-  );
+function withMatch(route: Draft, match: "exact" | "starts-with"): Draft {
+  return route.path === "/" && !route.isExact
+    ? route
+    : { ...route, keys: new Map(route.keys).set("path-match", match) };
 }

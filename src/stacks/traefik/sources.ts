@@ -12,6 +12,7 @@ import { readVariables, type StackRequest } from "../compose/request.js";
 import { ComposeWarnings } from "../compose/warnings.js";
 import { KeptVariables } from "./kept-variables.js";
 import { fileSource } from "./own-files.js";
+import { proxyOf } from "./own-service.js";
 
 /** A service whose labels are to be converted. */
 export interface Subject {
@@ -144,13 +145,14 @@ class FileReader {
       const words = ["entrypoint", "command"].flatMap((key) => service.get(key)?.words() ?? []);
       const env = Object.entries(service.get("environment")?.labels() ?? {}).map((pair) => pair.join("="));
       const { pairs, startup } = serviceSource(name, labels, words, env);
-      if (startup.length > 0 || isTraefikImage(this.variables.filled(service.get("image")?.text() ?? ""))) {
+      const proxy = proxyOf(service, startup, this.variables);
+      if (proxy) {
         // A name alone passes on the variable of the deployment.
         const passed = [...(service.get("environment")?.pairs() ?? [])];
         this.addEnvironment(passed.map(([key, { value }]) => `${key}=${value ?? this.variables.fill(`\${${key}:?}`)}`));
       }
       const [decided, started] = [pairs, startup].map((some) => some.map((pair) => this.#decided(pair)));
-      const source = { name, isFile: false, pairs: decided!, startup: started! };
+      const source = { name, isFile: false, pairs: decided!, startup: started!, labels, proxy };
       return { source, hasRoutes: hasRoutes(labels), isList: own?.isList ?? false };
     });
   }

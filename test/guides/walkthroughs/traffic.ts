@@ -109,7 +109,15 @@ const TRAEFIK_FILES = {
       },
     },
   },
-  "traefik.yml": { entryPoints: { websecure: { address: ":443", http: { tls: { certResolver: "le" } } } } },
+  "traefik.yml": {
+    services: {
+      traefik: {
+        image: "traefik:v3",
+        command: ["--entrypoints.websecure.address=:443", "--entrypoints.websecure.http.tls.certresolver=le"],
+        ports: ["443:443"],
+      },
+    },
+  },
   "dynamic.yml": { http: { middlewares: { office: { ipAllowList: { sourceRange: ["192.0.2.0/24"] } } } } },
 };
 

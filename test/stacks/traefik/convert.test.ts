@@ -37,10 +37,12 @@ const using = (...definition: readonly string[]) => [
 ];
 const closed = (lacks: RegExp, name = "x") => ({ gives: `${MAIN} policy=unconverted-${name}`, lacks });
 
+const ASSUMED = { isPublic: true, publicEntryPoints: [] };
+
 const CASES: Readonly<Record<string, Case>> = {
   "hosts and paths, in the syntax of both versions": {
     web: ['r.a.rule=(Host(`A.test`, `b.test`) || Host("c.test")) && (PathPrefix(`/x/`) || PathPrefix(`/y`))'],
-    gives: "host=a.test,b.test,c.test path=/x,/y port=80",
+    gives: "host=a.test,b.test,c.test path=/y port=80 routes.a.path=/x/ routes.a.path-match=starts-with",
   },
   "a wildcard": { web: ["r.a.rule=HostRegexp(`^.+\\.a\\.test$$`)"], gives: "host=*.a.test port=80" },
   "the pair of routers for HTTP and HTTPS": {
@@ -217,17 +219,17 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   "closed: a middleware of the entry point": {
     web: [A],
-    files: [{ entryPoints: { secure: { address: ":443", http: { middlewares: ["x@file"] } } } }],
+    files: [{ entryPoints: { secure: { address: ":443", http: { tls: {}, middlewares: ["x@file"] } } } }],
     ...closed(/x@file was not found/),
   },
   "closed: an entry point on another port": {
     web: [A, "r.a.entrypoints=vpn"],
     ...closed(/vpn may not be public/, "a"),
   },
-  "closed: an entry point on one address": {
-    web: [A, "r.a.entrypoints=websecure"],
+  "an entry point on one address": {
+    web: [A, "r.a.entrypoints=websecure", "r.a.tls=true"],
     files: [traefik("--entrypoints.websecure.address=10.0.0.1:443")],
-    ...closed(/may not be public/, "a"),
+    gives: `${MAIN} listen=10.0.0.1`,
   },
   "closed: a Traefik for the private network": {
     web: [A, "constraint-label=internal"],
@@ -238,36 +240,36 @@ const CASES: Readonly<Record<string, Case>> = {
     files: [{ tls: { options: { default: { clientAuth: { caFiles: ["ca.pem"] } } } } }],
     ...closed(/client certificates/, "a"),
   },
-  "closed: a negation": { web: ["r.a.rule=Host(`a.test`) && !PathPrefix(`/admin`)"], ...closed(/negation/, "a") },
-  "closed: an exempt path that is exact": {
+  "closed: a negation": { web: ["r.a.rule=Host(`a.test`) && !ClientIP(`10.0.0.1`)"], ...closed(/negation/, "a") },
+  "an exempt path that is exact": {
     web: [A, "r.a.middlewares=auth", AUTH, "r.b.rule=Host(`a.test`) && Path(`/up`)"],
-    gives: `${MAIN} ${PASSWORD} routes.b.path=/up routes.b.basic-auth=none routes.b.policy=unconverted-b`,
+    gives: `${MAIN} ${PASSWORD} routes.b.path=/up routes.b.path-match=exact routes.b.basic-auth=none`,
     commands: [SECRET],
-    lacks: /Path\(…\)/,
   },
   "closed: a password for some methods": {
     web: [A, "r.b.rule=Host(`a.test`) && Method(`POST`)", "r.b.middlewares=auth", AUTH],
-    ...closed(/router b has the same host and path/, "a"),
-  },
-  "closed: a password for a path of any host": {
-    web: [A, "r.b.rule=PathPrefix(`/admin`)", "r.b.middlewares=auth", AUTH],
     ...closed(/may get the requests of the router b/, "a"),
+  },
+  "a password for a path of any host": {
+    web: [A, "r.b.rule=PathPrefix(`/admin`)", "r.b.middlewares=auth", AUTH],
+    gives: `${MAIN} routes.b.path=/admin routes.b.${PASSWORD} routes.b.path-match=starts-with`,
+    commands: [SECRET],
+    lacks: /router b is partly left out/,
   },
   "closed: a password in a router of a file": {
     web: [A],
     files: [{ http: { routers: { b: { rule: "Host(`a.test`) && PathPrefix(`/x`)", middlewares: ["auth"] } } } }],
-    ...closed(/may get the requests of the router b/, "a"),
+    gives: `${MAIN} routes.a.path=/x routes.a.path-match=starts-with routes.a.policy=unconverted-a`,
+    lacks: /a.test\/x belongs to the router b/,
   },
-  "closed: an open path that a priority hides": {
+  "an open path that a priority hides": {
     web: [A, "r.a.priority=99", "r.a.middlewares=auth", AUTH, "r.b.rule=Host(`a.test`) && PathPrefix(`/x`)"],
-    gives: `${MAIN} ${PASSWORD} routes.b.path=/x routes.b.basic-auth=none routes.b.policy=unconverted-b`,
+    gives: `${MAIN} ${PASSWORD}`,
     commands: [SECRET],
-    lacks: /prefers the router a/,
   },
-  "closed: a path that leads nowhere": {
+  "a path that leads nowhere": {
     web: [A, "r.b.rule=Host(`a.test`) && PathPrefix(`/metrics`)", "r.b.service=noop@internal"],
-    gives: `${MAIN} routes.b.path=/metrics routes.b.policy=unconverted-b`,
-    lacks: /no port/,
+    gives: `${MAIN} routes.denied.path=/metrics routes.denied.deny=true routes.denied.path-match=starts-with`,
   },
 
   "left out: an exemption by a header": {
@@ -299,7 +301,7 @@ for (const [title, { web, other = [], files = [], env = {}, gives, commands = []
     const readFile = (path: string) => Buffer.from(texts.get(path) ?? "");
     const request = { name: "shop", files: ["/0.yml"], env, directory: "/", readFile };
     const input = readComposeInput(request, [...texts.keys()]);
-    const conversion = convert(input);
+    const conversion = convert(input, ASSUMED);
     const text = composeText(conversion, input.variables);
     const labels: string[] = parse(text)?.services.web.deploy.labels ?? [];
     t.is(labels.join(" ").replaceAll("tswarm.http.", ""), gives);
@@ -318,15 +320,16 @@ test("what differs without being lost is remarked", (t) => {
   const labels = [
     A,
     "r.a.tls.domains[0].main=*.test",
+    "r.a.priority=99",
     "r.b.rule=Host(`a.test`) && PathPrefix(`/admin`)",
     "r.b.middlewares=auth",
     AUTH,
   ];
   const stack = { services: { web: serviceWith([...labels, "s.a.loadbalancer.server.port=80"]) } };
   const readFile = (path: string) => Buffer.from(path === "/0.yml" ? JSON.stringify(stack) : "");
-  const { notes } = convert(readComposeInput({ files: ["/0.yml"], env: {}, directory: "/", readFile }, []));
+  const { notes } = convert(readComposeInput({ files: ["/0.yml"], env: {}, directory: "/", readFile }, []), ASSUMED);
   t.regex(
     notes.map(({ kind, text }) => `${kind} ${text}`).join("\n"),
-    /^remark .*admin\.php.*\nremark .*--dns-provider.*\nremark .*entry points.*$/,
+    /^remark .*router b is skipped.*\nremark .*--dns-provider.*$/,
   );
 });

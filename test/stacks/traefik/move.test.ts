@@ -42,7 +42,11 @@ test("a route without Traefik's password gets a warning, until the printed comma
   const why = async (name: string) => (await tsctl("why", name)).stdout.replace(/\s+/g, " ");
   for (const name of ["web", "a.test"]) t.regex(await why(name), new RegExp(WARNING));
 
-  const { status, stdout } = await tsctl("ingress", "convert", "web");
+  const doubtful = await tsctl("ingress", "convert", "web");
+  t.is(doubtful.status, 1);
+  t.regex(doubtful.stdout, /policy=auth,unconverted-traefik-settings/);
+  t.regex(doubtful.stderr, /Traefik's own settings were not found.*--assume-public/s);
+  const { status, stdout } = await tsctl("ingress", "convert", "web", "--assume-public");
   t.is(status, 0);
   // The service has no task to wait for.
   const script = `tsctl() { "${process.execPath}" "${MAIN}" -s "${socket}" "$@"; }\n${stdout.replace("update", "update -d")}`;
@@ -59,7 +63,7 @@ test("what is not converted fails the command, and cannot be deployed", async (t
   const run = (input: string, ...args: readonly string[]) => start(["-s", socket, ...args], {}, { input }).outcome;
   const deploy = (labels: readonly string[]) =>
     run(stack(labels), "stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop");
-  const { status, stdout, stderr } = await run(stack(ROUTER), "ingress", "convert", "-c", "-");
+  const { status, stdout, stderr } = await run(stack(ROUTER), "ingress", "convert", "--assume-public", "-c", "-");
   t.is(status, 1);
   t.regex(stderr, /^not converted: service web: router web stays closed: the middleware auth was not found\n/);
   const labels = stdout.match(/tswarm\..*/g) ?? [];
@@ -78,7 +82,7 @@ test("the routers in a folder of Traefik's files become routes, by commands and 
   mkdirSync(join(folder, "rules/sites"), { recursive: true });
   const write = (name: string, content: object) => writeFileSync(join(folder, name), JSON.stringify(content));
   const rules = ["--traefik-file", join(folder, "rules")];
-  t.regex((await tsctl("ingress", "convert", ...rules)).stderr, /has no file that ends in \.yml/);
+  t.regex((await tsctl("ingress", "convert", "--assume-public", ...rules)).stderr, /has no file that ends in \.yml/);
   write("rules/lan.yaml", { http: { middlewares: { lan: { ipAllowList: { sourceRange: ["10.0.0.0/8"] } } } } });
   write("rules/sites/nas.yml.example", { http: { routers: { old: {} } } });
   write("rules/sites/nas.yml", {
@@ -87,13 +91,13 @@ test("the routers in a folder of Traefik's files become routes, by commands and 
       services: { nas: { loadBalancer: { servers: [{ url: "http://192.0.2.1:5000" }] } } },
     },
   });
-  write("rules/traefik.yml", { entryPoints: { websecure: { address: ":443" } } });
+  write("rules/traefik.yml", { entryPoints: { websecure: { address: ":443", http: { tls: {} } } } });
   write("app.yml", { services: { app: { image: "app", deploy: { replicas: 0 } } } });
   const routes = async () => (await tsctl("ingress", "ls")).stdout;
   const listed = /nas\.test .*route-nas.* upstream http:\/\/192\.0\.2\.1:5000/;
 
   for (const verb of ["create", "update"]) {
-    const { status, stdout, stderr } = await tsctl("ingress", "convert", ...rules);
+    const { status, stdout, stderr } = await tsctl("ingress", "convert", "--assume-public", ...rules);
     t.is(status, 0, stderr);
     t.regex(stdout, new RegExp(`^tsctl ingress policy set lan allow=10.0.0.0/8\ntsctl service ${verb} `));
     const script = `tsctl() { "${process.execPath}" "${MAIN}" -s "${socket}" "$@"; }\n${stdout}`;
@@ -104,7 +108,7 @@ test("the routers in a folder of Traefik's files become routes, by commands and 
 
   await tsctl("service", "rm", "route-nas");
   const files = ["-c", join(folder, "app.yml")];
-  const { stdout: input } = await tsctl("ingress", "convert", ...files, ...rules);
+  const { stdout: input } = await tsctl("ingress", "convert", "--assume-public", ...files, ...rules);
   const deploy = ["stack", "deploy", "-d", "--resolve-image", "never", ...files, "-c", "-", "home"];
   t.like(await start(["-s", socket, ...deploy], {}, { input }).outcome, { status: 0 });
   t.regex(await routes(), listed);

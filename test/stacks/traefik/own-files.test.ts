@@ -17,7 +17,7 @@ const STACK = {
   services: {
     traefik: {
       image: "traefik:3",
-      command: ["--entrypoints.websecure.address=:443"],
+      command: ["--entrypoints.websecure.address=:443", "--entrypoints.websecure.http.tls"],
       environment: ["ZONE=home.test", "PASSED"],
     },
     web: {
@@ -45,6 +45,8 @@ http:
       service: nas
 ${router}
 `;
+
+const ASSUMED = { isPublic: true, publicEntryPoints: [] };
 
 const CASES: Readonly<Record<string, Case>> = {
   "a router with its access rule": {
@@ -133,7 +135,7 @@ for (const [title, { file, gives, lacks = /^$/, remarks = /^/ }] of Object.entri
     const texts: Record<string, string> = { "/stack.yml": JSON.stringify(STACK), "/lan.yml": LAN, "/file.yml": file };
     const readFile = (path: string) => Buffer.from(texts[path] ?? "");
     const input = readComposeInput({ files: ["/stack.yml"], env: {}, directory: "/", readFile }, Object.keys(texts));
-    const { services, notes } = convert(input);
+    const { services, notes } = convert(input, ASSUMED);
     const shown = services.map(({ subject, labels }) => [
       subject.source.name,
       input.variables.shown(labels.map(({ label, value }) => `${label.slice(12)}=${value}`).join(" ")),

@@ -18,7 +18,7 @@ const NOBODY = { uid: 65_534, gid: 65_534 };
 /** ::1, unless the machine has IPv6 switched off. */
 export const IPV6_LOOPBACK = networkInterfaces().lo?.some(({ address }) => address === "::1") ? "::1" : "127.0.0.1";
 /** The addresses of the descriptors from 3 on. The last is an IPv6 socket that sees its clients as ::ffff:A.B.C.D. */
-const LISTENERS = { http: "127.0.0.1", https: "127.0.0.1", ipv6: IPV6_LOOPBACK, mapped: "::ffff:127.0.0.1" } as const;
+const LISTENERS = { http: "127.0.0.1", https: "127.0.0.1", ipv6: IPV6_LOOPBACK, mapped: "::ffff:127.0.0.1" };
 
 export class RunningHaproxy {
   control: HaproxyControl;
@@ -26,25 +26,33 @@ export class RunningHaproxy {
   ports = { http: 0, https: 0, ipv6: 0, mapped: 0 };
   #master: ChildProcess | undefined;
 
-  private constructor(readonly options: HaproxyOptions) {
+  private constructor(
+    readonly options: HaproxyOptions,
+    readonly listeners: typeof LISTENERS,
+  ) {
     this.control = new HaproxyControl(options);
     this.paths = pathsOf(options.folder);
   }
 
+  /** @param address that of the first two sockets; another than 127.0.0.1 is for a test with its own network namespace */
   static async start(
     t: Pick<ExecutionContext, "teardown">,
     setup: ProxySetup,
     options: Partial<HaproxyOptions> = {},
+    address = "127.0.0.1",
   ): Promise<RunningHaproxy> {
     const directory = temporaryDirectory(t);
     chmodSync(directory, 0o755);
-    const proxy = new RunningHaproxy({
-      folder: `${directory}/haproxy`,
-      owner: process.getuid?.() === 0 ? NOBODY : undefined,
-      listeners: { http: [3, 5, 6], https: [4] },
-      maxDescriptors: 4096,
-      ...options,
-    });
+    const proxy = new RunningHaproxy(
+      {
+        folder: `${directory}/haproxy`,
+        owner: process.getuid?.() === 0 ? NOBODY : undefined,
+        listeners: { http: [3, 5, 6], https: [4] },
+        maxDescriptors: 4096,
+        ...options,
+      },
+      { ...LISTENERS, http: address, https: address },
+    );
     t.teardown(() => proxy.stop());
     await proxy.control.writeFiles(wantedOf(setup));
     await proxy.launch();
@@ -54,7 +62,7 @@ export class RunningHaproxy {
   /** Starts HAProxy from the files as they are, on new ports. */
   async launch(): Promise<void> {
     const sockets: Server[] = [];
-    for (const [name, host] of Object.entries(LISTENERS)) {
+    for (const [name, host] of Object.entries(this.listeners)) {
       const socket = createServer().listen({ host, port: 0, backlog: 4096 });
       await once(socket, "listening");
       this.ports = { ...this.ports, [name]: (socket.address() as AddressInfo).port };
