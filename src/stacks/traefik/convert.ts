@@ -46,7 +46,11 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
     destinations: new Destinations(config, input),
     entryPoints: new EntryPoints(input.sources, config, assumptions),
   };
-  const drafts = config.routers.flatMap((router) => draftsOf(context, router));
+  const isDropped = (router: Part) => context.destinations.isAmbiguous(router);
+  const namesakes = dashboardNamesakes(config.routers, input);
+  const drafts = config.routers.flatMap((router) =>
+    isDropped(router) || namesakes.has(router) ? [] : draftsOf(context, router),
+  );
   const subjects = [...input.subjects, ...(input.hasFileRouters ? context.destinations.carriers : [])];
   const settled = settle(drafts, subjects, variables);
   const { routes, leftOut, unused, results } = settled;
@@ -56,6 +60,8 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
     getOrAdd(notesBySource, source, () => []).push({ kind, text: `router ${name} ${text}` });
   for (const router of config.routers.filter((one) => isInternal(one) && !served.has(one)))
     add(router.source, "remark", router, "is skipped, since it leads to Traefik itself");
+  for (const router of config.routers.filter(isDropped))
+    add(router.source, "remark", router, "is skipped, as by Traefik, since it names none of its several services");
   for (const [{ router, owner }, why] of leftOut)
     add(owner, "missing", router, `is ${served.has(router) ? "partly " : ""}left out: ${why}`);
   for (const { router, owner } of unused.filter((one) => !isInternal(one.router)))
@@ -83,7 +89,8 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
     for (const { kind, text } of notesBySource.get(source) ?? []) note(kind, text);
     if (refusal) note("missing", `its routers are left out: ${refusal}`);
     if (refusal || own.length === 0) return [];
-    for (const { router, closures, missing, remarks } of own) {
+    for (const { router, closures, missing, remarks, policies } of own) {
+      for (const text of policies.flatMap((one) => one.remarks)) notes.push({ kind: "remark", text });
       for (const { name, text } of closures) {
         if (name === DOUBT)
           notes.push({ kind: "closed", text: `all routes stay closed: ${text}, and may keep clients out` });
@@ -111,6 +118,21 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
   notes.push(...remarks.map((text): Note => ({ kind: "remark", text })));
   const distinct = new Map(notes.map(({ kind, text }) => [text, { kind, text: variables.shown(text) }]));
   return { services, commands: commandsFor(printed, variables), notes: [...distinct.values()] };
+}
+
+/**
+ * Stacks often use one variable, such as DOMAIN, with different values. That must be so where Traefik's dashboard, in another stack, has the same rule
+ * and no priority, since Traefik could not serve both.
+ */
+function dashboardNamesakes(routers: readonly Part[], { subjects, variables }: Input): ReadonlySet<Part> {
+  const own = new Set(subjects.map(({ source }) => source));
+  const ruleOf = ({ options }: Part) => (options.has("priority") ? "" : (options.get("rule") ?? ""));
+  const rules = new Set(routers.filter(({ source }) => own.has(source)).map(ruleOf));
+  const others = routers.filter(
+    (one) => !own.has(one.source) && rules.has(ruleOf(one)) && variables.shown(ruleOf(one)) !== ruleOf(one),
+  );
+  const dashboards = new Set(others.filter(isInternal).map(({ source }) => source));
+  return new Set(others.filter(({ source }) => dashboards.has(source)));
 }
 
 interface Result {

@@ -55,6 +55,11 @@ export class Destinations {
     return [...this.#carriers.values()];
   }
 
+  /** Traefik drops a router that names none of the several services in its labels. */
+  isAmbiguous({ source, options }: Part): boolean {
+    return !options.has("service") && (this.#servicesBySource.get(source)?.length ?? 0) > 1;
+  }
+
   of(router: Part): Destination {
     const { source } = router;
     const reference = router.options.get("service");
@@ -66,12 +71,8 @@ export class Destinations {
     const [service, ...more] = own.length > 0 ? own : found;
     const owner = [service?.source, source].find((one) => one && !one.isFile);
     if (service && more.length === 0) return this.#toService(service, owner);
-    const faults =
-      more.length > 0 && reference === undefined
-        ? [`it names none of the ${found.length} services in its labels, so Traefik does not serve it`]
-        : [];
     const carrier = reference === "noop@internal" && !owner ? this.#carrier(router) : undefined;
-    return { owner: owner ?? carrier, keys: new Map(), faults, missing: [], remarks: [] };
+    return { owner: owner ?? carrier, keys: new Map(), faults: [], missing: [], remarks: [] };
   }
 
   #carrier({ name }: Part): Source {

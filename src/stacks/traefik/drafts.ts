@@ -10,14 +10,14 @@ import {
   TEMPLATE_OPTION,
   type TraefikConfig,
 } from "../../model/traefik/config.js";
-import { type Middleware, policyName } from "../../model/traefik/middlewares.js";
+import { policyName } from "../../model/traefik/middlewares.js";
 import { covers, type Match, type PathTest, readRule } from "../../model/traefik/rule.js";
 import type { Admission } from "./admission.js";
 import type { Destinations } from "./destinations.js";
 import type { EntryPoints, Listener } from "./entry-points.js";
 import type { KeptVariables } from "./kept-variables.js";
 import { addSettings, type Closure, orderFaults, type Policies, type Policy } from "./policies.js";
-import { locationOf } from "./redirects.js";
+import { losesRedirect, redirectOf, withRedirectPaths } from "./redirects.js";
 
 export interface Draft {
   readonly router: Part;
@@ -111,7 +111,9 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
   ];
   const rule = router.options.get("rule") ?? "";
   const read = readRule(rule);
-  const matches = sitesOf(read ?? [{ others: ["a mistake"] }], variables);
+  const sites = sitesOf(read ?? [{ others: ["a mistake"] }], variables);
+  const matches = withRedirectPaths(sites, members, listener.isPlain);
+  const isRedirectLost = losesRedirect(members, matches, listener.isPlain);
   const redirects = matches.map((match) => redirectOf(members, match, listener.isPlain));
   return matches.map(
     ({ host = "", hostPattern, path = "/", isExact = false, excluded = [], clients, others }, at): Draft => {
@@ -123,15 +125,14 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
       if (clients && addSettings(keys, new Map([["allow", clients.join(",")]])).length > 0) {
         closures.push(closure("its rule and a middleware both list addresses"));
       }
-      const stripped = members.flatMap((one) => one.strippedPrefixes ?? []);
+      const redirect = redirects[at];
+      const stripped = redirect?.size ? [] : members.flatMap((one) => one.strippedPrefixes ?? []);
       const prefixes = stripped.map((prefix) => variables.sample("path", prefix).replace(/\/$/, ""));
       if (prefixes.includes(site.path)) keys.set("strip-prefix", "true");
       else if (prefixes.some((prefix) => site.path.startsWith(prefix) || covers(site, { ...site, path: prefix }))) {
         closures.push(closure("it strips a prefix that is not its path"));
       }
-      const redirect = redirects[at];
-      // A pattern that fits none of the tried URLs is for some path below them.
-      if (!redirect || (members.some((one) => one.redirect) && !redirects.some((one) => one?.size))) {
+      if (!redirect || isRedirectLost) {
         closures.push(closure("its redirect does more than replace the host and the path prefix"));
       }
       for (const [key, value] of redirect ?? []) keys.set(key, value);
@@ -148,7 +149,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
       if (isDenied) keys.set("deny", "true");
       else if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
         keys.set("port", "80");
-        if (destination.faults.length === 0) closures.push(closure("no port was found for it, and 80 is a guess"));
+        closures.push(closure("no port was found for it, and 80 is a guess"));
       }
       return {
         ...{ router, owner: destination.owner, keys, policies, missing: destination.missing, listener },
@@ -158,7 +159,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
         condition: others.length > 0 ? "other" : clients && "clients",
         isForClients: clients !== undefined && !settings.has("allow"),
         isUnread: !read,
-        remarks: [...destination.remarks, ...policies.flatMap((policy) => policy.remarks)],
+        remarks: [...destination.remarks],
         priority: priorityOf(router, variables),
         redirectsToHttps: isRedirected,
       };
@@ -214,23 +215,6 @@ function sitesOf(matches: readonly Match[], variables: KeptVariables): readonly 
     if (clients) sites.set(id, { ...match, clients: [...before, ...clients] });
   }
   return [...sites.values()];
-}
-
-/** @returns the keys of the redirect, if any; undefined if no route can do the same */
-function redirectOf(
-  members: readonly Middleware[],
-  { host, path = "/" }: Match,
-  isPlain: boolean,
-): ReadonlyMap<string, string> | undefined {
-  for (const { redirect } of members) {
-    const location = redirect
-      ? locationOf(redirect, `${isPlain ? "http" : "https"}://${host}${path.replace(/\/$/, "")}`)
-      : "";
-    if (location === undefined) return undefined;
-    if (location !== "")
-      return new Map([["redirect", location], ...(redirect?.isPermanent ? [] : [["redirect-status", "307"] as const])]);
-  }
-  return new Map();
 }
 
 function clientCertificateFaults(config: TraefikConfig, { source }: Part, names: readonly string[]): readonly string[] {

@@ -10,7 +10,7 @@ import { withoutMarks, withoutTemplates } from "./templates.js";
 /**
  * Reads the settings with which Traefik starts, or a file of its file provider.
  * @param env the variables of Traefik's service
- * @returns undefined for a Compose file
+ * @returns undefined for another file, unless that is empty
  * @throws StackFileError
  */
 export function fileSource(
@@ -27,9 +27,9 @@ export function fileSource(
   const startup = pairs.filter(([key]) =>
     /^(?:entrypoints|providers|certificatesresolvers|serverstransport)\./i.test(key),
   );
-  const dynamic = pairs.filter(([key]) => /^(?:http|tls|tcp|udp)\./.test(key));
-  const isCompose = startup.length + dynamic.length === 0 && pairs.some(([key]) => /^(?:services\.|include)/.test(key));
-  return isCompose ? undefined : { name, isFile: true, pairs: dynamic, startup };
+  const dynamic = pairs.filter(([key]) => /^(?:http|tls|tcp|udp)(?:\.|$)/.test(key));
+  const isOther = startup.length + dynamic.length === 0 && pairs.length > 0;
+  return isOther ? undefined : { name, isFile: true, pairs: dynamic, startup };
 }
 
 /** Writes a tree as Traefik's labels would. */

@@ -6,7 +6,7 @@ import { serviceNetworks } from "../../model/service-spec.js";
 import { isTraefikImage, type Pair, type Source, serviceSource, sourceOfSpec } from "../../model/traefik/config.js";
 import { containerOf } from "../../model/workload.js";
 import { Field } from "../compose/field.js";
-import { StackFileError } from "../compose/node.js";
+import { type Mapping, StackFileError } from "../compose/node.js";
 import { absolutePath, ProjectReader } from "../compose/project.js";
 import { readVariables, type StackRequest } from "../compose/request.js";
 import { ComposeWarnings } from "../compose/warnings.js";
@@ -137,7 +137,7 @@ class FileReader {
 
   services(names: readonly string[]): readonly Subject[] {
     const project = { names, from: this.#directory, directory: this.#folderOf(names[0]), variables: this.variables };
-    const services = new Field(this.#reader.read(project), "").get("services");
+    const services = new Field(this.#read(project), "").get("services");
     if (!services) throw new StackFileError(`${names[0]}: not a Compose file: it has no top-level services:`);
     return services.entries().map(([name, service]) => {
       const own = service.get("deploy")?.get("labels");
@@ -155,6 +155,15 @@ class FileReader {
       const source = { name, isFile: false, pairs: decided!, startup: started!, labels, proxy };
       return { source, hasRoutes: hasRoutes(labels), isList: own?.isList ?? false };
     });
+  }
+
+  #read(project: Parameters<ProjectReader["read"]>[0]): Mapping {
+    try {
+      return this.#reader.read(project);
+    } catch (error) {
+      // The name of an included file may have a variable.
+      throw error instanceof StackFileError ? new StackFileError(this.variables.shown(error.message)) : error;
+    }
   }
 
   addEnvironment(env: readonly string[]): void {

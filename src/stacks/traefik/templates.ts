@@ -1,6 +1,7 @@
 /** Makes YAML of a file of Traefik that has Go templates, and marks all that depends on one. It runs no template. */
 import { getOrAdd } from "../../async/get-or-add.js";
 import { type Pair, TEMPLATE_OPTION } from "../../model/traefik/config.js";
+import { readRule } from "../../model/traefik/rule.js";
 import type { KeptVariables } from "./kept-variables.js";
 
 const ACTION = /\{\{-?\s*((?:(?!\{\{).)*?)\s*-?\}\}/gs;
@@ -9,7 +10,10 @@ const OPENING = /^(?:if|range|with|define|block)\b/;
 const SILENT = /^(?:else\b|end$|break$|continue$|\/\*|\$\w+\s*:?=)/;
 /** Has the number of its line, so that the branches of a condition can have the same keys. "o" follows where a template writes further lines. */
 const MARK = /tsline\d+o?x/g;
+const UNKNOWN_ROUTER = "http.routers.{{template}}";
 const PART = /^(?:http\.(?:routers|middlewares|services)|tls\.options)\.[^.]+/i;
+/** Stands for a rule that is not known, and so may take some requests for any host. */
+const ANY_RULE = "Template(`{{…}}`)";
 
 /** @param env the variables of Traefik's service, which `{{env "NAME"}}` reads */
 export function withoutTemplates(text: string, env: ReadonlyMap<string, string>, variables: KeptVariables): string {
@@ -44,15 +48,23 @@ export function withoutTemplates(text: string, env: ReadonlyMap<string, string>,
 /** Removes the marks, and gives {@link TEMPLATE_OPTION} to each router, middleware, service and set of TLS options that had one. */
 export function withoutMarks(pairs: readonly Pair[], variables: KeptVariables): readonly Pair[] {
   const values = new Map<string, string[]>();
+  const spoiled = new Set<string>();
   for (const [markedKey, markedValue] of pairs) {
     const key = markedKey.replace(MARK, "");
     const part = PART.exec(key)?.[0];
     const marks: readonly string[] = `${markedKey} ${markedValue}`.match(MARK) ?? [];
     getOrAdd(values, key, () => []).push(markedValue.replace(MARK, ""));
-    if (part && marks.length > 0) values.set(`${part}.${TEMPLATE_OPTION}`, ["true"]);
+    if (part && marks.length > 0) spoiled.add(part);
     // The lines that a template writes may be further routers.
-    if (marks.some((mark) => mark.endsWith("ox")) && /^http(?:$|\.routers)/.test(key))
-      values.set(`http.routers.template.${TEMPLATE_OPTION}`, ["true"]);
+    if (marks.some((mark) => mark.endsWith("ox")) && /^(?:$|http$|http\.routers)/.test(key))
+      values.set(`${UNKNOWN_ROUTER}.middlewares`, [""]);
+  }
+  if (values.has(`${UNKNOWN_ROUTER}.middlewares`)) spoiled.add(UNKNOWN_ROUTER);
+  for (const part of spoiled) {
+    values.set(`${part}.${TEMPLATE_OPTION}`, ["true"]);
+    const isRead = values.get(`${part}.rule`)?.every((rule) => readRule(rule));
+    if (!isRead && values.has(`${part}.middlewares`))
+      values.set(`${part}.rule`, [ANY_RULE]).set(`${part}.priority`, ["unknown"]);
   }
   return [...values].map(([key, texts]) =>
     /\.rule$/i.test(key)

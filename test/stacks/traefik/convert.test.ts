@@ -159,6 +159,63 @@ const CASES: Readonly<Record<string, Case>> = {
     ],
     gives: `${MAIN} routes.a.host=www.a.test routes.a.redirect=https://a.test`,
   },
+  "a redirect of one page and what is below it": {
+    web: using("redirectregex.regex=^https://a.test/old", "redirectregex.replacement=https://a.test/new"),
+    gives: `${MAIN} routes.a.path=/old routes.a.redirect=/new routes.a.redirect-status=307`,
+  },
+  "a redirect that adds a slash, before the prefix is stripped": {
+    web: [
+      "r.a.rule=Host(`a.test`) && PathPrefix(`/app`)",
+      "r.a.middlewares=x,y",
+      "m.x.redirectregex.regex=(^.*\\/app$$)",
+      "m.x.redirectregex.replacement=$$1/",
+      "m.x.redirectregex.permanent=true",
+      "m.y.stripprefix.prefixes=/app",
+    ],
+    gives:
+      "host=a.test path=/app port=80 strip-prefix=true routes.a.path=/app routes.a.redirect=/app/ routes.a.path-match=exact",
+  },
+  "a redirect of the start page keeps the password": {
+    web: [
+      A,
+      "r.a.middlewares=auth,x",
+      AUTH,
+      "m.x.redirectregex.regex=^https?://([^/]+)/?$$",
+      "m.x.redirectregex.replacement=https://$${1}/admin/",
+      "m.x.redirectregex.permanent=true",
+    ],
+    gives: `${MAIN} ${PASSWORD} routes.a.path=/ routes.a.redirect=/admin/ routes.a.path-match=exact`,
+    commands: [SECRET],
+  },
+  "a redirect of a router for one path": {
+    web: [
+      A,
+      "r.b.rule=Host(`a.test`) && Path(`/x`)",
+      "r.b.middlewares=x",
+      "m.x.redirectregex.regex=.*",
+      "m.x.redirectregex.replacement=https://b.test/y",
+      "m.x.redirectregex.permanent=true",
+    ],
+    gives: `${MAIN} routes.b.path=/x routes.b.redirect=https://b.test/y routes.b.path-match=exact`,
+  },
+  "the redirects of Nextcloud": {
+    web: using(
+      "redirectregex.regex=https://(.*)/.well-known/(?:card|cal)dav",
+      "redirectregex.replacement=https://$${1}/remote.php/dav/",
+      "redirectregex.permanent=true",
+    ),
+    gives: `${MAIN} routes.a.path=/.well-known/caldav,/.well-known/carddav routes.a.redirect=/remote.php/dav/`,
+  },
+  "a router that Traefik drops, since it names none of two services": {
+    web: [A, "s.a.loadbalancer.server.port=1", "s.b.loadbalancer.server.port=2"],
+    gives: "",
+  },
+  "a variable that the stack of Traefik's dashboard has too": {
+    web: ["r.a.rule=Host(`${DOMAIN}`)"],
+    files: [{ services: { traefik: serviceWith(["r.d.rule=Host(`${DOMAIN}`)", "r.d.service=api@internal"]) } }],
+    env: { DOMAIN: "a.test" },
+    gives: "host=${DOMAIN} port=80",
+  },
   "a machine outside": {
     web: [A, "r.a.service=nas@file"],
     files: [{ http: { services: { nas: { loadBalancer: { servers: [{ url: "http://192.0.2.1:5000" }] } } } } }],
@@ -207,8 +264,12 @@ const CASES: Readonly<Record<string, Case>> = {
   "closed: an empty list of addresses": { web: using("ipallowlist.sourcerange="), ...closed(/allow cannot take/) },
   "closed: a chain that contains itself": { web: using("chain.middlewares=x,x"), ...closed(/contains itself/) },
   "closed: two definitions": { web: using("compress=true"), other: ["m.x.retry.attempts=1"], ...closed(/differently/) },
-  "closed: a redirect of one page": {
-    web: using("redirectregex.regex=^https://a.test/old", "redirectregex.replacement=https://a.test/new"),
+  "closed: a redirect of some pages": {
+    web: using("redirectregex.regex=^https://a.test/old/[0-9]+", "redirectregex.replacement=https://a.test/new"),
+    ...closed(/its redirect/, "a"),
+  },
+  "closed: a redirect of any path with a final slash": {
+    web: using("redirectregex.regex=^(.*)/$$", "redirectregex.replacement=$$1"),
     ...closed(/its redirect/, "a"),
   },
   "closed: a prefix below the route's": { web: using("stripprefix.prefixes=/x"), ...closed(/strips/, "a") },

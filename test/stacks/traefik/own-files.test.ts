@@ -100,6 +100,25 @@ const CASES: Readonly<Record<string, Case>> = {
     file: site("  middlewares:\n    x:\n      basicAuth:\n        users:\n{{ toYaml .Users | indent 10 }}"),
     gives: { web: WEB, "route-nas": NAS },
   },
+  "a file that a template writes": {
+    file: '{{ env "ROUTERS" }}',
+    gives: { web: `${WEB},unconverted-web` },
+    lacks: /may get the requests of the router \{\{template\}\}/,
+  },
+  "a template for the rule of a router with a middleware": {
+    file: "http:\n  routers:\n    x:\n      rule: {{ .Rule }}\n      middlewares: [lan]",
+    gives: { web: `${WEB},unconverted-web` },
+    lacks: /may get the requests of the router x/,
+  },
+  "a template for the host of a protected path": {
+    file: site("      middlewares: [x]", undefined, "Host(`a.{{ .Zone }}`) && PathPrefix(`/admin`)"),
+    gives: {
+      web: WEB,
+      "route-nas":
+        "host=a.test path=/admin upstream=http://192.0.2.1 path-match=starts-with policy=unconverted-x,unconverted-nas",
+    },
+    lacks: /it has a Go template/,
+  },
   "branches with the same key": {
     file: site("{{ if .A }}\n      middlewares: [lan]\n{{- else }}\n      middlewares: []\n{{ end }}"),
     gives: { web: WEB, "route-nas": `${NAS} policy=lan,unconverted-nas` },
