@@ -18,6 +18,8 @@ export interface Source {
   readonly startup: readonly Pair[];
   /** All labels of a service. */
   readonly labels?: Readonly<Record<string, string>>;
+  /** The providers that would see its routers: that for Swarm reads the labels of services, and that for Docker those of containers. */
+  readonly providers?: readonly ("swarm" | "docker")[];
   /** Present for a service that runs Traefik itself. */
   readonly proxy?: OwnService | undefined;
 }
@@ -82,11 +84,17 @@ export function serviceSource(
 export function sourceOfSpec(spec: ServiceSpec | undefined): Source {
   const { image = "", labels, command = [], args = [], env, mounts = [], configs = [] } = containerOf(spec?.task) ?? {};
   const all = { ...labels, ...spec?.annotations?.labels };
-  const source = serviceSource(spec?.annotations?.name ?? "", all, [...command, ...args], env);
+  const providers = providersOf(spec?.annotations?.labels, labels);
+  const source = { ...serviceSource(spec?.annotations?.name ?? "", all, [...command, ...args], env), providers };
   if (source.startup.length === 0 && !isTraefikImage(image)) return source;
   const files = configs.map(({ target }) => (target?.$case === "file" ? target.value.name : ""));
   const readsFile = [...files, ...mounts.map(({ target }) => target), ...args].some((text) => STATIC_FILE.test(text));
   return { ...source, proxy: { readsFile, ports: spec?.endpoint?.ports.length ? spec.endpoint.ports : undefined } };
+}
+
+export function providersOf(ofService: object = {}, ofContainer: object = {}): NonNullable<Source["providers"]> {
+  const hasRouter = (labels: object) => Object.keys(labels).some((key) => /^traefik\.http\.routers\./i.test(key));
+  return (["swarm", "docker"] as const).filter((name) => hasRouter(name === "swarm" ? ofService : ofContainer));
 }
 
 export function isTraefikImage(image = ""): boolean {

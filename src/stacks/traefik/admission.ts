@@ -23,13 +23,26 @@ export function admissionsOf(sources: readonly Source[], variables: KeptVariable
       return own.length > 0 ? own : "";
     }),
   );
-  const admit = ({ isFile, pairs, labels = {} }: Source): Admission => {
+  const running = instances.flatMap((one) => {
+    const has = (pattern: RegExp) => settings(one, pattern).some((value) => readBoolean(value) !== false);
+    // Version 2 has one provider for both.
+    if (has(/^providers\.docker\.swarmmode$/i)) return ["swarm"];
+    return ["swarm", "docker"].filter(
+      (name) => settings(one, new RegExp(`^providers\\.${name}(?:\\.|$)`, "i")).length > 0,
+    );
+  });
+  const admit = ({ isFile, pairs, labels = {}, providers = [] }: Source): Admission => {
     // Of several instances, one often serves only a private network.
     const faults = others.length > 0 || pairs.some(isForPrivateTraefik) ? [MAY_BE_PRIVATE] : [];
     if (isFile) return { faults };
     const enable = pairs.find(([key]) => key.toLowerCase() === "enable")?.[1] ?? String(!isOptIn);
     if (readBoolean(enable) === false) return { skippedBy: "enable", faults };
     if (!readBoolean(enable)) faults.push(`traefik.enable is ${enable}`);
+    const unread = running.length > 0 ? providers.find((name) => !running.includes(name)) : undefined;
+    if (unread && providers.length === 1)
+      faults.push(
+        `Traefik has no provider ${unread}, and so does not read the labels of ${unread === "swarm" ? "services" : "containers"}`,
+      );
     if (constraints === "" || others.length > 0) return { faults };
     const named = Object.entries(labels).filter(([key]) => constraints.includes(key));
     const values = named.map(([key, value]) => [key, variables.decided(value, true)] as const);

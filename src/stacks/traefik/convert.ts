@@ -73,7 +73,9 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
       router,
       `is left out: its route belongs to the service ${owner?.name}: convert that too`,
     );
-  const notes: Note[] = [];
+  const notes = context.entryPoints.unknownNames.map(
+    (name): Note => ({ kind: "missing", text: `--public-entry-point ${name}: Traefik has no such entry point` }),
+  );
   const printed: Draft[] = [];
   const services = subjects.flatMap((subject) => {
     const { source } = subject;

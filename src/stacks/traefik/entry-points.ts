@@ -49,6 +49,8 @@ const NAME_IT = "if it is public, name it with --public-entry-point";
 export class EntryPoints {
   /** What is not known about Traefik, unless the user has accepted that. */
   readonly doubt: string | undefined;
+  /** The public entry points that Traefik does not have. */
+  readonly unknownNames: readonly string[];
   /** Those of each instance of Traefik. */
   readonly #instances: readonly (readonly EntryPoint[])[];
   readonly #proxies: readonly Source[];
@@ -72,8 +74,15 @@ export class EntryPoints {
       all.map(([name, options]) => ({ name, options, sockets: socketsOf(options, runnerOf(source)) })),
     );
     const lacksFile = this.#proxies.some(({ proxy }) => proxy?.readsFile) && !defining.some((one) => one.source.isFile);
+    // Its routers and its default TLS options apply to all services.
+    const lacksRules =
+      sources.some(({ startup }) => startup.some(([key]) => /^providers\.file\./i.test(key))) &&
+      !sources.some(({ isFile, pairs, startup }) => isFile && (pairs.length > 0 || startup.length === 0));
+    const known = new Set(this.#instances.flat().map(({ name }) => name));
+    this.unknownNames = this.#public.filter((name) => known.size > 0 && !known.has(name));
     if (assumptions.isPublic) this.doubt = undefined;
     else if (defining.length === 0 || lacksFile) this.doubt = "Traefik's own settings were not found";
+    else if (lacksRules) this.doubt = "the files of Traefik's file provider were not found";
     else if (defining.some(({ source }) => !runnerOf(source)?.proxy?.ports))
       this.doubt = "the ports that Traefik's own service publishes were not found";
     const named = routers.filter(({ options }) => !options.get("service")?.endsWith("@internal")).flatMap(namesOf);
@@ -146,7 +155,7 @@ function namesOf({ options }: Part): readonly string[] {
 /** A router that names no entry point has the default ones, or else all but that of Traefik's API. */
 function chosen(all: readonly EntryPoint[], names: readonly string[]): readonly EntryPoint[] {
   if (names.length > 0) return all.filter(({ name }) => names.includes(name));
-  const defaults = all.filter(({ options }) => readBoolean(options.get("asdefault") ?? ""));
+  const defaults = all.filter(({ options }) => readBoolean(options.get("asdefault") ?? "false") !== false);
   return defaults.length > 0 ? defaults : all.filter(({ name }) => name !== "traefik");
 }
 

@@ -3,7 +3,14 @@ import { posix } from "node:path";
 import type { Config, Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { HTTP_LABEL_PREFIX } from "../../model/http-routes.js";
 import { serviceNetworks } from "../../model/service-spec.js";
-import { isTraefikImage, type Pair, type Source, serviceSource, sourceOfSpec } from "../../model/traefik/config.js";
+import {
+  isTraefikImage,
+  type Pair,
+  providersOf,
+  type Source,
+  serviceSource,
+  sourceOfSpec,
+} from "../../model/traefik/config.js";
 import { containerOf } from "../../model/workload.js";
 import { Field } from "../compose/field.js";
 import { type Mapping, StackFileError } from "../compose/node.js";
@@ -40,7 +47,7 @@ export interface Input {
 
 /** The keys whose values decide how something is converted, and so cannot stay variables. */
 const DECIDING =
-  /(?:^|\.)(?:enable|entrypoints|priority|tls|options|scheme|period|permanent|compress|passhostheader|sts\w+|forcestsheader|accesscontrolallowcredentials|framedeny|contenttypenosniff|browserxssfilter)$/i;
+  /(?:^|\.)(?:enable|entrypoints|asdefault|priority|tls|options|scheme|period|permanent|compress|passhostheader|sts\w+|forcestsheader|accesscontrolallowcredentials|framedeny|contenttypenosniff|browserxssfilter)$/i;
 
 /** @param request its files are those of one stack @param others Compose files of other stacks, and Traefik's files @throws StackFileError */
 export function readComposeInput(request: StackRequest, others: readonly string[]): Input {
@@ -152,7 +159,8 @@ class FileReader {
         this.addEnvironment(passed.map(([key, { value }]) => `${key}=${value ?? this.variables.fill(`\${${key}:?}`)}`));
       }
       const [decided, started] = [pairs, startup].map((some) => some.map((pair) => this.#decided(pair)));
-      const source = { name, isFile: false, pairs: decided!, startup: started!, labels, proxy };
+      const providers = providersOf(own?.labels(), service.get("labels")?.labels());
+      const source = { name, isFile: false, pairs: decided!, startup: started!, labels, proxy, providers };
       return { source, hasRoutes: hasRoutes(labels), isList: own?.isList ?? false };
     });
   }

@@ -111,6 +111,27 @@ const CASES: Readonly<Record<string, Case>> = {
     flags: [...USUAL, "providers.swarm.constraints=Tag(`a`)"],
     ...closed(/cannot be read/),
   },
+  "labels that Traefik's provider does not read": {
+    web: [A],
+    flags: [...USUAL, "providers.docker=true"],
+    ...closed(/no provider swarm/),
+  },
+  "those of version 2 in swarm mode": { web: [A], flags: [...USUAL, "providers.docker.swarmMode=true"], gives: MAIN },
+  "a default that is a variable": {
+    web: [A],
+    flags: [...TWO_ADDRESSES, "lan.asDefault=${X}"],
+    gives: `${MAIN} listen=${LAN}`,
+  },
+  "a public entry point that Traefik lacks": {
+    web: [A],
+    assumes: { publicEntryPoints: ["wan"] },
+    ...closed(/wan: Traefik has no such/),
+  },
+  "files of rules that are not at hand": {
+    web: [A],
+    flags: [...USUAL, "providers.file.directory=/rules"],
+    ...closed(/file provider/, "traefik-settings"),
+  },
   "unknown settings": { web: [A], flags: [], ...closed(/settings were not found/, "traefik-settings") },
   "unknown ports": { web: [A], traefik: {}, ...closed(/ports that Traefik's own service/, "traefik-settings") },
   "a file of settings beside the flags": {
@@ -189,10 +210,12 @@ function conversionOf({
   assumes,
 }: Omit<Case, "gives">) {
   const service = (name: string, labels: readonly string[]) => ({
-    labels: [
-      ...["zone=outer", `traefik.http.services.${name}.loadbalancer.server.port=80`],
-      ...labels.map((text) => `traefik.http.routers.${text}`),
-    ],
+    deploy: {
+      labels: [
+        ...["zone=outer", `traefik.http.services.${name}.loadbalancer.server.port=80`],
+        ...labels.map((text) => `traefik.http.routers.${text}`),
+      ],
+    },
   });
   const command = flags.map((flag) => (flag.startsWith("providers") ? `--${flag}` : `--entrypoints.${flag}`));
   const labels = ["zone=outer", "traefik.http.middlewares.office.ipallowlist.sourcerange=10.0.0.0/8"];
