@@ -4,7 +4,9 @@ import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../api/generated/tswarm/v1/planner.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/http-routes.js";
 import { newNativePorts } from "../model/native-ports.js";
+import { openedRoute } from "../model/route-opening.js";
 import { type Connection, RpcError } from "./connection.js";
+import { unlessFailed } from "./failure.js";
 import { Status } from "./rpc/status.js";
 import type { ServiceChange } from "./volumes/check-service.js";
 
@@ -13,9 +15,36 @@ import type { ServiceChange } from "./volumes/check-service.js";
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
-  if (!hasHost(change.spec) && newNativePorts(change.spec, change.current?.spec).length === 0) return [];
+  if (
+    !hasHost(change.spec) &&
+    !hasHost(change.current?.spec) &&
+    newNativePorts(change.spec, change.current?.spec).length === 0
+  )
+    return [];
   const answer = await tryChange(connection, change);
-  return answer.refusals.length > 0 ? [] : (answer.routes?.warnings ?? []);
+  return answer.refusals.length > 0 ? [] : warningsIn(answer, [change]);
+}
+
+/** Returns the leader's warnings. Where it has not compared who is admitted, because it is older or may not be asked, the labels tell what they can. */
+export function warningsIn(
+  { routes }: CheckChangesResponse,
+  changes: readonly Pick<ServiceChange, "current" | "spec">[],
+): readonly string[] {
+  const ofLabels = (routes?.namesOpenings ? [] : changes).flatMap(({ current, spec }) => {
+    const route = openedRoute(current?.spec?.annotations?.labels ?? {}, spec.annotations?.labels ?? {});
+    return route ? `service ${spec.annotations?.name}: route ${route} loses an access rule or a policy` : [];
+  });
+  return [...ofLabels, ...(routes?.warnings ?? [])];
+}
+
+/** Names the routes of other services that open when these are removed. A removal does not fail for that. */
+export async function removalWarnings(
+  connection: Connection,
+  services: readonly Service[],
+): Promise<readonly string[]> {
+  if (!services.some(({ spec }) => hasHost(spec))) return [];
+  const request = CheckChangesRequest.fromPartial({ removed: { serviceIds: services.map(({ id }) => id) } });
+  return (await unlessFailed(tryChanges(connection, request, false)))?.routes?.warnings ?? [];
 }
 
 /** Has the leader try the change of one service, as {@link tryChanges} does. */

@@ -9,19 +9,14 @@ import {
   restrictionOf,
   writeLabel,
 } from "./publish-label.js";
-import { openedRoute } from "./route-opening.js";
 
 /** The addresses that ports had before, by the keys that the ports have afterwards. */
 type Opened = ReadonlyMap<string, readonly string[]>;
 
-/** Returns a line if the change opens a port, and one if it takes an access rule from a route. */
+/** Returns a line if the change opens a port. */
 export function openingWarnings(before: PublishingSpec | undefined, after: PublishingSpec): readonly string[] {
   const opened = openedPorts(before, after);
-  const route = openedRoute(before?.annotations?.labels ?? {}, after.annotations?.labels ?? {});
-  return [
-    ...(opened.size === 0 ? [] : [`${subject(opened)} opens on all addresses`]),
-    ...(route === undefined ? [] : [`route ${route} loses an access rule or a policy`]),
-  ];
+  return opened.size === 0 ? [] : [`${subject(opened)} opens on all addresses`];
 }
 
 /**

@@ -1,6 +1,8 @@
 import test from "ava";
+import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { openingWarnings } from "../../src/model/publish-opening.js";
+import { CheckChangesResponse } from "../../src/api/generated/tswarm/v1/planner.js";
+import { warningsIn } from "../../src/client/route-warnings.js";
 import { keptNoteIn, safeRollback } from "../../src/model/safe-rollback.js";
 
 /** @param text labels as "KEY=VALUE KEY=VALUE", those of routes without their prefix */
@@ -85,7 +87,9 @@ test("a port keeps its address when its number is rolled back, but not on the ho
   });
 });
 
-test("a change by hand that takes an access rule from a route gets a warning", (t) => {
-  t.deepEqual(openingWarnings(spec(ADMIN), spec("")), ["route a.test/admin loses an access rule or a policy"]);
-  t.deepEqual(openingWarnings(spec(""), spec(ADMIN)), []);
+test("a change by hand that takes an access rule from a route gets a warning from an older leader too", (t) => {
+  const warnings = (before: ServiceSpec, after: ServiceSpec) =>
+    warningsIn(CheckChangesResponse.fromPartial({}), [{ current: Service.fromPartial({ spec: before }), spec: after }]);
+  t.regex(warnings(spec(ADMIN), spec("")).join(), /: route a\.test\/admin loses an access rule or a policy$/);
+  t.deepEqual(warnings(spec(""), spec(ADMIN)), []);
 });

@@ -1,6 +1,6 @@
 /** Implements `tsctl ingress policy`. */
 import type { Command } from "commander";
-import { IngressService, type PolicyStatus } from "../../api/generated/tswarm/v1/ingress.js";
+import { IngressService, type PolicyResponse, type PolicyStatus } from "../../api/generated/tswarm/v1/ingress.js";
 import { explainOutdated, requireIngress } from "../../client/ingress/status.js";
 import { allowNoneWarning, NONE } from "../../model/http-settings.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
@@ -78,10 +78,11 @@ function readSettings(pairs: readonly string[]): Record<string, string> {
 }
 
 /** Writes, waits until the proxies apply the change, and warns of what it has done to routes. */
-async function change(invocation: Invocation, name: string, write: () => Promise<unknown>): Promise<undefined> {
+async function change(invocation: Invocation, name: string, write: () => Promise<PolicyResponse>): Promise<undefined> {
   const connection = await invocation.connect();
   const known = new Set((await requireIngress(connection)).unmet.map(({ text }) => text));
-  await write().catch((error) => explainOutdated(error, "policies"));
+  const { warnings } = await write().catch((error) => explainOutdated(error, "policies"));
+  printWarnings(invocation.terminal, warnings);
   const isDetached = invocation.flags.detach === true;
   const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);
   const unmet = status.unmet.filter(({ text }) => !known.has(text)).slice(0, MAX_WARNINGS);

@@ -1,12 +1,16 @@
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import { findService, serviceName } from "../../client/objects.js";
+import { removalWarnings } from "../../client/route-warnings.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { removeAction } from "../remove.js";
+import { printWarnings } from "../render/warnings.js";
 
 /** Implements `tsctl service rm SERVICE…`. */
-export const removeServices = removeAction(async (connection, argument) => {
+export const removeServices = removeAction(async (connection, argument, _, terminal) => {
   const service = await findService(connection, argument);
+  const warnings = await removalWarnings(connection, [service]);
   await connection.call(ControlService.removeService, { serviceId: service.id });
+  printWarnings(terminal, warnings);
   return { id: service.id, name: serviceName(service) };
 });
 

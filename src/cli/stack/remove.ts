@@ -1,3 +1,6 @@
+import { listServices } from "../../client/objects.js";
+import { removalWarnings } from "../../client/route-warnings.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { removeStack } from "../../stacks/deploy/remove-stack.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { ExitCode } from "../failure.js";
@@ -20,6 +23,8 @@ const removeStacks: Action = async (invocation) => {
   try {
     const failed = await forEachArgument(invocation, async (stack) => {
       const staying = await stayingVolumes(connection, stack);
+      const services = await listServices(connection, { labels: { [STACK_LABEL]: stack } });
+      for (const line of await removalWarnings(connection, services)) display.warn(line);
       const left = await removeStack(connection, stack, {
         now: terminal.now,
         signal: interrupt.signal,

@@ -99,6 +99,7 @@ export const KINDS = table({
   "route-closed": { area: "ingress" },
   "route-login": { area: "ingress" },
   "route-claim": { area: "ingress" },
+  "route-bypass": { area: "ingress" },
   "route-middlewares": { area: "ingress" },
   "route-unconverted": { inCluster: unconvertedProblems, area: "ingress" },
   "route-traffic": { area: "ingress", followsCallee: true },

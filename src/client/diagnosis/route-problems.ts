@@ -24,11 +24,11 @@ import { matchingNodes } from "./placement-causes.js";
 import type { Problem } from "./problem.js";
 import { rollBackForErrors } from "./roll-back.js";
 import { type HttpRoute, lacksTasks, routesOf, routingOf, siteName } from "./routes.js";
-import { closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
+import { bypassedRoutes, closedRoutes, lostMiddlewares, type RouteFault, withoutLogin } from "./rule-problems.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 import { LIST_INGRESS, readable, serviceSubject, tsctl } from "./wording.js";
 
-const FAULTS = ["labels", "closed", "login", "claim", "traffic", "middlewares"] as const;
+const FAULTS = ["labels", "closed", "login", "claim", "bypass", "traffic", "middlewares"] as const;
 /** Server errors are many when they are both this part of the requests and this number in a minute. The alert rules use the same figures. */
 const MANY_ERRORS = { part: 0.05, perMinute: 6 };
 /** For how long a request is among those of the last minute. */
@@ -49,7 +49,7 @@ export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): re
     const traffic = isExplained
       ? undefined
       : (withoutTasks(the, own, diagnosis) ?? (closed || login ? undefined : serverErrors(the, own)));
-    return { closed, login, claim: unmetClaims(the, own), traffic };
+    return { closed, login, claim: unmetClaims(the, own), bypass: bypassedRoutes(the, own), traffic };
   };
   const faults: Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>> = routing
     ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(the) }

@@ -17,6 +17,8 @@ export interface Share {
   readonly rules: RouteRules | undefined;
   /** Undefined unless the ingress is known to be on. */
   readonly backend: BackendStatus | undefined;
+  /** The port of the tasks; absent for a route without tasks, and unless the ingress is known to be on. */
+  readonly port?: number | undefined;
 }
 
 export interface HttpRoute {
@@ -73,9 +75,9 @@ export function routesOf(snapshot: ClusterSnapshot): Routes {
 /** The status and the services were not read at the same moment, so a service may be gone. */
 function servedRoutes({ ingress, services }: ClusterSnapshot): HttpRoute[] {
   return (ingress?.routes ?? []).flatMap(({ route, backends }) => {
-    const shares = (route?.shares ?? []).flatMap(({ serviceId, route: name = "", weight, rules }, at) => {
+    const shares = (route?.shares ?? []).flatMap(({ serviceId, route: name = "", weight, rules, target }, at) => {
       const service = services.get(serviceId);
-      return service ? { service, name, weight, rules, backend: backends[at] } : [];
+      return service ? { service, name, weight, rules, backend: backends[at], port: target?.port } : [];
     });
     return route && shares.length > 0 ? { host: route.host, path: route.path, isPlain: route.isPlain, shares } : [];
   });

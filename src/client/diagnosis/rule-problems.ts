@@ -1,6 +1,7 @@
 /** Finds what is wrong with the rules of a service's routes. This module is pure. */
 
 import { getOrAdd } from "../../async/get-or-add.js";
+import { bypassOf } from "../../model/route-bypass.js";
 import { readClosure } from "../../model/sentences.js";
 import { lackingMiddlewares, type Surroundings, surroundingsOf } from "../../model/traefik/counterparts.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
@@ -25,6 +26,22 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
     summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,
     cause: readable(snapshot, text),
     command: command ?? tsctl("service inspect --pretty", serviceName(service)),
+  };
+}
+
+export function bypassedRoutes({ service }: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
+  const found = own.flatMap((route) => {
+    const share = route.shares.find((one) => one.service === service);
+    const port = bypassOf(service.spec, share?.port, share?.rules);
+    return port ? { name: siteName(route), port } : [];
+  });
+  if (found.length === 0) return undefined;
+  const { targetPort } = found[0]!.port;
+  return {
+    severity: "warning",
+    summary: `a published port leads past the access rules of ${nameList(found.map(({ name }) => name))}`,
+    cause: `port ${targetPort} of its tasks is also published on all addresses; remove that, or publish it on a private address`,
+    command: tsctl(`service update --publish-rm ${targetPort}`, serviceName(service)),
   };
 }
 

@@ -12,6 +12,7 @@ import { findRevision, listRevisions, rollBackTo } from "../../client/history/re
 import { NoHistoryError } from "../../client/history/support.js";
 import { hasTags, previewImages } from "../../client/image/service-writes.js";
 import { listNetworks, listNodes, networkName, nodeName, serviceName } from "../../client/objects.js";
+import { routeWarnings } from "../../client/route-warnings.js";
 import { scaledMode, withImage } from "../../client/service-edits.js";
 import { networksToCheck, volumeWarnings } from "../../client/volumes/check-service.js";
 import { unlessOutdated } from "../../client/volumes/pins.js";
@@ -127,11 +128,12 @@ async function plan(
 ): Promise<Omit<ActionPlan, "basis">> {
   const { title, command, spec, rollback } = edit;
   const isRollback = rollback !== undefined;
-  const [report, nodes, networks, ofVolumes] = await Promise.all([
+  const [report, nodes, networks, ofVolumes, ofRoutes] = await Promise.all([
     previewImage(connection, service, edit),
     listNodes(connection),
     listNetworks(connection),
     volumeWarnings(connection, { current: service, spec, isRollback }, checkOptions(images)),
+    routeWarnings(connection, { current: service, spec, isRollback }),
   ]);
   const networkNames = new Map(networks.map((network) => [network.id, networkName(network)]));
   const nodeNames = new Map(nodes.map((node) => [node.id, nodeName(node)]));
@@ -152,7 +154,7 @@ async function plan(
     command,
     changes: [...rebuilt, ...written.map(shownChange)],
     effects,
-    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...ofSpec],
+    warnings: [...warnings, ...imageWarnings(report, edit), ...ofVolumes, ...ofRoutes, ...ofSpec],
   };
 }
 

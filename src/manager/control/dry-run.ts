@@ -64,7 +64,12 @@ export function checkChanges(
   for (const id of removed?.serviceIds ?? []) read.remove("service", id);
   for (const [service, write] of isRollback ? [] : tried) attempt("service", service, () => verifyWrite(write, read));
   const run: DryRun = {
-    ...{ read, writes, secrets, isRollback, nowMs: context.clock.now() },
+    before: store,
+    read,
+    writes,
+    secrets,
+    isRollback,
+    nowMs: context.clock.now(),
     attempt: (service, check) => attempt("service", service, check),
   };
   const shortages = addressShortages(
@@ -76,7 +81,7 @@ export function checkChanges(
     ...context.features.all.flatMap((feature) => feature.reviewDryRun?.(run) ?? []),
     ...shortages.map(({ service, reason }) => `service ${service.spec?.annotations?.name}: ${reason}`),
   ];
-  return { refusals, routes: { warnings } };
+  return { refusals, routes: { warnings, namesOpenings: true } };
 }
 
 async function checkAndAdvise(request: CheckChangesRequest, context: ControlContext): Promise<CheckChangesResponse> {
@@ -91,7 +96,7 @@ async function checkAndAdvise(request: CheckChangesRequest, context: ControlCont
     const leader = feature.adviseOn && leaderPart?.(feature);
     if (leader) warnings.push(...(await feature.adviseOn!(changes, leader)));
   }
-  return { ...answer, routes: { warnings } };
+  return { ...answer, routes: { ...answer.routes, warnings } };
 }
 
 /** Creates the methods of tswarm.v1.Planner that need no scheduler. */

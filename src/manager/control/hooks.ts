@@ -83,6 +83,7 @@ export interface AdmissionStep<Leader = unknown> {
 
 /** A dry run of a deployment, after all its services have been tried. */
 export interface DryRun {
+  readonly before: StoreReader;
   /** The cluster as it would be. */
   readonly read: RecordWriter;
   readonly writes: readonly ServiceWrite[];

@@ -1,9 +1,11 @@
 /** Derives the events of the ingress from the changes of its settings. The module is pure. */
 import type { IngressPolicy, IngressSettings } from "../../api/generated/tswarm/v1/ingress.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { Fields } from "../../model/field-changes.js";
 import { isSecretHeader } from "../../model/http-settings.js";
 import type { NewEvent } from "../../store/cause.js";
 import { changesText, clippedChanges } from "../events/wording.js";
+import type { Opening } from "./route-openings.js";
 
 /** @returns undefined when nothing has changed */
 export function ingressEvent(before: IngressSettings | undefined, settings: IngressSettings): NewEvent | undefined {
@@ -57,4 +59,13 @@ function fieldsOf(settings: IngressSettings): Fields {
   fields.set("access-log", settings.logsAccess ?? false);
   fields.set("access-log-queries", settings.logsQueries ?? false);
   return fields;
+}
+
+/** One event stands for all routes of a service, which may have thousands. */
+export function openingEvents(found: readonly Opening[]): readonly NewEvent[] {
+  return [...groupBy(found, ({ serviceId }) => serviceId)].map(([serviceId, own]) => {
+    const { name, text } = own[0]!;
+    const message = `${text}${own.length > 1 ? `; ${own.length - 1} more of its service's routes open too` : ""}`;
+    return { type: "ingress", id: name, action: "open", attributes: { name }, message, serviceId, warning: true };
+  });
 }

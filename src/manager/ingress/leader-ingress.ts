@@ -11,11 +11,16 @@ import type { Cause } from "../../store/cause.js";
 import type { Clock } from "../../store/clock.js";
 import { StoreError } from "../../store/errors.js";
 import type { Dependencies } from "../dependencies.js";
+import { recordEvent } from "../events/record-event.js";
+import type { RecordWriter } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
 import { LeaderCertificates } from "./certificates/leader-certificates.js";
+import { openingEvents } from "./ingress-events.js";
 import { policyStatuses, removePolicy, setPolicy } from "./policies.js";
 import { ProxyFeed } from "./proxy-feed.js";
+import { openings } from "./route-openings.js";
 import { nameOf, routeStatuses } from "./route-status.js";
+import { policyWarnings } from "./route-warnings.js";
 import { ingressSettings, SETTINGS, storeSettings } from "./settings.js";
 import { checkAgainstCluster, checkedSettings, unnamedSettings } from "./settings-checks.js";
 
@@ -31,7 +36,12 @@ export class LeaderIngress {
 
   constructor(options: LeaderIngressOptions) {
     this.#options = options;
-    this.proxies = new ProxyFeed(options.store);
+    const { store, log } = options;
+    // Docker's protocol has no warnings for a removal, and an automatic rollback has nobody to tell.
+    this.proxies = new ProxyFeed(store, (before, after) => {
+      const events = openingEvents(openings(before, after));
+      if (events.length > 0) void recordEvent(store, () => events, log);
+    });
     this.#certificates = new LeaderCertificates({ ...options, proxies: this.proxies });
   }
 
@@ -48,9 +58,16 @@ export class LeaderIngress {
   /** Creates the handlers of tswarm.v1.Ingress. */
   service(): UntypedServiceImplementation {
     const { store, nodeId } = this.#options;
+    const changePolicy = async (change: (tx: RecordWriter) => void, cause: Cause | undefined) => {
+      let warnings: readonly string[] = [];
+      await store.update((tx) => {
+        warnings = policyWarnings(tx, () => change(tx));
+      }, cause);
+      return { warnings };
+    };
     return unaryService(IngressService, this.#options, {
-      setPolicy: (request, cause) => store.update((tx) => setPolicy(tx, request, nodeId), cause).then(() => ({})),
-      removePolicy: ({ name }, cause) => store.update((tx) => removePolicy(tx, name), cause).then(() => ({})),
+      setPolicy: (request, cause) => changePolicy((tx) => setPolicy(tx, request, nodeId), cause),
+      removePolicy: ({ name }, cause) => changePolicy((tx) => removePolicy(tx, name), cause),
       configure: (request, cause) => this.#configure(request, cause).then(() => ({})),
       getIngress: () => this.status(),
     });

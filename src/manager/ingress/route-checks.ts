@@ -6,7 +6,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import {
   formatCertificateSource,
   HTTP_CERTIFICATE_LABEL,
@@ -22,10 +21,7 @@ import {
 } from "../../model/http-routes.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { nodeLocalDriver } from "../../model/node-local-networks.js";
-import { restrictsPorts } from "../../model/publish-label.js";
-import { isProtected } from "../../model/released-proxy.js";
 import { isJob, serviceNetworks } from "../../model/service-spec.js";
-import { lackingMiddlewares, surroundingsOf } from "../../model/traefik/counterparts.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { DryRun, ServiceWrite } from "../control/hooks.js";
@@ -34,12 +30,12 @@ import { orInvalid } from "../refusals.js";
 import { checkWildcards } from "./certificates/dns-domains.js";
 import { checkOwnCertificate } from "./certificates/own-certificate.js";
 import { routesUsing } from "./certificates/secret-use.js";
-import { POLICIES } from "./policy-records.js";
 import { checkRedirects } from "./redirect-checks.js";
 import { namesOf, queueClaims, type RoutedService, routedServices, routeNames, sourceOfHost } from "./route-claims.js";
 import { resolveRoutes } from "./route-rules.js";
 import { resolvedSource } from "./route-secrets.js";
-import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable, type UnmetClaim } from "./route-table.js";
+import { MAX_CLUSTER_HOSTS, MAX_CLUSTER_ROUTES, routeTable } from "./route-table.js";
+import { openingWarnings, routeWarnings } from "./route-warnings.js";
 import { ingressSettings } from "./settings.js";
 
 /** @throws StatusError (INVALID_ARGUMENT, FAILED_PRECONDITION) */
@@ -96,51 +92,6 @@ function checkRules(read: StoreReader, spec: ServiceSpec, stored: ServiceSpec | 
     throw invalidArgument(`route ${namesOf(route)[0]}: ${rules.closedBecause}`);
   }
 }
-
-/** Lists what keeps the routes of these services from working as their labels say. */
-export function routeWarnings(read: StoreReader, serviceIds: readonly string[]): readonly string[] {
-  const routed = new Set(serviceIds.filter((id) => serviceRouting(read.get("service", id)?.spec)));
-  if (routed.size === 0) return [];
-  const table = routeTable(read);
-  const found = [...lostMiddlewares(read, [...routed]), ...table.unmet, ...bypasses(read, table.routes)];
-  const unmet = found.filter(({ serviceId }) => routed.has(serviceId));
-  const lines = unmet.map(({ serviceId, text }) => `service ${serviceName(read.get("service", serviceId)!)}: ${text}`);
-  const more = lines.length > MAX_WARNINGS ? [`and ${lines.length - MAX_WARNINGS} more warnings about routes`] : [];
-  return [...(ingressSettings(read).isEnabled ? [] : [INGRESS_OFF]), ...lines.slice(0, MAX_WARNINGS), ...more];
-}
-
-/** Finds the services that would lose a password, or another middleware, in a move from Traefik. */
-function lostMiddlewares(read: StoreReader, serviceIds: readonly string[]): readonly UnmetClaim[] {
-  const around = surroundingsOf(
-    () => read.all("service"),
-    (name) => POLICIES.get(read, name)?.settings,
-  );
-  return serviceIds.flatMap((serviceId) => {
-    const text = lackingMiddlewares(read.get("service", serviceId)?.spec, around);
-    return text ? { serviceId, text: `${text}: "tsctl ingress convert" prints the labels for that` } : [];
-  });
-}
-
-/** Finds the services that publish the port of a protected route too. */
-function bypasses(read: StoreReader, routes: readonly ProxyRoute[]): readonly UnmetClaim[] {
-  const found = new Map<string, UnmetClaim>();
-  for (const { serviceId, target, rules } of routes.flatMap(({ shares }) => shares)) {
-    const { spec } = read.get("service", serviceId) ?? {};
-    if (
-      !isProtected(rules) ||
-      restrictsPorts(spec) ||
-      !spec?.endpoint?.ports.some(({ targetPort }) => targetPort === target?.port)
-    )
-      continue;
-    const text = `port ${target!.port} is also published, where the access rules of its route do not apply: remove the published port`;
-    found.set(serviceId, { serviceId, text });
-  }
-  return [...found.values()];
-}
-
-/** A service may have thousands of routes. */
-const MAX_WARNINGS = 10;
-const INGRESS_OFF = 'HTTP routes are not served while the ingress is off: run "tsctl ingress enable --email ADDRESS"';
 
 /** @param before the stored specification, if that is routed too */
 function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec | undefined): void {
@@ -229,7 +180,7 @@ export function checkHttpLabels(spec: ServiceSpec, stored: ServiceSpec | undefin
 }
 
 /** Checks the certificates that a deployment renews, and lists what would keep its routes from working. */
-export function reviewRoutes({ read, writes, secrets, isRollback, nowMs, attempt }: DryRun): readonly string[] {
+export function reviewRoutes({ before, read, writes, secrets, isRollback, nowMs, attempt }: DryRun): readonly string[] {
   for (const { serviceId: id, spec, stored } of writes) queueClaims(read, { id, spec }, stored);
   // A new version of a stack's secret changes no label.
   const renewed = isRollback ? [] : secrets.flatMap(({ spec }) => routesUsing(read, spec?.annotations?.name ?? ""));
@@ -237,10 +188,8 @@ export function reviewRoutes({ read, writes, secrets, isRollback, nowMs, attempt
     for (const route of serviceRouting(service.spec)?.routes ?? [])
       attempt(service, () => checkCertificate(read, service.spec, route, nowMs));
   }
-  return routeWarnings(
-    read,
-    writes.map(({ serviceId }) => serviceId),
-  );
+  const serviceIds = writes.map(({ serviceId }) => serviceId);
+  return [...openingWarnings(routeTable(before).routes, read), ...routeWarnings(read, serviceIds)];
 }
 
 /** Refuses to remove the ingress network while routes or proxies need it. @throws StatusError (FAILED_PRECONDITION) */

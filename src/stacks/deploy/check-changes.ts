@@ -6,7 +6,7 @@ import type { CheckChangesRequest } from "../../api/generated/tswarm/v1/planner.
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { checkScheduleSupport } from "../../client/jobs/calls.js";
-import { asksForRoutes, tryChanges } from "../../client/route-warnings.js";
+import { asksForRoutes, tryChanges, warningsIn } from "../../client/route-warnings.js";
 import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import { secretNamed, secretVariablesOf } from "../../model/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
@@ -33,14 +33,16 @@ export async function checkChanges(
   ignoreOrder = false,
   isPruned = false,
 ): Promise<readonly string[]> {
-  if (!changesAnything(plan)) return [];
+  if (!changesAnything(plan) && !(isPruned && plan.orphans.length > 0)) return [];
   const written = plan.services.flatMap(({ action, wanted }) => (action === "keep" ? [] : wanted.spec));
   await checkScheduleSupport(connection, written);
   const serviceIds = isPruned ? plan.orphans.filter(({ kind }) => kind === "service").map(({ id }) => id) : [];
   const request = { ...changesOf(plan, live, ignoreOrder), removed: { serviceIds } };
   const needsRoutes = plan.services.some((one) => asksForRoutes(one.wanted.spec, one.live?.spec));
-  const { refusals, routes } = await tryChanges(connection, request, needsRoutes);
-  if (refusals.length === 0) return routes?.warnings ?? [];
+  const answer = await tryChanges(connection, request, needsRoutes);
+  const { refusals } = answer;
+  const changes = plan.services.map((one) => ({ current: one.live, spec: one.wanted.spec }));
+  if (refusals.length === 0) return warningsIn(answer, changes);
   const shown = refusals.slice(0, MAX_SHOWN).map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`);
   const more = refusals.length > MAX_SHOWN ? [`and ${refusals.length - MAX_SHOWN} more`] : [];
   throw new ClientError(`nothing was changed: ${[...shown, ...more].join("; ")}`);
