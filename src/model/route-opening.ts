@@ -13,7 +13,7 @@ interface Site {
 /** The routes of a service by host. */
 type Routes = ReadonlyMap<string, readonly Site[]>;
 
-const RULE_KEYS = ["deny", "listen", "allow", "basic-auth", "forward-auth"];
+const RULE_KEYS = ["deny", "listen", "trusted-proxies-only", "allow", "basic-auth", "forward-auth"];
 
 /**
  * Returns a host and path that both sets of labels route, and that loses a kind of access rule or a policy. A rule that only gets another value does not

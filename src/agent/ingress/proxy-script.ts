@@ -19,6 +19,11 @@ const SYSCTLS = {
   // A request that was sent to a host that has died fails after about 25 s instead of 15 minutes.
   tcp_retries2: 6,
 };
+/**
+ * HAProxy caches only a few of its large buffers, and frees the others. By default glibc returns free memory to the kernel from 128 KiB on, so that
+ * every second or third request would cause a page fault.
+ */
+const KEPT_HEAP_BYTES = 16 * 1024 * 1024;
 
 export function proxyScript(
   folder: Pick<ProxyFolder, "root" | "haproxy" | "pidFile">,
@@ -51,6 +56,7 @@ export function proxyScript(
     "done",
     `mount -o bind,nosuid,nodev,noexec ${own} .${own}`,
     "mount -t proc -o ro,nosuid,nodev,noexec tswarm proc",
+    `export MALLOC_TRIM_THRESHOLD_=${KEPT_HEAP_BYTES}`,
     `exec prlimit --nofile=${maxDescriptors} --core=0 chroot . \\`,
     `  setpriv --reuid=${owner.uid} --regid=${owner.gid} --clear-groups --no-new-privs --inh-caps=-all --bounding-set=-all -- \\`,
     `  ${[program, ...args].map(quote).join(" ")}`,

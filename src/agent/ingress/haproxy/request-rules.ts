@@ -60,16 +60,16 @@ function shortcut(paths: Paths, scheme: Scheme): string[] {
   return [
     String.raw`acl plain_url url -m reg '^(?:https://[\w.:-]++)?(?:/(?![/.])[\w.~@:,=+-]*+)++(?:[?]|$)'`,
     "acl odd_headers req.hdr_names -m reg forwarded|real|upgrade",
-    `acl usual var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"}`,
+    // Unlike a pattern, this test takes no lock that the threads share.
+    "acl usual var(txn.route) -m found",
     `http-request set-var(txn.route) base,concat(/${END}),map_beg(${paths.maps.routes}) unless ${unusual}`,
-    "http-request unset-var(txn.route) if { var(txn.route) -m end :case }",
+    `http-request unset-var(txn.route) if { var(txn.route) -m end :case } || !{ var(txn.route) -m sub ${scheme === "http" ? ":http:1:" : ":1:"} }`,
     `http-request add-header x-forwarded-for ${CLIENT} if usual`,
     `http-request add-header x-real-ip ${CLIENT} if usual`,
     `http-request add-header x-forwarded-proto ${scheme} if usual`,
     "http-request add-header x-forwarded-host %[req.fhdr(host)] if usual",
     `http-request add-header x-forwarded-port ${PORTS[scheme]} if usual`,
     "http-request allow if usual",
-    "http-request unset-var(txn.route)",
   ];
 }
 
