@@ -8,10 +8,11 @@ test("the examples of the guides work as they are written", async (t) => {
   t.timeout(7_200_000);
   const machines = await bootMachines(t);
   const failed: string[] = [];
-  for (const guide of process.env.GUIDES?.split(",") ?? Object.keys(WALKTHROUGHS)) {
+  const chosen = process.env.GUIDES?.split(",") ?? Object.keys(WALKTHROUGHS);
+  for (const guide of new Set(chosen.flatMap((one) => [WALKTHROUGHS[one]!.continues ?? one, one]))) {
     console.log(`following docs/${guide}.md`);
     const transcript: string[] = [];
-    await resetMachines(machines, WALKTHROUGHS[guide]!);
+    if (!WALKTHROUGHS[guide]!.continues) await resetMachines(machines, WALKTHROUGHS[guide]!);
     await follow(machines, guide, WALKTHROUGHS[guide]!, (text) => transcript.push(text)).catch((error: Error) => {
       failed.push(guide);
       t.log(`docs/${guide}.md\n${transcript.join("")}\n${error.message}`);

@@ -28,7 +28,7 @@ export function guideImages(): readonly Buffer[] {
     server(["example/shop:3"], [80], migration(1)),
     server(["shop:1"], [8000, 9000]),
     server(["shop:2"], [9000]),
-    server(["shop:3"], [8000]),
+    server(["shop:3"], [8000, 9000]),
     server(["api:1"], [3000], { "/www/api/cart": "cart\n" }),
     server(["wiki:1"], [8000], { "/www/hooks": "open\n" }),
     server(["quay.io/oauth2-proxy/oauth2-proxy:v7.12.0"], [4180], { "/etc/httpd.conf": "/:ann:secret\n" }),

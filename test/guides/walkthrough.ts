@@ -48,6 +48,8 @@ export interface Walkthrough {
   /** The cluster at the start: host1 and the following hosts, with the managers first. */
   readonly managers: number;
   readonly workers?: number;
+  /** The guide that this one continues, on the cluster that it has left. */
+  readonly continues?: string;
   /** Where commands without a prompt are typed. Default: host1. */
   readonly on?: string;
   readonly steps: readonly Step[];

@@ -1,5 +1,7 @@
 /** Walkthroughs of the guides about networks and the HTTPS proxy. */
 
+import { parse } from "yaml";
+import { quote } from "../../../src/model/text/shell-quote.js";
 import { below, createService, type Step, type Walkthrough } from "../walkthrough.js";
 
 export const BLOCK_TUNNELS = "iptables-nft -A INPUT -i eth0 -p udp --dport 4789 -j DROP";
@@ -45,6 +47,7 @@ export const NETWORKING: Walkthrough = {
 };
 
 const SHOP = "https://shop.example.com";
+const OWN_WIKI = "--cacert fullchain.pem https://wiki.apps.internal";
 const CLOSED_PORT = "INPUT -p tcp --dport 80 -j REJECT --reject-with tcp-reset";
 
 export const INGRESS: Walkthrough = {
@@ -79,17 +82,18 @@ export const INGRESS: Walkthrough = {
     { at: "curl --cacert", repeat: true },
     {
       at: "fullchain.pem",
-      before: `openssl req -x509 -newkey rsa:2048 -nodes -keyout privkey.pem -out fullchain.pem -subj /CN=shop \
-        -addext subjectAltName=DNS:shop.example.com,DNS:shop.example.org`,
+      before: `openssl req -x509 -newkey rsa:2048 -nodes -keyout privkey.pem -out fullchain.pem -subj /CN=wiki \
+        -addext subjectAltName=DNS:wiki.apps.internal`,
     },
-    { at: "secret:shop-2027 api", check: `curl -f --cacert fullchain.pem ${SHOP}` },
+    { at: "secret:wiki-2027", check: `curl -f ${OWN_WIKI}` },
   ],
 };
 
-/** Adds an example's labels to those that the service has got so far. */
+/** Adds an example's labels to the service shop. */
 function labels(at: string, check: string): Step {
-  const after = "tsctl stack deploy $(printf -- '-c %s ' *.labels) site";
-  return { at, file: `${at}.labels`, complete: below("services.shop.deploy.labels"), after, check };
+  const flagsOf = (part: string) => Object.entries(parse(part)).map((pair) => `--label-add ${quote(pair.join("="))}`);
+  const complete = (part: string) => `tsctl service update ${flagsOf(part).join(" ")} shop`;
+  return { at, file: "labels.sh", complete, after: "sh labels.sh", check };
 }
 
 const TRAEFIK_FILES = {
@@ -122,40 +126,40 @@ const TRAEFIK_FILES = {
 };
 
 const WIKI = "https://wiki.example.com";
-const CREATE_WIKI = createService("wiki", "--image wiki:1 --http-host wiki.example.com --http-port 8000");
-const NEEDS_PASSWORD = `curl -i ${WIKI} | grep 'HTTP.* 401'; curl -f -u ann:secret ${WIKI}`;
+const needsPassword = (site: string) => `curl -i ${site} | grep 'HTTP.* 401'; curl -f -u ann:secret ${site}`;
+const isRefused = (path: string) => `curl -i ${SHOP}${path} | grep 'HTTP.* 403'`;
 
 export const ROUTES: Walkthrough = {
-  managers: 1,
+  ...INGRESS,
+  continues: "ingress",
   steps: [
-    {
-      before: `tsctl ingress enable --email admin@example.com; echo 'services: {shop: {image: "shop:1"}}' >base.labels`,
-      ...labels("strip-prefix", `curl -f ${SHOP}/api/index.html`),
-    },
+    labels("strip-prefix", `curl -f ${SHOP}/reports/index.html ${SHOP}/api/cart --fail-early`),
     labels("redirect", `curl -I https://www.example.com/a | grep ${SHOP}/a`),
+    labels("path-match", `curl -I ${SHOP}/help | grep -i 'location: .*/help/'; curl -I ${SHOP}/help/ | grep 404`),
     {
-      before: { host2: "docker run --detach --publish 5000:80 nginx" },
-      fill: { "192.168.1.10": "192.168.99.12" },
+      before: { host3: "docker run --detach --publish 5000:80 nginx" },
+      fill: { "192.168.1.10": "192.168.99.13" },
       ...labels("upstream", "curl -f https://nas.example.com | grep nginx"),
     },
     {
       at: "htpasswd",
-      before: CREATE_WIKI,
       answers: [
         ["New password", "echo secret"],
         ["Re-type", "echo secret"],
       ],
     },
-    { at: "basic-auth", check: NEEDS_PASSWORD },
+    { at: "basic-auth", check: needsPassword(OWN_WIKI) },
+    { at: "Authorization=", check: needsPassword(OWN_WIKI) },
     {
       at: "forward-auth",
       file: "login.yaml",
-      after: "tsctl service rm wiki; tsctl stack deploy -c login.yaml team",
-      check: `${NEEDS_PASSWORD}; curl -f ${WIKI}/hooks`,
+      after: "tsctl stack deploy -c login.yaml team",
+      check: `${needsPassword(WIKI)}; curl -f ${WIKI}/hooks`,
     },
     labels("rate-limit", `curl -i --connect-to ::127.0.0.1: ${SHOP}/admin | grep 'HTTP.* 403'`),
+    labels("deny", `${isRefused("/metrics")}; ${isRefused("/staff")}; curl -f ${SHOP}`),
     labels("hsts", `curl -I ${SHOP} | grep -i 'x-frame-options: DENY'`),
-    { at: "policy=staff", before: `tsctl stack rm team; ${CREATE_WIKI}`, check: NEEDS_PASSWORD },
+    { at: "policy=staff", check: needsPassword(OWN_WIKI) },
     {
       at: "ingress convert",
       before: Object.entries(TRAEFIK_FILES)
