@@ -193,7 +193,10 @@ function isSame(a: Draft, b: Draft): boolean {
 /** Returns whether a route admits nobody whom another keeps out, at any address. */
 function keepsOut(route: Draft, other: Draft): boolean {
   const listen = other.keys.get("listen");
-  return isAsStrict(route, other) && (!listen || listen === route.keys.get("listen") || route.keys.has("deny"));
+  // Also a condition that refuses nobody may leave requests to no router at all.
+  const closures = other.closures.map((closure) => ({ ...closure, restricts: true }));
+  const isAtSame = !listen || listen === route.keys.get("listen");
+  return route.keys.has("deny") || (isAtSame && isAsStrict(route, { ...other, closures }));
 }
 
 /** A route matches whole segments unless it says otherwise. That will do wherever the difference lets nobody in, and moves no path that a rule names. */
@@ -214,8 +217,8 @@ function simplified(routes: Routes, wildcard: readonly Draft[]): readonly Draft[
     if (path.endsWith("/")) {
       const stem = path.slice(0, -1);
       const isAlike = parent && parent.path !== stem && keepsOut(route, parent) && keepsOut(parent, route);
-      const isHidden = routes.get({ path: stem, isExact: true }) && parent?.path !== stem;
-      return (isAlike || isHidden) && !route.keys.has("deny") ? route : withMatch(route, "starts-with");
+      const isFree = !routes.get({ path: stem, isExact: true });
+      return isAlike && isFree && !route.keys.has("deny") ? route : withMatch(route, "starts-with");
     }
     // A route that is not known here, as of another stack, may take the other paths.
     const isHarmless = !restricts(route) && !route.keys.has("listen");

@@ -178,6 +178,11 @@ const CASES: Readonly<Record<string, Case>> = {
     web: [A, `b.rule=${HOST} && PathPrefix(\`/api\`)`],
     gives: "host=a.test path=/,/api port=80",
   },
+  "a final slash, beside a router for some methods": {
+    web: [`${A} && Method(\`POST\`)`, `b.rule=${HOST} && PathPrefix(\`/api/\`)`],
+    gives: "host=a.test path=/api/ port=80 path-match=starts-with routes.a.policy=unconverted-a",
+    lacks: /Method/,
+  },
   "an excluded path": { web: [`${A} && !PathPrefix(\`/admin\`)`], gives: `${MAIN} ${denied("/admin", "starts-with")}` },
   "excluded exact paths": {
     web: [`${A} && !(Path(\`/a\`) || Path(\`/b/\`))`],
