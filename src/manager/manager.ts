@@ -11,7 +11,7 @@ import { systemClock as steadyClock } from "../raft/node/clock.js";
 import { RaftError } from "../raft/node/raft.js";
 import { localAdmission } from "../rpc/admission.js";
 import { failedPrecondition, permissionDenied } from "../rpc/status-error.js";
-import { SERVER_OPTIONS } from "../rpc/transport-options.js";
+import { CLIENT_WINDOW_BYTES, SERVER_OPTIONS, widenWindows } from "../rpc/transport-options.js";
 import { LogLockedError } from "../security/at-rest/unlock-key.js";
 import { type CallerIdentity, CertificateIdentity, type KnownNodes, LocalIdentity } from "../security/identity.js";
 import { CertificateStore } from "../security/node-certificate/certificate-store.js";
@@ -231,6 +231,7 @@ export class Manager implements ServingManager {
     this.#services.addToControlSocket(local);
     const subject = { organizationalUnit: "tswarm-manager", commonName: this.nodeId, dnsNames: ["swarm-manager"] };
     await listenUnix(local, controlSocket, serverCredentials(selfSignedCertificate(subject, clock.now())));
+    widenWindows(local, CLIENT_WINDOW_BYTES);
   }
 
   #newStarter(cluster: NewCluster | undefined): MemberStarter {

@@ -40,6 +40,11 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
  */
 export const MANAGER_WINDOW_BYTES = 8 << 20;
 
+/** The window for what a person sends: images, files and forwarded connections come from far away. */
+export const CLIENT_WINDOW_BYTES = 1 << 20;
+/** The window for what a node sends. It is smaller, because a heartbeat may wait behind as much output of a command. */
+export const WORKER_WINDOW_BYTES = 256 * 1024;
+
 /** What differs for the connection on which a manager forwards much data to the leader. */
 export const BULK_FORWARDING: ChannelOptions = {
   "grpc-node.flow_control_window": MANAGER_WINDOW_BYTES,

@@ -18,7 +18,13 @@ import { admission, clientAdmission } from "../../rpc/admission.js";
 import type { CertificateSubject } from "../../rpc/peer-certificate.js";
 import type { CallContext } from "../../rpc/server-call.js";
 import { permissionDenied, resourceExhausted } from "../../rpc/status-error.js";
-import { MANAGER_WINDOW_BYTES, SERVER_OPTIONS, widenWindows } from "../../rpc/transport-options.js";
+import {
+  CLIENT_WINDOW_BYTES,
+  MANAGER_WINDOW_BYTES,
+  SERVER_OPTIONS,
+  WORKER_WINDOW_BYTES,
+  widenWindows,
+} from "../../rpc/transport-options.js";
 import { AttemptLimiter, type AttemptLimits } from "../../security/attempt-limiter.js";
 import { Authorizer, allowedRoles } from "../../security/authorizer.js";
 import type { CallerIdentity } from "../../security/identity.js";
@@ -57,12 +63,12 @@ const LIMITS: Readonly<Record<PeerKind, PeerConnectionLimits>> = {
   // A node that joins sends one certificate request and gets one answer.
   anonymous: { streams: 16, messageBytes: 64 * 1024, headerBytes: 8192, idleMs: 10_000 },
   // A worker has a session, its assignments, the link, reports, and one stream for each log that somebody reads.
-  worker: { streams: 512, messageBytes: 16 * 1024 * 1024, headerBytes: 16_384 },
+  worker: { streams: 512, messageBytes: 16 * 1024 * 1024, headerBytes: 16_384, windowBytes: WORKER_WINDOW_BYTES },
   // A person runs commands, some of them at the same time.
-  client: { streams: 512, messageBytes: 16 * 1024 * 1024, headerBytes: 16_384 },
+  client: { streams: 512, messageBytes: 16 * 1024 * 1024, headerBytes: 16_384, windowBytes: CLIENT_WINDOW_BYTES },
   reader: { streams: 512, messageBytes: 64 * 1024, headerBytes: 16_384 },
   // A pipeline sends specifications and the parts of layers.
-  limited: { streams: 512, messageBytes: 4 * 1024 * 1024, headerBytes: 16_384 },
+  limited: { streams: 512, messageBytes: 4 * 1024 * 1024, headerBytes: 16_384, windowBytes: CLIENT_WINDOW_BYTES },
   // A manager forwards the streams of all agents that are connected to it.
   manager: {
     streams: 200_000,
