@@ -1,6 +1,5 @@
 /** Walkthroughs of the guides about networks and the HTTPS proxy. */
 
-import { parse } from "yaml";
 import { quote } from "../../../src/model/text/shell-quote.js";
 import { below, createService, type Step, type Walkthrough } from "../walkthrough.js";
 
@@ -91,7 +90,8 @@ export const INGRESS: Walkthrough = {
 
 /** Adds an example's labels to the service shop. */
 function labels(at: string, check: string): Step {
-  const flagsOf = (part: string) => Object.entries(parse(part)).map((pair) => `--label-add ${quote(pair.join("="))}`);
+  const flagsOf = (part: string) =>
+    [...part.matchAll(/^(\S+): "?([^"\n]*)/gm)].map(([, key, value]) => `--label-add ${quote(`${key}=${value}`)}`);
   const complete = (part: string) => `tsctl service update ${flagsOf(part).join(" ")} shop`;
   return { at, file: "labels.sh", complete, after: "sh labels.sh", check };
 }

@@ -107,6 +107,7 @@ test("the services of a deployment share the addresses of its new network", asyn
   t.deepEqual(await cluster.call(PlannerService.checkChanges, request), {
     refusals: [],
     routes: {
+      namesOpenings: true,
       warnings: [
         "service web: 149 of 200 tasks would get no address (network shop has room for 51): use a larger subnet",
       ],
