@@ -1,6 +1,7 @@
 /** Finds the network namespace of a task on this machine, and the process of its command. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
+import { procText } from "../fabric/host-processes.js";
 
 /** @returns the name in /run/netns of the task's sandbox. @throws Error when it has none */
 export function sandboxOfTask(taskId: string): string {
@@ -34,8 +35,8 @@ function belongs(name: string, kind: string, id: string): boolean {
   return prefix === "tsw" && itsKind === kind && itsId !== undefined && id.startsWith(itsId);
 }
 
-/** Returns the process id in the process's own PID namespace. */
+/** Returns the process id in the process's own PID namespace; 0 if it has ended. */
 function innerPid(pid: number): number {
-  const line = readFileSync(`/proc/${pid}/status`, "utf8").match(/^NSpid:\s+(.*)$/m)?.[1] ?? "";
+  const line = procText(pid, "status").match(/^NSpid:\s+(.*)$/m)?.[1] ?? "";
   return Number(line.trim().split(/\s+/).at(-1));
 }
