@@ -5,12 +5,13 @@ import {
   NodeRole,
   NodeStatus_State as NodeState,
   RaftMemberStatus_Reachability as Reachability,
-  TaskState,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../async/attempt.js";
+import { isDown } from "../../client/diagnosis/facts.js";
 import { nameList } from "../../client/name-list.js";
 import { nodeName, serviceName } from "../../client/objects.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 
 export interface RetirementFacts {
@@ -27,9 +28,6 @@ export interface RetirementFacts {
 
 export const isManager = ({ spec, managerStatus }: Node): boolean =>
   spec?.desiredRole === NodeRole.MANAGER || managerStatus !== undefined;
-export const isDown = ({ status }: Node): boolean => status?.state === NodeState.DOWN;
-/** Tells whether a task may have processes on its node. */
-export const isAlive = ({ status }: Task): boolean => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
 
 /** Returns why the node cannot be retired; undefined if it can. */
 export function retirementRefusal(facts: RetirementFacts): string | undefined {
@@ -54,7 +52,7 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
   const takers = others.filter(
     ({ spec, status }) => status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE,
   );
-  const running = new Set(tasks.filter(isAlive).map(({ serviceId }) => serviceId));
+  const running = new Set(tasks.filter((task) => !hasEnded(task)).map(({ serviceId }) => serviceId));
   const stuck = services.filter(
     (service) =>
       running.has(service.id) &&
@@ -74,7 +72,7 @@ export function lostNodeCommands(name: string, isManager: boolean): string {
 export function retirementText({ node, nodes, tasks, volumes }: RetirementFacts): readonly string[] {
   const name = nodeName(node) || node.id;
   if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`];
-  const alive = tasks.filter(isAlive);
+  const alive = tasks.filter((task) => !hasEnded(task));
   const attached = alive.filter(({ serviceId }) => serviceId === "").length;
   const managers = nodes.filter(isManager).length - 1;
   return [

@@ -5,6 +5,7 @@ import { NodeSpec_Availability as Availability } from "../../api/generated/docke
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
 import { type Connection, hasStatus } from "../../client/connection.js";
+import { isDown } from "../../client/diagnosis/facts.js";
 import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
 import { changeNode } from "../../client/nodes/change-node.js";
@@ -22,6 +23,7 @@ import { Status } from "../../client/rpc/status.js";
 import { listPins } from "../../client/volumes/pins.js";
 import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
+import { hasEnded } from "../../model/task-states.js";
 import { addBudgetFlag } from "../budget-flag.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { forgetNode } from "../context/forget-node.js";
@@ -34,7 +36,7 @@ import { printWarnings } from "../render/warnings.js";
 import { wrap } from "../render/wrap.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
 import { drainWithVolumes } from "./move-volumes.js";
-import { isAlive, isDown, isManager, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
+import { isManager, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
 import { waitForMembers } from "./wait-for-members.js";
 
 /** The time limit of a demotion and of leaving, which take seconds. Tasks stop as slowly as their services allow. */
@@ -137,7 +139,7 @@ async function waitForTasks(invocation: Invocation, connection: Connection, node
   let told = "";
   const attempt = async () => {
     const tasks = await listTasks(connection, { nodeIds: [node.id] });
-    const left = nameList(tasks.filter((task) => task.serviceId !== "" && isAlive(task)).map(taskName));
+    const left = nameList(tasks.filter((task) => task.serviceId !== "" && !hasEnded(task)).map(taskName));
     if (left === "") return true;
     if (isDown(await findNode(connection, node.id)))
       throw new ClientError("the node went down before its tasks stopped");

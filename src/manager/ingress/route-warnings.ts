@@ -34,8 +34,9 @@ export function policyWarnings(tx: StoreReader, change: () => void): readonly st
   const { routes } = routeTable(tx);
   const known = new Set(bypasses(tx, routes).map(({ serviceId }) => serviceId));
   change();
-  const added = bypasses(tx, routeTable(tx).routes).filter(({ serviceId }) => !known.has(serviceId));
-  return [...openingWarnings(routes, tx), ...linesOf(tx, added)];
+  const after = routeTable(tx).routes;
+  const added = bypasses(tx, after).filter(({ serviceId }) => !known.has(serviceId));
+  return linesOf(tx, [...openings(routes, after), ...added]);
 }
 
 /** Finds the services that would lose a password, or another middleware, in a move from Traefik. */
