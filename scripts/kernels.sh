@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs every kernel test in User-Mode Linux: npm test runs there only what the host's kernel cannot, and nothing that takes minutes.
+# Runs every kernel test in User-Mode Linux, or those of the given files: npm test runs there only what the host's kernel cannot, and nothing that takes minutes.
 set -eu
 cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh test
-ALL_KERNEL_TESTS=1 exec node_modules/.bin/ava --timeout=3h 'build/test/bed/bed.test.js'
+ALL_KERNEL_TESTS=1 KERNEL_SUITES="$*" exec node_modules/.bin/ava --timeout=3h 'build/test/bed/bed.test.js'

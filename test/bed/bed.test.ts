@@ -8,6 +8,8 @@ import { runKernelSuites } from "../../scripts/bed/kernel-run.js";
 import { missingHere } from "../kernel/probes.js";
 
 const ALL = Boolean(process.env.ALL_KERNEL_TESTS);
+/** The files that `npm run kernels` was given. */
+const SUITES = process.env.KERNEL_SUITES?.match(/\S+/g);
 /** Some tests of the long series take minutes. */
 const SILENCE_MS = (ALL ? 15 : 5) * 60_000;
 
@@ -20,6 +22,7 @@ const run = await runKernelSuites({
   project,
   // Run only the tests to which the bed's kernel adds something. `npm run kernels` also repeats the others in the bed.
   ...(ALL ? {} : { added: missingHere(), joined: process.env.TSWARM_TEST_RUN !== undefined }),
+  ...(SUITES && { suites: SUITES }),
   records: process.env.TSWARM_KERNEL_RECORDS ?? "",
   silenceMs: SILENCE_MS,
   onProgress: (results, last) => {

@@ -1,0 +1,95 @@
+/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes. */
+import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
+import { kernelSuites } from "../bed/kernel-suites.js";
+import { filesOf, parseOptions } from "../engines/options.js";
+import { nameOf, pathOf, select } from "./select.js";
+
+export interface Unit {
+  /** The series, the file and the part, such as "soak/cluster/database/0-19". */
+  readonly name: string;
+  /** A script of package.json, and its arguments. */
+  readonly script: readonly string[];
+  readonly variables?: Readonly<Record<string, string>>;
+  /** What to expect until a run has measured it. */
+  readonly minutes: number;
+  /** Why it is never run. */
+  readonly leftOut?: string;
+}
+
+const FILE_MINUTES = 5;
+const PART_MINUTES = 20;
+/** The parts of `npm run crash`, which together have its default size. */
+const CRASH_PARTS = 10;
+
+export function allUnits(project: string): readonly Unit[] {
+  return [
+    { name: "test", script: ["test"], minutes: 25 },
+    { name: "promises", script: ["test:promises"], minutes: 30 },
+    ...filesOfSeries("soak").flatMap(dividedSoak),
+    ...filesOfSeries("replication").flatMap((unit) => divided(unit, "REPLICATION_SEEDS", ranges(50, 5))),
+    ...kernelSuites(project).map((path) => ({
+      name: `kernels/${nameOf(path)}`,
+      script: ["kernels", path],
+      minutes: FILE_MINUTES,
+    })),
+    ...Array.from({ length: CRASH_PARTS }, (_, part) => ({
+      name: `crash/${part + 1}`,
+      script: ["crash"],
+      // Each kill of the data plane takes the next seed.
+      variables: { SEED: String(1 + part * 100), CRASHES: "100", SEQUENCES: "50" },
+      minutes: PART_MINUTES,
+    })),
+    ...filesOfSeries("systems").map((unit) => ({ ...unit, minutes: PART_MINUTES })),
+    ...engineUnits(project),
+    { name: "nodes/26", script: ["nodes", "26"], minutes: 25 },
+  ];
+}
+
+function filesOfSeries(series: "soak" | "replication" | "systems"): readonly Unit[] {
+  const { names, leftOut } = select(series);
+  const unitOf = (name: string): Unit => ({
+    name: `${series}/${name}`,
+    script: [series, pathOf(name)],
+    minutes: FILE_MINUTES,
+  });
+  return [
+    ...names.map(unitOf),
+    ...leftOut.flatMap(({ names, reason }) => names.map((name) => ({ ...unitOf(name), leftOut: reason }))),
+  ];
+}
+
+function dividedSoak(unit: Unit): readonly Unit[] {
+  if (unit.name === "soak/cluster/database") return divided(unit, "DATABASE_SEEDS", ranges(200, 20));
+  if (unit.name === "soak/guides/guides") return divided(unit, "GUIDES", Object.keys(WALKTHROUGHS));
+  return [unit];
+}
+
+function divided(unit: Unit, variable: string, values: readonly string[]): readonly Unit[] {
+  return values.map((value) => ({
+    ...unit,
+    name: `${unit.name}/${value}`,
+    variables: { [variable]: value },
+    minutes: PART_MINUTES,
+  }));
+}
+
+/** Returns "0-4", "5-9" and so on. */
+function ranges(seeds: number, size: number): readonly string[] {
+  return Array.from({ length: seeds / size }, (_, part) => `${part * size}-${(part + 1) * size - 1}`);
+}
+
+function engineUnits(project: string): readonly Unit[] {
+  const options = parseOptions([], project)!;
+  return options.combinations.flatMap((combination): readonly Unit[] => {
+    const { release, store, kernel } = combination;
+    const script = ["engines", "--engine", release, "--store", store, "--kernel", kernel];
+    if (kernel === "debian") {
+      return [{ name: "engines/debian-kernel", script, minutes: 0, leftOut: "it needs hours of emulation" }];
+    }
+    return filesOf(combination, options).map((path) => ({
+      name: `engines/${release}-${store}/${nameOf(path)}`,
+      script: [...script, path],
+      minutes: FILE_MINUTES,
+    }));
+  });
+}
