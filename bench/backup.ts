@@ -20,8 +20,11 @@ if (![MEGABYTES, LATER_BACKUPS].every((count) => Number.isInteger(count) && coun
 }
 
 const cluster = Cluster.prepare({
-  ...{ tag: `b${process.pid % 10000}`, hosts: ["host1"], clients: ["client"] },
-  ...{ engines: {}, timeoutMs: 180_000 },
+  tag: `b${process.pid % 10000}`,
+  hosts: ["host1"],
+  clients: ["client"],
+  engines: {},
+  timeoutMs: 180_000,
 });
 const releaseSignals = removeOnSignal(cluster);
 try {
@@ -40,7 +43,8 @@ interface Round {
 
 async function measure(): Promise<readonly Figure[]> {
   await serveChangingVolume(cluster, MEGABYTES);
-  const [share, key] = [join(cluster.directory, "share"), join(cluster.directory, "key")];
+  const share = join(cluster.directory, "share");
+  const key = join(cluster.directory, "key");
   mkdirSync(share);
   writeFileSync(key, randomBytes(32).toString("hex"));
   cluster.control(["secret", "create", "key", key]);

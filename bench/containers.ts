@@ -76,7 +76,8 @@ async function start(_: Cluster, operator: Operator): Promise<readonly Figure[]>
   engine.close();
   watch.close();
   // The first run is a warm-up.
-  const [engineOnly, whole] = [own.slice(1), ours.slice(1)];
+  const engineOnly = own.slice(1);
+  const whole = ours.slice(1);
   return [
     { what: "baseline: the engine's create + start, ms", value: spread(engineOnly, 0) },
     { what: "ASSIGNED → RUNNING, ms", value: spread(whole, 0) },

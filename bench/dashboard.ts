@@ -99,7 +99,8 @@ async function permanent(): Promise<void> {
     flags: { containers: { engineSocket: undefined } },
     log: () => {},
   };
-  const [first, later]: [number[], number[]] = [[], []];
+  const first: number[] = [];
+  const later: number[] = [];
   for (let run = 0; run < RUNS; run++) {
     const probe = createServer().listen(0, "127.0.0.1");
     await once(probe, "listening");
@@ -147,7 +148,8 @@ async function onLoopback(baseline: number): Promise<void> {
   };
   const { page, paintMs: firstMs } = await visitNext();
   const one = await idleShares(server.pid);
-  const [paints, kilobytes]: [number[], number[]] = [[], []];
+  const paints: number[] = [];
+  const kilobytes: number[] = [];
   for (let viewer = 1; viewer < VIEWERS; viewer++) {
     sentBytes = 0;
     paints.push((await visitNext()).paintMs);

@@ -78,7 +78,8 @@ async function underLoad(...args: readonly string[]): Promise<Round> {
 }
 
 function createBackupTarget(): void {
-  const [share, key] = [join(cluster.directory, "share"), join(cluster.directory, "key")];
+  const share = join(cluster.directory, "share");
+  const key = join(cluster.directory, "key");
   mkdirSync(share);
   writeFileSync(key, randomBytes(32).toString("hex"));
   cluster.control(["secret", "create", "key", key]);

@@ -61,7 +61,8 @@ async function measure(cluster: Cluster, operator: Operator, networkSize: number
   const costs: { readonly task: number; readonly idle: number }[] = [];
   /** Returns the agent's CPU time during some work and the resync after it, and how long both have taken. */
   const during = async (work: () => Promise<unknown>) => {
-    const [cpuMs, beganMs] = [processCpuMs(cluster.pid("host1")), performance.now()];
+    const cpuMs = processCpuMs(cluster.pid("host1"));
+    const beganMs = performance.now();
     await work();
     await pause(RESYNC_MS);
     return { cpuMs: processCpuMs(cluster.pid("host1")) - cpuMs, tookMs: performance.now() - beganMs };

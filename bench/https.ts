@@ -160,7 +160,8 @@ async function compareRates(host: string, path: string, peer: Peer, target: numb
   const headers = path === "/" ? [] : ["--header=accept-encoding: gzip"];
   for (const [protocol, options] of Object.entries({ "HTTP/1.1": ["--h1"], "HTTP/2": [] })) {
     const flags = [...options, ...headers, `--clients=${CONNECTIONS}`, `--duration=${LOAD_SECONDS}`];
-    const [ownCpu, peerCpu]: [number[], number[]] = [[], []];
+    const ownCpu: number[] = [];
+    const peerCpu: number[] = [];
     const rate = async (port: number, pids: readonly number[], microseconds: number[]): Promise<number> => {
       const cpuMs = () => pids.reduce((sum, pid) => sum + processCpuMs(pid), 0);
       const beforeMs = cpuMs();
@@ -241,7 +242,8 @@ function transfers(): Promise<readonly Figure[]> {
     const ports = [PORTS.ingress, PORTS.traefikForTransfers] as const;
     await peers.startTraefik(TRAEFIK, ports[1]);
     await untilAnswer(`https://${host}:${ports[1]}/`, /bodyBytes/);
-    const [{ namespace }, { address }] = [cluster.host(CLIENT), cluster.host("host1")];
+    const { namespace } = cluster.host(CLIENT);
+    const { address } = cluster.host("host1");
     const relays = await Promise.all(ports.map((port) => startDelayRelay(namespace, { address, port }, ROUND_TRIP_MS)));
     const figures: Figure[] = [];
     for (const [what, path, streams, ...flags] of cases) {

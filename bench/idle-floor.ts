@@ -11,7 +11,8 @@ import { KEY_BYTES, openDatagram, sealDatagram } from "../src/agent/gossip/wire/
 
 const PORT = 7947;
 /** The sizes of SWIM's ping and ack. */
-const [PING, ACK] = [randomBytes(110), randomBytes(20)];
+const PING = randomBytes(110);
+const ACK = randomBytes(20);
 const key = Buffer.alloc(KEY_BYTES);
 const keys = { sending: key, receiving: [key] };
 

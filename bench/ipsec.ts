@@ -131,7 +131,9 @@ function manyPeers(): readonly Figure[] {
     const tunnels = new PeerTunnels();
     const inside = <T>(work: () => T) => inNamespace(host.host, work);
     const wanted = wantsPeers(host.address);
-    const [cold, still, floor] = [[], [], []] as [number[], number[], number[]];
+    const cold: number[] = [];
+    const still: number[] = [];
+    const floor: number[] = [];
     const by = (address: string, tag: number) => [
       association(address, host.address, tag),
       ...(tag === TAG ? [association(host.address, address, tag)] : []),

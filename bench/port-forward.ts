@@ -20,7 +20,8 @@ if (![MEGABYTES, ROUNDS, ROW_BYTES].every((count) => Number.isInteger(count) && 
 }
 const PROGRAMS = resolve(import.meta.dirname, "../postgresql-15/usr/lib/postgresql/15/bin");
 const TSCTL = resolve(import.meta.dirname, "../src/cli/main.js");
-const [SSH_PORT, FORWARD_PORT] = [6001, 6002];
+const SSH_PORT = 6001;
+const FORWARD_PORT = 6002;
 const SERVE = `${PROGRAMS}/initdb -N -U postgres --auth trust --no-locale "$0"
 echo "host all all all trust" >>"$0/pg_hba.conf"
 exec ${PROGRAMS}/postgres -D "$0" -h '*' --unix_socket_directories= --jit=off --fsync=off --autovacuum=off`;
@@ -78,7 +79,8 @@ async function openTunnels(): Promise<void> {
 }
 
 async function measure(): Promise<readonly Figure[]> {
-  const [bySsh, byForward]: readonly [Round[], Round[]] = [[], []];
+  const bySsh: Round[] = [];
+  const byForward: Round[] = [];
   for (let count = 0; count < ROUNDS; count++) {
     bySsh.push(await dump(SSH_PORT));
     byForward.push(await dump(FORWARD_PORT));
@@ -105,7 +107,8 @@ async function measure(): Promise<readonly Figure[]> {
 }
 
 async function dump(port: number): Promise<Round> {
-  const [before, began] = [cpuSeconds(), performance.now()];
+  const before = cpuSeconds();
+  const began = performance.now();
   if (!(await succeeds([...client("pg_dump", port), "--no-sync", "-f", "/dev/null"])))
     throw new Error("pg_dump has failed");
   const seconds = (performance.now() - began) / 1000;

@@ -44,7 +44,8 @@ async function measure(what: string, secondOf: (number: number) => number): Prom
     await cluster.ask({ kind: "running", count: JOBS * RUNS });
     const { tasks } = await callUnary(client, ControlService.listTasks, { filters: undefined }, CALL);
     const byId = new Map(tasks.map((task) => [task.id, task]));
-    const [created, running]: [number[], number[]] = [[], []];
+    const created: number[] = [];
+    const running: number[] = [];
     for (const serviceId of ids) {
       const { runs } = await callUnary(client, SchedulesService.listRuns, { serviceId }, CALL);
       for (const { scheduled, taskIds } of runs.filter(({ number }) => number > 1)) {

@@ -24,8 +24,11 @@ export async function startSshds(cluster: Cluster): Promise<string> {
   const libraries = join(BUILD, "libwrap0/usr/lib");
   for (const { name, address } of cluster.hosts) {
     const settings = [
-      ...[`ListenAddress=${address}:${PORT}`, `AuthorizedKeysFile=${path("key.pub")}`],
-      ...["StrictModes=no", "PasswordAuthentication=no", "PidFile=none"],
+      `ListenAddress=${address}:${PORT}`,
+      `AuthorizedKeysFile=${path("key.pub")}`,
+      "StrictModes=no",
+      "PasswordAuthentication=no",
+      "PidFile=none",
       `SetEnv=PATH=${dirname(process.execPath)}:/usr/bin:/bin`,
     ];
     cluster.spawn(name, [

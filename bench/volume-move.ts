@@ -22,8 +22,12 @@ const LOOK_MS = 50;
 const CALL = { timeoutMs: 60_000 };
 
 const cluster = Cluster.prepare({
-  ...{ tag: `m${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: ["client"] },
-  ...{ engines: {}, timeoutMs: 180_000 },
+  tag: `m${process.pid % 10000}`,
+  hosts: HOSTS,
+  managers: HOSTS,
+  clients: ["client"],
+  engines: {},
+  timeoutMs: 180_000,
 });
 const releaseSignals = removeOnSignal(cluster);
 try {

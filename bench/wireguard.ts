@@ -79,7 +79,8 @@ function makeByHand({ hosts }: MeshBed, made: string[]): Path & { readonly serve
       run("ip", "-n", name, "link", "set", "lo", "up");
     }
     const other = hosts[1 - index]!;
-    const [own, peer] = [`10.99.0.${10 + index}`, `10.99.0.${11 - index}`];
+    const own = `10.99.0.${10 + index}`;
+    const peer = `10.99.0.${11 - index}`;
     runIn(host.namespace, "ip", "link", "add", "wg0", "netns", tunnel, "mtu", "1440", "type", "wireguard");
     const toPeer = `peer ${keys[1 - index]!.publicKey} allowed-ips ${other.address}/32 endpoint ${other.address}:${HAND_PORT}`;
     const settings = `listen-port ${HAND_PORT} private-key /proc/self/fd/0 ${toPeer}`;
@@ -113,7 +114,9 @@ function manyPeers(mesh: MeshBed): readonly Figure[] {
     publicKey: newKeyPair().publicKey,
   }));
   const wanted: TunnelWanted = { ...mesh.tunnel(0), peers };
-  const [applied, looked, byHand]: [number[], number[], number[]] = [[], [], []];
+  const applied: number[] = [];
+  const looked: number[] = [];
+  const byHand: number[] = [];
   const settings = peers.flatMap(({ address, publicKey }) => [
     ...["peer", publicKey, "allowed-ips", `${address}/32`],
     ...["endpoint", `${address}:${HAND_PORT}`, "persistent-keepalive", "25"],

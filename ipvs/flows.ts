@@ -248,7 +248,8 @@ function backendsOf(service: VirtualService): Backends {
 
 /** The destinations that may keep fewer connections after a change than before it. */
 function lostDestinations(before: VirtualService, after: VirtualService): string[] {
-  const [old, now] = [backendsOf(before), backendsOf(after)];
+  const old = backendsOf(before);
+  const now = backendsOf(after);
   const isLost = (address: string) =>
     !now.destinations.has(address) ||
     (now.drained.has(address) && !old.drained.has(address)) ||

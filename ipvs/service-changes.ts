@@ -24,7 +24,8 @@ export function serviceChanges(before: readonly VirtualService[], after: readonl
   const changed: ServiceChange[] = [];
   if (before === after) return { removed, added, changed };
   let start = 0;
-  let [beforeEnd, afterEnd] = [before.length, after.length];
+  let beforeEnd = before.length;
+  let afterEnd = after.length;
   const pair = (one: VirtualService, other: VirtualService) => {
     if (!sameService(one, other)) changed.push({ before: one, after: other });
   };

@@ -122,7 +122,10 @@ function formatIpv6(bytes: Uint8Array): string {
   for (let start = 0; start < 8; start++) {
     let end = start;
     while (end < 8 && groups[end] === 0) end++;
-    if (end - start > runLength) [runStart, runLength] = [start, end - start];
+    if (end - start > runLength) {
+      runStart = start;
+      runLength = end - start;
+    }
   }
   if (runStart === 0 && runLength === 5 && groups[5] === 0xffff) return `::ffff:${bytesToIp(bytes.subarray(12))}`;
   const text = (from: number, to: number) =>

@@ -160,7 +160,9 @@ class StepExecutor {
         const { link, mtu, peer } = step;
         const namespaceFd = this.#handles.get(peer.place).fd;
         const end = {
-          ...{ name: peer.link, mtu, namespaceFd },
+          name: peer.link,
+          mtu,
+          namespaceFd,
           ...(peer.mac !== undefined && { mac: peer.mac }),
           ...(isSharedNamespace(peer.place) && { group: OWN_LINK_GROUP }),
         };

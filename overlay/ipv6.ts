@@ -112,11 +112,15 @@ function readGroups(text: string): boolean {
 }
 
 function longestRun(): { readonly start: number; readonly length: number } {
-  let [longest, longestAt] = [0, 0];
+  let longest = 0;
+  let longestAt = 0;
   for (let start = 0; start < 8; start++) {
     let end = start;
     while (end < 8 && groups[end] === 0) end++;
-    if (end - start > longest) [longest, longestAt] = [end - start, start];
+    if (end - start > longest) {
+      longest = end - start;
+      longestAt = start;
+    }
   }
   return { start: longestAt, length: longest };
 }

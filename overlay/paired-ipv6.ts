@@ -14,7 +14,8 @@ export const PAIRED_RANGE = `${PREFIX}/${PREFIX_BITS}`;
 export function pairedIpv6(ipv4: string): string {
   const [address = "", length] = ipv4.split("/");
   const number = readIpv4(address) ?? 0;
-  const [high, low] = [Math.floor(number / 0x10000), number % 0x10000];
+  const high = Math.floor(number / 0x10000);
+  const low = number % 0x10000;
   const groups = high > 0 ? [high, low] : low > 0 ? [low] : [];
   const paired = PREFIX + groups.map((group) => group.toString(16)).join(":");
   return length === undefined ? paired : `${paired}/${PREFIX_BITS + Number(length)}`;

@@ -170,7 +170,12 @@ class BringUp {
     const { name: link, mtu, vxlan } = missing;
     const { vni, port, sourcePort, local, local6, underlay, lowerIndex } = vxlan;
     this.steps.push({
-      ...{ kind: "create-vxlan", place, link, vni, port, mtu: mtu! },
+      kind: "create-vxlan",
+      place,
+      link,
+      vni,
+      port,
+      mtu: mtu!,
       ...(sourcePort === undefined ? {} : { sourcePort }),
       ...(local ? { local } : {}),
       ...(local6 ? { local6 } : {}),

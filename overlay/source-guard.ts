@@ -111,7 +111,8 @@ function guardPorts(ports: ReadonlyMap<string, OverlayInterface>): number {
 /** Returns the rules of a port by their comments. */
 function rulesOf({ mac, addressPrefix, addressPrefix6 }: OverlayInterface): ReadonlyMap<string, readonly Expression[]> {
   const address = addressPrefix.slice(0, addressPrefix.indexOf("/"));
-  const [ownMac, ownAddress] = [macToBytes(mac), ipToBytes(address)];
+  const ownMac = macToBytes(mac);
+  const ownAddress = ipToBytes(address);
   const rule = (type: Buffer, offset: number, ...source: readonly Buffer[]): readonly Expression[] => [
     ...bytesAt("link", OFFSETS.ethernet, Buffer.concat([ownMac, type])),
     ...bytesAt("network", offset, Buffer.concat(source)),

@@ -117,6 +117,19 @@ test("no words of unfinished work", (t) => {
   t.deepEqual(breaches(code, FORBIDDEN), []);
 });
 
+const SQUEEZED: readonly Rule[] = [
+  [/^ *\.\.\.\{ .* \},$/m, "write the properties into the object itself"],
+  // A swap, which has the same two names on both sides, is allowed.
+  [
+    /^ *((export )?(const|let) )?(?!\[(.+), (.+)\] = \[\5, \4\])\[.+, .+\] = \[(?!\.\.\.)[^\]\n]+\];$/m,
+    "write one statement for each value",
+  ],
+];
+
+test("no tricks that only save a line", (t) => {
+  t.deepEqual(breaches(code, SQUEEZED), []);
+});
+
 const UNSEEDED: readonly Rule[] = [
   [/\bMath\.rand[o]m\b|\brandom[I]nt\b/, "use seededRandom of test/chance.ts"],
   // Up to 32 bytes are a name or a key.

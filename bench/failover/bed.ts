@@ -1,7 +1,8 @@
 /** The cluster on which failover is measured: three hosts, each with one task of a service with a published port, and a client outside. */
 import { replicaOf } from "../../scripts/demo/answers.js";
 import { SERVER } from "../../scripts/demo/workload.js";
-import { Cluster, type ClusterOptions } from "../../scripts/fabric/cluster.js";
+import { Cluster } from "../../scripts/fabric/cluster.js";
+import type { ClusterOptions } from "../../scripts/fabric/cluster-options.js";
 import { SteadyLoad, urlsAt } from "../../scripts/fabric/steady-load.js";
 import { removeOnSignal } from "../remove-on-signal.js";
 import type { Figure } from "../table.js";

@@ -20,25 +20,37 @@ const WATCH_MS = 20_000;
 
 export const powerLoss: Row = (settings) =>
   outages(settings, {
-    ...{ what: "power loss of one host of three", target: 2, at: OTHERS, hasManager: true },
+    what: "power loss of one host of three",
+    target: 2,
+    at: OTHERS,
+    hasManager: true,
     prepare: (cluster) => () => cluster.powerOff(VICTIM),
   });
 
 export const powerLossAlone: Row = (settings) =>
   outages(settings, {
-    ...{ what: "power loss, no manager alive", target: 2, at: OTHERS, hasManager: false },
+    what: "power loss, no manager alive",
+    target: 2,
+    at: OTHERS,
+    hasManager: false,
     prepare: (cluster) => () => cluster.powerOff(VICTIM),
   });
 
 export const vxlanDropped: Row = (settings) =>
   outages(settings, {
-    ...{ what: "VXLAN dropped at one node", target: 3, at: OTHERS, hasManager: true },
+    what: "VXLAN dropped at one node",
+    target: 3,
+    at: OTHERS,
+    hasManager: true,
     prepare: (cluster) => () => cluster.block(VICTIM, { port: VXLAN_PORT }),
   });
 
 export const taskDeath: Row = (settings) =>
   outages(settings, {
-    ...{ what: "a task dies, no manager alive", target: 1, at: HOSTS, hasManager: false },
+    what: "a task dies, no manager alive",
+    target: 1,
+    at: HOSTS,
+    hasManager: false,
     prepare: (cluster) => {
       const pid = taskProcess(runningTasks(cluster, "web").find(({ node }) => node === VICTIM)!.id);
       return () => process.kill(pid, "SIGKILL");

@@ -23,7 +23,9 @@ export const falseAlarms: Row = (settings) =>
     const alarms = () =>
       HOSTS.flatMap((name) => readFileSync(join(cluster.directory, `${name}.log`), "utf8").match(ALARM) ?? []).length;
     const load = await startLoad(cluster, HOSTS, PER_SECOND);
-    const [alarmsBefore, tasksBefore, begunAt] = [alarms(), runningTasks(cluster, "web"), Date.now()];
+    const alarmsBefore = alarms();
+    const tasksBefore = runningTasks(cluster, "web");
+    const begunAt = Date.now();
     const cores = availableParallelism();
     const burners = Array.from({ length: cores }, () => cluster.spawn("client", ["sh", "-c", "while :; do :; done"]));
     const undo = cluster.lose(LOSS);

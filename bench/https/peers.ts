@@ -14,7 +14,8 @@ const HEADERS = { "x-frame-options": "DENY", "x-content-type-options": "nosniff"
 /** The labels of a route with headers and compression, without "tswarm.http.". */
 export const RULES: Readonly<Record<string, string>> = {
   ...Object.fromEntries(Object.entries(HEADERS).map(([name, value]) => [`header.${name}`, value])),
-  ...{ hsts: "365d", compress: "true" },
+  hsts: "365d",
+  compress: "true",
 };
 
 export class Peers {

@@ -30,7 +30,8 @@ async function start(certificate: NodeCertificate): Promise<() => ServerReply> {
   const port = await remote.listen("127.0.0.1:0");
   const plain = new Server({ ...SERVER_OPTIONS, "grpc.enable_channelz": 0 });
   plain.addService(HealthService, implementation);
-  const [cert_chain, private_key] = [Buffer.from(certificate.certificatePem), Buffer.from(certificate.keyPem)];
+  const cert_chain = Buffer.from(certificate.certificatePem);
+  const private_key = Buffer.from(certificate.keyPem);
   const credentials = ServerCredentials.createSsl(Buffer.from(certificate.rootPem), [{ cert_chain, private_key }]);
   const plainPort = await new Promise<number>((resolve, reject) => {
     plain.bindAsync("127.0.0.1:0", credentials, (error, bound) => (error ? reject(error) : resolve(bound)));

@@ -79,7 +79,10 @@ await store.batch(numbers, (tx, number) => tx.create("node", newNode(nodeIdOf(nu
 
 const registrar = new Registrar({ features: FEATURES, store, clock, managerNodeId: MANAGER, log });
 const dispatcher = new Dispatcher({
-  ...{ store, clock, random, identity, log },
+  store,
+  clock,
+  random,
+  identity,
   managerNodeId: MANAGER,
   managerAddress: () => "10.0.0.1:2377",
 });

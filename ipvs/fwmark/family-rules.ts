@@ -28,9 +28,11 @@ export function ruleChanges(
 ): RuleChange[] {
   const { before, after } = sidesOf(changes);
   return FAMILIES.map((family) => {
-    const [old, now] = [ofFamily(before, family), ofFamily(after, family)];
+    const old = ofFamily(before, family);
+    const now = ofFamily(after, family);
     if (old.length + now.length === 0 || marking === "nftables") return { family, input: "" };
-    const [had, has] = [isFamilyNeeded(family, known), isFamilyNeeded(family, wanted)];
+    const had = isFamilyNeeded(family, known);
+    const has = isFamilyNeeded(family, wanted);
     if (!has) return { family, input: had ? takeDownInput(family) : "" };
     if (!had) return { family, input: rewriteInput(NO_RULES, wantedRules(now, family, marking), family) };
     return {

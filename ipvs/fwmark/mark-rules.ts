@@ -116,7 +116,8 @@ function rejectRules(icmp: string, answer: string): readonly string[] {
 export function chainRules(frontends: MarkedFrontends, family: Family): ReadonlyMap<OwnChain, readonly string[]> {
   const host = family === "ip6" ? 128 : 32;
   const callRules = ([address, mark]: readonly [string, number]) => {
-    const [match, udpMark] = [`-d ${address}/${host}`, frontends.udpServices?.get(address)];
+    const match = `-d ${address}/${host}`;
+    const udpMark = frontends.udpServices?.get(address);
     if (udpMark === undefined) return [`${match} ${markTarget(mark)}`];
     return [`${match} ! -p udp ${markTarget(mark)}`, `${match} -p udp ${markTarget(udpMark)}`];
   };

@@ -97,7 +97,8 @@ function planSets(family: Family, found: FoundSets, services: readonly VirtualSe
   const wanted = markedFrontends(services);
   const entries = MARK_SETS[family]
     .map((set) => {
-      const [before, after] = [entriesOf(found.intact ? found.frontends : NO_FRONTENDS, set), entriesOf(wanted, set)];
+      const before = entriesOf(found.intact ? found.frontends : NO_FRONTENDS, set);
+      const after = entriesOf(wanted, set);
       const deleted = [...before].filter(([key, mark]) => after.get(key) !== mark).map(([key]) => key);
       return { set, deleted, added: new Map([...after].filter(([key, mark]) => before.get(key) !== mark)) };
     })

@@ -42,9 +42,11 @@ export function rulesOfSave(saved: SavedTables, family: Family): KernelRules {
  * rule to delete does not exist.
  */
 export function changeInput(before: Frontends, after: Frontends, family: Family): string {
-  const [had, has] = [chainRules(before, family), chainRules(after, family)];
+  const had = chainRules(before, family);
+  const has = chainRules(after, family);
   return input(family, (chain) => {
-    const [old, now] = [new Set(had.get(chain)), new Set(has.get(chain))];
+    const old = new Set(had.get(chain));
+    const now = new Set(has.get(chain));
     const lines: string[] = [];
     for (const rule of old) if (!now.has(rule)) lines.push(`-D ${chain.name} ${rule}`);
     for (const rule of now) if (!old.has(rule)) lines.push(`-A ${chain.name} ${rule}`);

@@ -41,7 +41,8 @@ export function withUdpServices(services: readonly VirtualService[]): readonly V
 }
 
 export function markedFrontends(services: readonly VirtualService[]): MarkedFrontends {
-  const [all, udp] = [wantedFrontends(services), wantedFrontends(udpServicesOf(services))];
+  const all = wantedFrontends(services);
+  const udp = wantedFrontends(udpServicesOf(services));
   const publishedServices = new Map([...all.publishedServices, ...udp.publishedServices]);
   return { ...all, publishedServices, udpServices: udp.virtualServices };
 }

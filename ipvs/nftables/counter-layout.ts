@@ -34,7 +34,8 @@ const COLLECTION_INTERVAL_MS = 60_000;
 /** After the filters, so that what they drop is not counted. */
 const PRIORITY = nft.PRIORITY_FILTER + 50;
 
-const [ORIGINAL, REPLY] = [0, 1];
+const ORIGINAL = 0;
+const REPLY = 1;
 
 export interface CounterTable {
   readonly id: TableId;

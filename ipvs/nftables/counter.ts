@@ -63,7 +63,8 @@ export class NftablesCounter extends DriverCounter {
     for (const { name, measure, unit } of COUNTER_SETS) {
       for (const { key, counter } of nft.elements({ ...table.id, name })) {
         if (!key || !counter) continue;
-        const [id, value] = [`${name} ${Buffer.from(key).toString("latin1")}`, Number(counter[unit])];
+        const id = `${name} ${Buffer.from(key).toString("latin1")}`;
+        const value = Number(counter[unit]);
         const grown = growth(readings.get(id)?.value, value);
         readings.set(id, { value, isMissing: false });
         absent.delete(id);

@@ -127,7 +127,8 @@ function destinationParts(service: VirtualService, slots: readonly string[], fou
   const actualCounts = countByAddress(actual);
   const parts = service.destinations.map(({ address, weight }): DriftPart => {
     const connections = found.connections(service, address);
-    const [wanted, has] = [wantedCounts.get(address) ?? 0, actualCounts.get(address) ?? 0];
+    const wanted = wantedCounts.get(address) ?? 0;
+    const has = actualCounts.get(address) ?? 0;
     if (wanted === has) return { part: address, state: "present", weight, connections };
     const state = has === 0 ? "missing" : "different";
     const text = `${wanted} of ${slots.length} slots`;

@@ -29,9 +29,11 @@ export function planChange(
 ): TableChange[] {
   const { before, after } = sidesOf(changes);
   return FAMILIES.map((family): TableChange => {
-    const [old, now] = [ofFamily(before, family), ofFamily(after, family)];
+    const old = ofFamily(before, family);
+    const now = ofFamily(after, family);
     if (old.length + now.length === 0) return { family, operations: [] };
-    const [had, has] = [isFamilyNeeded(family, known.services), isFamilyNeeded(family, wanted)];
+    const had = isFamilyNeeded(family, known.services);
+    const has = isFamilyNeeded(family, wanted);
     if (!has) return { family, operations: had ? [{ kind: "delete-table" }] : [] };
     const actual = wantedTable(old, (service) => known.rows?.get(service.mark) ?? slotsOf(service));
     const table = wantedTable(now, (service) => slotsAfter(actual.services.get(service.mark)?.slots ?? [], service));

@@ -214,7 +214,8 @@ function portSets(table: TableId): Layout["plainSets"] {
 
 const VERDICTS = { dataType: nft.NFT_DATA_VERDICT, dataLength: 16 };
 
-const [first, second] = [slot(0), slot(1)];
+const first = slot(0);
+const second = slot(1);
 const PROTOCOL: Expression = { kind: "meta", key: "l4proto", destination: first };
 const DESTINATION_PORT: Expression = {
   kind: "payload",

@@ -147,7 +147,8 @@ function diffSlots(
   const shard = shardOf(mark);
   const first = firstSlotOf(mark);
   for (let index = 0; index < Math.max(actual.length, wanted.length); index++) {
-    const [before, after] = [actual[index], wanted[index]];
+    const before = actual[index];
+    const after = wanted[index];
     if (before === after) continue;
     const key = first + index;
     if (before !== undefined) changes.delete(shard, { key, value: before });

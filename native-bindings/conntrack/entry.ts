@@ -51,7 +51,8 @@ export function parseConntrackEntry(payload: Buffer): ConntrackEntry {
     const value = attributes.get(type);
     return value && readU32be(value);
   };
-  const [timeoutSeconds, id] = [number(ct.CTA_TIMEOUT), number(ct.CTA_ID)];
+  const timeoutSeconds = number(ct.CTA_TIMEOUT);
+  const id = number(ct.CTA_ID);
   const zone = attributes.get(ct.CTA_ZONE);
   const tcpState = readTcpState(attributes.get(ct.CTA_PROTOINFO));
   return {
@@ -114,7 +115,8 @@ export type ConntrackKey = Pick<ConntrackEntry, "original"> & Partial<Pick<Connt
 export function writeConntrackDump(writer: MessageWriter, filter: ConntrackFilter = {}): void {
   writeGenericHeader(writer, filter.family ?? familyOfFilter(filter));
   writeMark(writer, filter.mark);
-  const [original, reply] = [forKernel(filter.original), forKernel(filter.reply)];
+  const original = forKernel(filter.original);
+  const reply = forKernel(filter.reply);
   if (!original && !reply) return;
   if (original) writeTuple(writer, ct.CTA_TUPLE_ORIG, original);
   if (reply) writeTuple(writer, ct.CTA_TUPLE_REPLY, reply);

@@ -114,7 +114,8 @@ export class ConntrackSocket implements Disposable {
   /** Deletes the entries whose answers come from the backend. Call it when no new flow is translated to the backend any more. */
   deleteToBackend(backend: BackendEntries): DeletedEntries {
     const { address, port, askedAddress, protocols = [IPPROTO_UDP] } = backend;
-    let [deleted, left] = [0, 0];
+    let deleted = 0;
+    let left = 0;
     for (const protocol of protocols) {
       const done = this.deleteMatching(
         ({ original, reply }) =>

@@ -118,7 +118,8 @@ function parseEntry(data: Buffer): IpsetEntry {
   const field = (type: number, what: string) => required(attributes.get(type), what);
   const ip = parseAttributes(field(ipset.IPSET_ATTR_IP, "address"));
   const bytes = required(ip.get(ipset.IPSET_ATTR_IPADDR_IPV4) ?? ip.get(ipset.IPSET_ATTR_IPADDR_IPV6), "address");
-  const [number, mark] = [attributes.get(ipset.IPSET_ATTR_PORT), attributes.get(ipset.IPSET_ATTR_SKBMARK)];
+  const number = attributes.get(ipset.IPSET_ATTR_PORT);
+  const mark = attributes.get(ipset.IPSET_ATTR_SKBMARK);
   const port = number && {
     prefixLength: readU8(field(ipset.IPSET_ATTR_CIDR, "prefix length")),
     protocol: readU8(field(ipset.IPSET_ATTR_PROTO, "protocol")),

@@ -113,7 +113,8 @@ export function parseRule(payload: Buffer): Rule {
   if (action === undefined) throw new NetlinkFormatError(`rule action ${payload.readUInt8(7)}`);
   const fields = readFields(parseAttributes(payload, rt.FIB_RULE_HEADER_BYTES), FIELDS);
   const { source, destination, table, ...others } = fields;
-  const [destinationLength, sourceLength] = [payload.readUInt8(1), payload.readUInt8(2)];
+  const destinationLength = payload.readUInt8(1);
+  const sourceLength = payload.readUInt8(2);
   const zero = family === AF_INET6 ? "::" : "0.0.0.0";
   return {
     family,

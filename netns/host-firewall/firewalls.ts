@@ -89,7 +89,10 @@ export function firewallsOf(
       HOOKS.filter((hook) => FILTERING_TABLES.includes(table) && rules.policies?.has(hook.toUpperCase())).map(
         (hook) => ({
           ...iptablesFirewall(rules.chains.has(DOCKER_USER) ? adjust(rules) : rules, hook.toUpperCase(), isOurs),
-          ...{ program, table, hook, isBeforeNat: hook === "prerouting" },
+          program,
+          table,
+          hook,
+          isBeforeNat: hook === "prerouting",
         }),
       ),
     ),

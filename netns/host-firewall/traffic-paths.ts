@@ -148,7 +148,8 @@ export function checkForwardedIpv6(
   bridge: string,
   { hasNativePorts, hasOutbound }: { readonly hasNativePorts: boolean; readonly hasOutbound: boolean },
 ): readonly (Omit<TrafficPath, "name"> & { readonly name: string })[] {
-  const [outer, firewalls] = [uplinks(bridge, "ip6"), firewallsAt("forward", bridge, "ip6")];
+  const outer = uplinks(bridge, "ip6");
+  const firewalls = firewallsAt("forward", bridge, "ip6");
   const isUsed = ({ translated }: Packet) => (translated ? hasNativePorts : hasOutbound);
   return bridgePaths(bridge).map(({ name, describe, ...way }) => {
     const packets = (link: string) =>
@@ -192,7 +193,8 @@ export interface ClientPort {
  */
 export function checkPorts(bridge: string, ports: readonly ClientPort[]): readonly (readonly Obstacle[])[] {
   const firewalls = firewallsOf(readRuleset("ip", bridge), (table) => withOurs(table, bridge));
-  const [outer, addresses] = [uplinks(bridge), outerAddresses(bridge, "ip")];
+  const outer = uplinks(bridge);
+  const addresses = outerAddresses(bridge, "ip");
   return ports.map(({ protocol, port, targetPort }) => {
     const forwarded = (inInterface: string): readonly Packet[] => {
       const address = addresses.find(({ link }) => link === inInterface)?.address;

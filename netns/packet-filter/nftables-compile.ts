@@ -153,7 +153,8 @@ function compileAction(action: Exclude<PacketAction, { kind: "reject" }>, family
     case "map-source": {
       // The kernel's own flag for this needs Linux 5.8.
       const prefix = parsePrefix(action.prefix, family)!;
-      const [offset, length] = [ADDRESS_OFFSETS[family].source, prefix.address.length];
+      const offset = ADDRESS_OFFSETS[family].source;
+      const length = prefix.address.length;
       return [
         { kind: "payload", base: "network", offset, length, destination: REGISTER },
         bitwise(

@@ -13,14 +13,39 @@ export function readReleasedExports(project: string): readonly (readonly [module
 
 /** The manager's functions and classes that now take its features as the argument at this position, by today's names. */
 const AS_ARGUMENT: Readonly<Record<string, number>> = {
-  ...{ PendingTasks: 0, Observer: 1, ActionApplier: 2, checkClusterSpec: 2, NodeRegistry: 2, placementView: 2 },
-  ...{ serviceStoreView: 2, StoreWatch: 2, checkServiceSpec: 3, refuseWhileUsed: 4, WatchStream: 4, writeMove: 5 },
+  PendingTasks: 0,
+  Observer: 1,
+  ActionApplier: 2,
+  checkClusterSpec: 2,
+  NodeRegistry: 2,
+  placementView: 2,
+  serviceStoreView: 2,
+  StoreWatch: 2,
+  checkServiceSpec: 3,
+  refuseWhileUsed: 4,
+  WatchStream: 4,
+  writeMove: 5,
 };
 /** Those that take them as a member of the options at this position. */
 const AS_MEMBER: Readonly<Record<string, number>> = {
-  ...{ controlService: 0, clusterMethods: 0, configMethods: 0, networkMethods: 0, nodeMethods: 0, secretMethods: 0 },
-  ...{ serviceMethods: 0, taskMethods: 0, Payloads: 0, newCluster: 0, Registrar: 0, MembershipService: 0, Services: 0 },
-  ...{ ServiceOrchestrator: 0, Planner: 0, Rebalancer: 0, RunningMember: 0, Scheduler: 2 },
+  controlService: 0,
+  clusterMethods: 0,
+  configMethods: 0,
+  networkMethods: 0,
+  nodeMethods: 0,
+  secretMethods: 0,
+  serviceMethods: 0,
+  taskMethods: 0,
+  Payloads: 0,
+  newCluster: 0,
+  Registrar: 0,
+  MembershipService: 0,
+  Services: 0,
+  ServiceOrchestrator: 0,
+  Planner: 0,
+  Rebalancer: 0,
+  RunningMember: 0,
+  Scheduler: 2,
 };
 
 /**

@@ -14,8 +14,13 @@ const READ_TIMEOUT_MS = 20_000 * slowness;
 /** Runs work on a connection. @returns false when the connection or a query has failed, which the faults of a test cause all the time */
 async function connected(host, timeoutMs, work) {
   const client = new pg.Client({
-    ...{ host, port: Number(port), user: "postgres", database: "postgres", ssl: false },
-    ...{ connectionTimeoutMillis: CONNECT_TIMEOUT_MS, query_timeout: timeoutMs },
+    host,
+    port: Number(port),
+    user: "postgres",
+    database: "postgres",
+    ssl: false,
+    connectionTimeoutMillis: CONNECT_TIMEOUT_MS,
+    query_timeout: timeoutMs,
   });
   // The next query fails too.
   client.on("error", () => {});

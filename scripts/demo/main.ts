@@ -92,7 +92,9 @@ async function startEngines(hosts: Cluster): Promise<Workload> {
 try {
   stage.title(hasEngines ? "Three hosts, each with a Docker Engine of its own" : `Three hosts on Linux ${release()}`);
   cluster = Cluster.prepare({
-    ...{ tag: `d${process.pid % 100000}`, hosts: HOSTS, clients: CLIENTS },
+    tag: `d${process.pid % 100000}`,
+    hosts: HOSTS,
+    clients: CLIENTS,
     ...(options.ipvs ? { timeoutMs: SLOW_KERNEL_TIMEOUT_MS } : { managers: HOSTS }),
     ...(hasEngines ? { engines: {}, ownSessions: options.migrate } : {}),
   });

@@ -14,7 +14,8 @@ export class Stage {
 
   title(text: string): void {
     this.#titles++;
-    const [before, after] = [`── ${this.#titles}. ${text} `, ` ${this.#seconds()} s`];
+    const before = `── ${this.#titles}. ${text} `;
+    const after = ` ${this.#seconds()} s`;
     this.say(`\n${before}${"─".repeat(Math.max(2, this.#width - before.length - after.length))}${after}`);
   }
 

@@ -20,6 +20,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { localSockets } from "../../src/model/local-sockets.js";
+import type { ClusterOptions } from "./cluster-options.js";
 import {
   createService,
   joinTokens,
@@ -29,7 +30,6 @@ import {
   type ProcessService,
   type Tokens,
 } from "./control-client.js";
-import type { EngineSettings } from "./engine.js";
 import { HostEngines } from "./host-engines.js";
 import { type Block, type FabricHost, HostFabric, type Undo } from "./host-fabric.js";
 import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
@@ -37,36 +37,6 @@ import { NodeClient } from "./node-client.js";
 import { until } from "./poll.js";
 import { BUILD, DAEMON, programsOf } from "./programs.js";
 import { type Outcome, type Request, tsctlMeanwhile, tsctlNow } from "./tsctl.js";
-
-export interface ClusterOptions {
-  /** A tag that makes names unique on this machine; at most 6 characters of [a-z0-9]. */
-  readonly tag: string;
-  /** The names of the hosts, all of which run tasks. */
-  readonly hosts: readonly string[];
-  /** The names of the managers, beginning with the one that initializes the cluster. Default: the first host. */
-  readonly managers?: readonly string[];
-  /** Further hosts that are not members of the cluster. */
-  readonly clients?: readonly string[];
-  readonly subnet?: string;
-  /** An existing folder for the hosts' files, in place of a new temporary one. */
-  readonly directory?: string;
-  /** The user that managers run as. */
-  readonly managerUser?: string;
-  /** The daemon.json of a Docker Engine for each host, {} for the defaults. Without it, hosts have no engine. */
-  readonly engines?: EngineSettings;
-  /** Gives all hosts and clients mounts of their own, with a run folder in memory and no name server of the machine: see engine-host.sh. */
-  readonly ownMounts?: boolean;
-  /** Gives each tswarmd a session, as each dockerd has, because Linux shares the CPU among sessions. It needs `engines`, which end what is left. */
-  readonly ownSessions?: boolean;
-  /** Additional flags for every tswarmd. */
-  readonly daemonArguments?: readonly string[];
-  /** The build folder of another version of tswarm, which all hosts run until {@link Cluster.install}. */
-  readonly build?: string;
-  /** Starts every daemon in no cluster, as a new installation does. */
-  readonly isFresh?: boolean;
-  /** The time limit in milliseconds until all nodes are ready. */
-  readonly timeoutMs?: number;
-}
 
 interface Daemon {
   readonly host: FabricHost;
@@ -131,7 +101,10 @@ export class Cluster {
     const { hosts } = this.#options;
     await this.engines.start(this.hosts);
     if (this.#options.ownMounts) await this.engines.separate(this.#fabric.hosts);
-    if (this.#options.isFresh) return void (await Promise.all(hosts.map((name) => this.startWaiting(name))));
+    if (this.#options.isFresh) {
+      await Promise.all(hosts.map((name) => this.startWaiting(name)));
+      return;
+    }
     const [first, ...others] = new Set([...this.managers, ...hosts]);
     await this.startDaemon(first!);
     await Promise.all(others.map((name) => this.startDaemon(name)));

@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { Cluster, type ClusterOptions } from "./cluster.js";
+import { Cluster } from "./cluster.js";
+import type { ClusterOptions } from "./cluster-options.js";
 import { makeImage } from "./image.js";
 import { BUILD } from "./programs.js";
 

@@ -91,8 +91,15 @@ export class Operator {
 
   async tasks(id: string): Promise<readonly Task[]> {
     const filters = {
-      ...{ names: [], idPrefixes: [], labels: {}, serviceIds: [id], nodeIds: [], desiredStates: [] },
-      ...{ namePrefixes: [], runtimes: [], upToDate: false },
+      names: [],
+      idPrefixes: [],
+      labels: {},
+      serviceIds: [id],
+      nodeIds: [],
+      desiredStates: [],
+      namePrefixes: [],
+      runtimes: [],
+      upToDate: false,
     };
     return (await this.#call(ControlService.listTasks, { filters })).tasks;
   }

@@ -2,7 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { localSockets } from "../../src/model/local-sockets.js";
-import { Cluster, type ClusterOptions } from "./cluster.js";
+import { Cluster } from "./cluster.js";
+import type { ClusterOptions } from "./cluster-options.js";
 import { REGISTRY_USER, Registry, type RegistryOptions, type RegistryPassword } from "./registry.js";
 
 export interface RegistryClusterOptions extends Omit<ClusterOptions, "subnet"> {

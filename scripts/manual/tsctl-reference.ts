@@ -29,7 +29,8 @@ export function tsctlBlocks(): Map<string, string> {
 }
 
 function differences(command: Command, base: Command): string {
-  const [own, inherited] = [ownFlags(command), ownFlags(base)];
+  const own = ownFlags(command);
+  const inherited = ownFlags(base);
   const isSame = (one: Option, other: Option) => one.flags === other.flags && one.description === other.description;
   const lacking = inherited
     .filter(({ long }) => !own.some((one) => one.long === long))

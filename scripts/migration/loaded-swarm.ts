@@ -94,8 +94,12 @@ export class LoadedSwarm {
     const { route, managers, perSecond = 25, networkOptions = {}, screen } = this.#options;
     const pace = { perSecond, timeoutMs: REQUEST_TIMEOUT_MS * this.#slowness };
     const file = writeStack({
-      ...{ folder: this.#folder, replicas: this.hosts.length, database: this.database, networkOptions },
-      ...{ requests: route === "task names" ? pace : undefined, slowness: this.#slowness },
+      folder: this.#folder,
+      replicas: this.hosts.length,
+      database: this.database,
+      networkOptions,
+      requests: route === "task names" ? pace : undefined,
+      slowness: this.#slowness,
     });
     const words = ["stack", "deploy", "--resolve-image", "never", "--compose-file", file, STACK];
     screen?.command(managers[0]!, ["docker", ...words]);

@@ -4,7 +4,14 @@ import { GLOBAL_FLAGS } from "./settings.js";
 
 /** The commands of `docker swarm`, which are top-level commands of tsctl. */
 const SWARM_COMMANDS: ReadonlySet<string> = new Set([
-  ...["ca", "init", "join", "join-token", "leave", "unlock", "unlock-key", "update"],
+  "ca",
+  "init",
+  "join",
+  "join-token",
+  "leave",
+  "unlock",
+  "unlock-key",
+  "update",
 ]);
 
 const ALTERNATIVES: Readonly<Record<string, string>> = {

@@ -30,8 +30,17 @@ const ENDPOINT = { Mode: "vip", Ports: PORTS };
 const NETWORK = { IPAM: { Config: [{ Subnet: "", Gateway: "", IPRange: "" }] } };
 const TASK_SPEC = {
   ContainerSpec: {
-    ...{ Image: "", Labels: {}, Command: [], Args: [], Hostname: "", Env: [], Dir: "", User: "" },
-    ...{ Mounts: [{ Source: "", Target: "", ReadOnly: false }], Secrets: [], Configs: [] },
+    Image: "",
+    Labels: {},
+    Command: [],
+    Args: [],
+    Hostname: "",
+    Env: [],
+    Dir: "",
+    User: "",
+    Mounts: [{ Source: "", Target: "", ReadOnly: false }],
+    Secrets: [],
+    Configs: [],
   },
   Resources: { Limits: AMOUNTS, Reservations: AMOUNTS },
   RestartPolicy: { Condition: "any", MaxAttempts: 0 },
@@ -48,11 +57,16 @@ const SERVICE = {
   },
   Endpoint: { Spec: ENDPOINT, Ports: PORTS, VirtualIPs: [] },
   UpdateStatus: { State: "", StartedAt: "", CompletedAt: "", Message: "" },
-  ...{ PreviousSpec: null, JobStatus: null },
+  PreviousSpec: null,
+  JobStatus: null,
 };
 const TASK = {
   ...META,
-  ...{ Spec: TASK_SPEC, ServiceID: "", Slot: 0, NodeID: "", JobIteration: null },
+  Spec: TASK_SPEC,
+  ServiceID: "",
+  Slot: 0,
+  NodeID: "",
+  JobIteration: null,
   Status: { Message: "", Err: "", ContainerStatus: null, PortStatus: { Ports: null } },
   NetworksAttachments: [{ Network: NETWORK, Addresses: [] }],
 };
@@ -126,7 +140,8 @@ function templateValue(name: string, json: unknown, full: unknown, table: unknow
   if (MAPS.test(name)) return new Map(Object.entries(value));
   const struct = {};
   for (const key of Object.keys({ ...(json as Json), ...(table as Json), ...(full as Json) })) {
-    const [own, filled] = [member(json, key), member(table, key)];
+    const own = member(json, key);
+    const filled = member(table, key);
     const enumerable = own !== undefined || (Object.hasOwn(table ?? {}, key) && filled !== null);
     Object.defineProperty(struct, key, { value: templateValue(key, own, member(full, key), filled), enumerable });
   }

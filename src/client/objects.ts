@@ -242,7 +242,8 @@ export function byName(a: string, b: string): number {
   const ofA: readonly string[] = a.match(PARTS) ?? [];
   const ofB: readonly string[] = b.match(PARTS) ?? [];
   for (let at = 0; at < Math.min(ofA.length, ofB.length); at++) {
-    const [one, other] = [ofA[at]!, ofB[at]!];
+    const one = ofA[at]!;
+    const other = ofB[at]!;
     const difference = Number(one) - Number(other) || compareBytes(one.toLowerCase(), other.toLowerCase());
     if (difference !== 0) return difference;
   }

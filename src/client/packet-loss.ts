@@ -19,6 +19,7 @@ export function explainsSilence({ probes, lost }: Count): boolean {
 /** Adds up the counts of several paths: "15 %", and "27 of 180 probes". */
 export function lossWords(paths: readonly Count[]): { readonly rate: string; readonly count: string } {
   const sum = (field: keyof Count) => paths.reduce((total, path) => total + path[field], 0);
-  const [lost, probes] = [sum("lost"), sum("probes")];
+  const lost = sum("lost");
+  const probes = sum("probes");
   return { rate: `${Math.round((100 * lost) / probes)} %`, count: `${lost} of ${probes} probes` };
 }

@@ -66,7 +66,8 @@ function changeOf({ firewalls, entrances, bridge }: Ipv6Host, native: NativePort
     const relayed: Path = { firewalls, entrance, port: { protocol, port: publishedPort }, target: undefined };
     const forwarded: Path = { ...relayed, target: { ...bridge, port: targetPort } };
     for (const { sample } of rangesOn([relayed, forwarded], []).all) {
-      const [before, after] = [outcomeOf(relayed, sample), outcomeOf(forwarded, sample)];
+      const before = outcomeOf(relayed, sample);
+      const after = outcomeOf(forwarded, sample);
       if (isMoreOpen(after, before)) change.bypassedRule ||= closingRule(before);
       if (after.state === "closed" && before.state !== "closed") change.closingRule ||= closingRule(after);
     }

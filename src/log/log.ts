@@ -67,7 +67,8 @@ export function logTo(output: Output, { part, isJournal, now = Date.now }: LogOp
  * @param crash reports an uncaught error, given with its stack, and exits
  */
 export function captureStrayOutput(log: Log, crash: (text: string) => never): void {
-  console.error = console.warn = (...values: unknown[]) => log(format(...values), "warning");
+  console.warn = (...values: unknown[]) => log(format(...values), "warning");
+  console.error = console.warn;
   process.on("uncaughtException", (error: unknown) => crash(stackOf(error)));
 }
 

@@ -270,8 +270,11 @@ export class Manager implements ServingManager {
     const { remoteAddress, clock = systemClock, log } = this.#options;
     if (remoteAddress === undefined || this.#remote) return;
     const remote = new RemoteServer({
-      ...{ identity: this.#tls, callers: this.#callers, clients: this.#clients },
-      ...{ now: () => clock.now(), log },
+      identity: this.#tls,
+      callers: this.#callers,
+      clients: this.#clients,
+      now: () => clock.now(),
+      log,
     });
     this.#services.addForClients(remote.clientHost, false);
     this.#services.addForClients(remote.readerHost, true);

@@ -16,10 +16,8 @@ const redactedSpecs = new WeakMap<TaskSpec, TaskSpec>();
 /** Returns a service as clients see it: without credentials, and with the tags that they wrote. */
 export function redactService(service: Service): Service {
   const { spec, previousSpec } = service;
-  const [redacted, previous] = [
-    spec && withoutCredentials(asWritten(spec)),
-    previousSpec && withoutCredentials(asWritten(previousSpec)),
-  ];
+  const redacted = spec && withoutCredentials(asWritten(spec));
+  const previous = previousSpec && withoutCredentials(asWritten(previousSpec));
   return redacted === spec && previous === previousSpec
     ? service
     : { ...service, spec: redacted, previousSpec: previous };
@@ -36,7 +34,8 @@ export function redactTask(task: Task): Task {
  * @returns it with the service's present credentials, where the client sends none
  */
 export function withKnownCredentials(asked: ServiceSpec, current: ServiceSpec | undefined): ServiceSpec {
-  const [container, known] = [containerOf(asked.task), containerOf(current?.task)];
+  const container = containerOf(asked.task);
+  const known = containerOf(current?.task);
   if (!container || container.pullOptions || !known?.pullOptions) return asked;
   return withCredentialsOf(asked, current);
 }
@@ -48,7 +47,8 @@ export function withStoredCredentials(asked: ServiceSpec, stored: Service | unde
 
 /** Replaces the credentials of a specification with those of a newer one, if that has any for the same registry. */
 export function withCredentialsOf(spec: ServiceSpec, newer: ServiceSpec | undefined): ServiceSpec {
-  const [container, known] = [containerOf(spec.task), containerOf(newer?.task)];
+  const container = containerOf(spec.task);
+  const known = containerOf(newer?.task);
   if (!container || !known?.pullOptions) return spec;
   if (parseImage(container.image)?.domain !== parseImage(known.image)?.domain) return spec;
   return { ...spec, task: { ...spec.task!, ...withPullOptions(container, known.pullOptions) } };

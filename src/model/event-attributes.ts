@@ -19,8 +19,12 @@ export type Facts = Readonly<Record<string, string>>;
 
 /** The task states that produce an event: running, and the terminal states. */
 const REPORTED_STATES: ReadonlySet<TaskState> = new Set([
-  ...[TaskState.RUNNING, TaskState.COMPLETE, TaskState.SHUTDOWN],
-  ...[TaskState.FAILED, TaskState.REJECTED, TaskState.ORPHANED],
+  TaskState.RUNNING,
+  TaskState.COMPLETE,
+  TaskState.SHUTDOWN,
+  TaskState.FAILED,
+  TaskState.REJECTED,
+  TaskState.ORPHANED,
 ]);
 
 /** Returns the action of a task's event, which is its new state; undefined when the change is no event. */

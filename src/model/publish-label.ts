@@ -93,7 +93,8 @@ export function namedPorts(spec: PublishingSpec): ReadonlySet<string> {
 export function publishesAlike(known: PublishingSpec | undefined, wanted: PublishingSpec | undefined): boolean {
   if (hasNativeIpv6(known) !== hasNativeIpv6(wanted)) return false;
   if (known?.annotations?.labels[PUBLISH_LABEL] === wanted?.annotations?.labels[PUBLISH_LABEL]) return true;
-  const [before, after] = [restrictionOf(known), restrictionOf(wanted)];
+  const before = restrictionOf(known);
+  const after = restrictionOf(wanted);
   const isSame = (port: PortNumbers) => before.addressesOf(port)?.join() === after.addressesOf(port)?.join();
   return after.problem !== undefined || (wanted?.endpoint?.ports ?? []).every(isSame);
 }
@@ -107,7 +108,8 @@ export function writeLabel(ports: readonly PortNumbers[], addressesOf: Addresses
       const before = `${bracketed(address)}:${port.publishedPort === 0 ? ":" : ""}`;
       const after = `/${Protocol[port.protocol].toLowerCase()}`;
       const own = getOrAdd(runs, before + after, () => []);
-      const [run, number] = [own.at(-1), numberOf(port)];
+      const run = own.at(-1);
+      const number = numberOf(port);
       if (run && number <= run.last + 1) run.last = number;
       else own.push({ before, after, first: number, last: number });
     }

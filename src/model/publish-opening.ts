@@ -44,7 +44,8 @@ function closingLabel(spec: PublishingSpec, opened: Opened): string | undefined 
 
 /** A port continues the one with its number, or else one with its target that is gone. */
 function openedPorts(before: PublishingSpec | undefined, after: PublishingSpec): Opened {
-  const [known, wanted] = [restrictionOf(before), restrictionOf(after)];
+  const known = restrictionOf(before);
+  const wanted = restrictionOf(after);
   const restricted = (before?.endpoint?.ports ?? []).filter((port) => known.addressesOf(port)?.length);
   if (restricted.length === 0) return new Map();
   const targetOf = ({ targetPort, protocol }: PortNumbers) => `${targetPort}/${protocol}`;

@@ -55,7 +55,8 @@ export function specChanges(
 function digestChanges(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
   const earlier = recordsOf(before);
   return [...recordsOf(after)].flatMap(([tag, record]) => {
-    const [old, now] = [recordText(earlier.get(tag)), recordText(record)];
+    const old = recordText(earlier.get(tag));
+    const now = recordText(record);
     if (old === "" || old === now) return [];
     return [{ field: "image", before: `${tag} (${old})`, after: `${tag} (${now})`, hidden: false }];
   });

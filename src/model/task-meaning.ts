@@ -46,9 +46,11 @@ export function isSameEndpoint(a: EndpointSpec | undefined, b: EndpointSpec | un
 export function withStoredForm(spec: ServiceSpec, stored: ServiceSpec | undefined): ServiceSpec {
   if (!spec.task || !stored?.task) return spec;
   if (!isDeepStrictEqual(mountBackupLabels(spec.task), mountBackupLabels(stored.task))) return spec;
-  const [now, before] = [meaningOf(spec.task), meaningOf(stored.task)];
+  const now = meaningOf(spec.task);
+  const before = meaningOf(stored.task);
   const task = keepingSame(spec.task, stored.task, now, before);
-  const [container, known] = [containerOf(task), containerOf(stored.task)];
+  const container = containerOf(task);
+  const known = containerOf(stored.task);
   // New credentials alone replace no task under Docker either.
   const value = container && known && keepingSame(container, known, containerOf(now)!, containerOf(before)!);
   return {

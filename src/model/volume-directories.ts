@@ -63,8 +63,22 @@ export function directoryOf(name: string): string | undefined {
 /** A restore adds a suffix to the name, which must not be cut. */
 const MAX_NAME_LENGTH = 220;
 const SYSTEM_TREES = [
-  ...["/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/proc", "/run", "/sbin", "/snap", "/sys", "/usr"],
-  ...["/var/run", "/var/lock", "/var/spool/cron"],
+  "/bin",
+  "/boot",
+  "/dev",
+  "/etc",
+  "/lib",
+  "/lib32",
+  "/lib64",
+  "/proc",
+  "/run",
+  "/sbin",
+  "/snap",
+  "/sys",
+  "/usr",
+  "/var/run",
+  "/var/lock",
+  "/var/spool/cron",
   ...["apt", "containerd", "docker", "dpkg", "rpm", "swarmd", "systemd"].map((name) => `/var/lib/${name}`),
 ];
 /** Directories inside these may hold a service's data. */

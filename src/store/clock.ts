@@ -60,7 +60,8 @@ export class ClusterClock implements Clock {
 
 /** Returns a clock that does not go back with the host's, so that a wait of a second does not become one of a year. */
 export function steadyClock(clock: Clock): Clock {
-  let [lastMs, addedMs] = [clock.now(), 0];
+  let lastMs = clock.now();
+  let addedMs = 0;
   return {
     now() {
       const nowMs = clock.now();

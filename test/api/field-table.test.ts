@@ -14,8 +14,15 @@ function leavesOf(message: DescMessage, prefix = ""): readonly string[] {
 }
 
 const SETTING: Setting = {
-  ...{ way: "api", network: "overlay", tag: "a", port: 8000, folder: "/a" },
-  ...{ nodeAddress: "192.0.2.1", secretId: "a", configId: "b", engine: 28 },
+  way: "api",
+  network: "overlay",
+  tag: "a",
+  port: 8000,
+  folder: "/a",
+  nodeAddress: "192.0.2.1",
+  secretId: "a",
+  configId: "b",
+  engine: 28,
 };
 
 test("the table has a row for each field, and for no other", (t) => {

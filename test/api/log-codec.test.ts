@@ -27,7 +27,8 @@ const line = fc
 const lines = fc.array(line, { maxLength: 20 });
 
 test("published log messages are encoded and decoded exactly as by the generated codec", (t) => {
-  const [ours, theirs] = [LOG_SERVICES.broker.publishLogs, LogBrokerService.publishLogs];
+  const ours = LOG_SERVICES.broker.publishLogs;
+  const theirs = LogBrokerService.publishLogs;
   forAll(t, [id, lines, fc.boolean()], (subscriptionId, messages, close) => {
     const message = PublishLogsMessage.fromPartial({ subscriptionId, messages, close });
     const bytes = theirs.requestSerialize(message);
@@ -37,7 +38,8 @@ test("published log messages are encoded and decoded exactly as by the generated
 });
 
 test("subscribed log messages are encoded and decoded exactly as by the generated codec", (t) => {
-  const [ours, theirs] = [LOG_SERVICES.reader.subscribeLogs, LogsService.subscribeLogs];
+  const ours = LOG_SERVICES.reader.subscribeLogs;
+  const theirs = LogsService.subscribeLogs;
   forAll(t, [lines], (messages) => {
     const bytes = theirs.responseSerialize({ messages });
     t.deepEqual(ours.responseSerialize({ messages }), bytes);
@@ -46,7 +48,8 @@ test("subscribed log messages are encoded and decoded exactly as by the generate
 });
 
 test("bytes that are cut or damaged are read, or refused, as by the generated codec", (t) => {
-  const [ours, theirs] = [LOG_SERVICES.broker.publishLogs, LogBrokerService.publishLogs];
+  const ours = LOG_SERVICES.broker.publishLogs;
+  const theirs = LogBrokerService.publishLogs;
   const outcome = (read: (bytes: Buffer) => unknown, bytes: Buffer) => {
     try {
       return read(bytes);

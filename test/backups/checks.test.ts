@@ -18,7 +18,8 @@ test("a backup that is reported as good can be restored", async (t) => {
       t.regex(stderr, error);
     };
     const state = () => JSON.parse(tsctl("backup ls --format json"))[0].state as string;
-    const [key, share] = [join(directory, "key"), join(directory, "share")];
+    const key = join(directory, "key");
+    const share = join(directory, "share");
     const largestPack = () =>
       (readdirSync(join(share, "volume-db/data"), { recursive: true }) as string[])
         .map((name) => join(share, "volume-db/data", name))
@@ -54,7 +55,8 @@ test("a backup that is reported as good can be restored", async (t) => {
     await untilRows(ROWS);
 
     // A bit flips, which only reading the data shows.
-    const [pack, content] = [largestPack(), readFileSync(largestPack())];
+    const pack = largestPack();
+    const content = readFileSync(largestPack());
     writeFileSync(pack, Buffer.from(content).fill(content[1000]! ^ 1, 1000, 1001));
     fails("backup verify db", /are damaged: .* is corrupt; backups? \w{8}.* cannot be restored/);
     t.is(state(), "damaged");

@@ -18,7 +18,8 @@ test("a backup that succeeds, and one that fails, show in the commands, the metr
   await withCluster(t, "bc", { hosts: ["host1"], daemonArguments: ["--metrics-addr", METRICS] }, async (cluster) => {
     const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more]);
     const outcome = (line: string) => cluster.outcome(line.split(" "));
-    const [key, folder] = [join(cluster.directory, "recovery.key"), join(cluster.directory, "nas")];
+    const key = join(cluster.directory, "recovery.key");
+    const folder = join(cluster.directory, "nas");
     writeFileSync(key, randomBytes(32).toString("hex"));
     mkdirSync(folder);
     tsctl("secret create key", key);

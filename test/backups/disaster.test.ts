@@ -106,7 +106,8 @@ async function lose(t: ExecutionContext, reader: Reader, folders: Folders): Prom
   await updateDatabase(bed, dumpLabels());
   await Promise.all([bed.tsctl("backup", "create", VOLUME), bed.tsctl("backup", "create", "--cluster")]);
   t.true(await reader.addCategory("host1", "too late"));
-  const [objects, backups] = [await objectsOf(bed), await backupsOf(bed)];
+  const objects = await objectsOf(bed);
+  const backups = await backupsOf(bed);
   await Promise.all(THREE_HOSTS.map((host) => cluster.powerOff(host)));
   return { root: bed.root, fingerprint: answer!.certificate.fingerprint256, objects, backups, files, rows, dumped };
 }

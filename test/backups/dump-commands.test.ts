@@ -38,7 +38,8 @@ test.before(async (t) => {
   const setting = { hosts: [HOST], engines: {}, daemonArguments: STEADY_LEADER };
   cluster = await Cluster.start({ ...setting, tag: `bd${process.pid % 10000}` });
   await cluster.engines.load(witnessImage());
-  const [key, folder] = [join(cluster.directory, "recovery.key"), join(cluster.directory, "nas")];
+  const key = join(cluster.directory, "recovery.key");
+  const folder = join(cluster.directory, "nas");
   writeFileSync(key, randomBytes(32).toString("hex"));
   mkdirSync(folder);
   tsctl("secret create key", key);

@@ -57,7 +57,10 @@ test.before(async (t) => {
   t.timeout(600_000);
   cluster = await Cluster.start({ hosts: HOSTS, managers: HOSTS, tag: `dr${process.pid % 10000}` });
   const inFolder = (name: string) => join(cluster.directory, name);
-  [data, journal, gate, socket] = [inFolder("data"), inFolder("journal"), inFolder("gate"), inFolder("sockets/db")];
+  data = inFolder("data");
+  journal = inFolder("journal");
+  gate = inFolder("gate");
+  socket = inFolder("sockets/db");
   for (const folder of [data, journal, inFolder("sockets"), inFolder("nas")]) mkdirSync(folder);
   writeFileSync(inFolder("key"), randomBytes(32).toString("hex"));
   writeFileSync(inFolder("token"), TOKEN);

@@ -23,7 +23,8 @@ test("files are listed and fetched, by those who may, and a failure leaves nothi
       t.is(outcome.status, status, line);
       t.regex(outcome.stderr, message);
     };
-    const [out, nas] = [at("out"), at("nas")];
+    const out = at("out");
+    const nas = at("nas");
     for (const folder of [out, nas]) mkdirSync(folder);
     writeFileSync(at("key"), randomBytes(32).toString("hex"));
     tsctl("secret create key", at("key"));

@@ -12,7 +12,9 @@ const HOSTS = ["host1", "host2"];
 
 test("a locked cluster of two managers comes back from a file, on another host", async (t) => {
   const directory = temporaryDirectory(t);
-  const [file, key, pipe] = [join(directory, "backup"), join(directory, "key"), join(directory, "pipe")];
+  const file = join(directory, "backup");
+  const key = join(directory, "key");
+  const pipe = join(directory, "pipe");
   await withCluster(t, "fr", { hosts: HOSTS, managers: HOSTS, timeoutMs: 120_000 }, async (cluster) => {
     const refuses = (message: RegExp, args: readonly string[], host = "host1") => {
       const { status, stderr } = cluster.outcome(args, host);

@@ -17,7 +17,8 @@ test("after a loss, the backups of the data are found and offered, and those of 
     const outcome = (line: string, ...more: string[]) => cluster.outcome([...line.split(" "), ...more]);
     const folder = (name: string) => join(cluster.stateDir("host1"), "volumes", name, "_data");
     const backupIds = () => tsctl("volume backups --quiet db").split("\n").slice(0, -1);
-    const [key, share] = [join(directory, "key"), join(directory, "share")];
+    const key = join(directory, "key");
+    const share = join(directory, "share");
     writeFileSync(key, KEY);
     mkdirSync(share);
     const createTarget = () => {

@@ -15,7 +15,8 @@ test("kills and damage are remembered, and a deleted repository is created again
       return outcome.stdout + outcome.stderr;
     };
     const state = () => JSON.parse(tsctl("backup ls --format json")).at(-1).state as string;
-    const [key, share] = [join(cluster.directory, "key"), join(cluster.directory, "share")];
+    const key = join(cluster.directory, "key");
+    const share = join(cluster.directory, "share");
     writeFileSync(key, "0123456789abcdef".repeat(4));
     mkdirSync(share);
     tsctl("secret create key", key);

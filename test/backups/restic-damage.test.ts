@@ -25,14 +25,17 @@ const FILL = "head -c 300K /dev/urandom >table";
 /** Runs steps as the leader does, who passes on what a check has found. */
 async function run(bed: ResticBed, ...steps: readonly Step[]) {
   const runId = randomBytes(8).toString("hex");
-  const result = { id: "", damaged: [] as readonly string[], cause: "", remedy: "", warnings: [] as string[] };
+  const result = { id: "", damaged: [] as readonly string[], cause: "", remedy: "", warnings: [] as readonly string[] };
   try {
     for (const step of steps) {
       const { snapshots, damage, warnings } = await bed.answer(runId, step);
-      Object.assign(result, { id: snapshots[0]?.id ?? result.id, warnings });
+      result.id = snapshots[0]?.id ?? result.id;
+      result.warnings = warnings;
       if (step.$case !== "check") continue;
       bed.damagedIds = damage?.snapshotIds ?? [];
-      Object.assign(result, { damaged: bed.damagedIds, cause: damage?.cause ?? "", remedy: damage?.remedy ?? "" });
+      result.damaged = bed.damagedIds;
+      result.cause = damage?.cause ?? "";
+      result.remedy = damage?.remedy ?? "";
     }
     return result;
   } finally {
@@ -45,7 +48,8 @@ async function backedUp(t: ExecutionContext) {
   const bed = await ResticBed.of(t, FILL);
   const { id } = await run(bed, CREATE, COPY);
   const find = (tests: string) => join(bed.repository.location, shell(bed.repository.location, `find ${tests}`).trim());
-  const [data, tree] = [find("data -type f -size +100k"), find("data -type f -size -100k")];
+  const data = find("data -type f -size +100k");
+  const tree = find("data -type f -size -100k");
   return { bed, id, data, tree, index: find("index -type f"), snapshot: find("snapshots -type f") };
 }
 

@@ -29,7 +29,8 @@ test("a new leader finishes a scheduled backup of two volumes, which restic open
     const { directory } = cluster;
     const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more]);
     const outcome = (line: string) => cluster.outcome(line.split(" "));
-    const [key, folder] = [join(directory, "recovery.key"), join(directory, "nas")];
+    const key = join(directory, "recovery.key");
+    const folder = join(directory, "nas");
     writeFileSync(key, `${KEY}\r\n`);
     mkdirSync(folder);
     tsctl("secret create key", key);

@@ -240,7 +240,8 @@ async function throughElection(user: User): Promise<void> {
   const { t, cluster } = user;
   const leader = await cluster.untilLeader();
   user.host = HOSTS.find((host) => host !== leader)!;
-  const [witness, gate] = [join(cluster.directory, "runs"), join(cluster.directory, "gate")];
+  const witness = join(cluster.directory, "runs");
+  const gate = join(cluster.directory, "gate");
   const elsewhere = ["--constraint", `node.hostname!=${leader}`];
   user.create("tick", OFTEN, `echo $ID >> ${witness}`, "-e", "ID={{.Task.ID}}", "--schedule-keep", "100", ...elsewhere);
   user.create("long", rarely(), `until [ -e ${gate} ]; do sleep 0.1; done`, ...elsewhere);

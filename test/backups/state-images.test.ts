@@ -20,8 +20,11 @@ import { slowTest } from "../slow-test.js";
 const nextContent = seededContent();
 const KEY = "0123456789abcdef".repeat(4);
 const LAYER_BYTES = 6 << 20;
-const [v1, v2] = [build("app:1"), build("app:2")];
-const [extra, unused, lost] = [build("extra:1"), build("unused:1"), build("lost:1")];
+const v1 = build("app:1");
+const v2 = build("app:2");
+const extra = build("extra:1");
+const unused = build("unused:1");
+const lost = build("lost:1");
 
 let cluster: Cluster;
 let share: string;

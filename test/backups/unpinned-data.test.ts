@@ -17,7 +17,8 @@ test("files in anonymous volumes and bind mounts are kept or named", async (t) =
     // The image's own file in its volume is no data.
     const cache = { files: { "/cache/default": "text" }, config: { Volumes: { "/cache": {} } } };
     await cluster.engines.load(makeImage({ tags: ["cache:1"], ...cache }));
-    const [key, folder] = [join(cluster.directory, "key"), join(cluster.directory, "nas")];
+    const key = join(cluster.directory, "key");
+    const folder = join(cluster.directory, "nas");
     writeFileSync(key, "0123456789abcdef0123456789abcdef");
     mkdirSync(folder);
     await tsctl(cluster, "secret create key", key);
@@ -114,7 +115,8 @@ async function rebalancing(t: ExecutionContext, cluster: Cluster): Promise<void>
 }
 
 async function bindMounts(t: ExecutionContext, cluster: Cluster): Promise<void> {
-  const [data, file] = [join(cluster.directory, "files"), join(cluster.directory, "key")];
+  const data = join(cluster.directory, "files");
+  const file = join(cluster.directory, "key");
   mkdirSync(data);
   const create = (name: string, source: string, ...flags: readonly string[]) => {
     const mount = ["--mount", `type=bind,source=${source},target=/data`];

@@ -15,7 +15,8 @@ test("a volume is restored in place, beside itself, on another node, and after i
     const runsOn = (host: string) =>
       cluster.until(`db runs on ${host}`, () => running(cluster, "db")[0]?.node === host);
 
-    const [key, repository] = [join(cluster.directory, "key"), join(cluster.directory, "backups")];
+    const key = join(cluster.directory, "key");
+    const repository = join(cluster.directory, "backups");
     writeFileSync(key, randomBytes(32).toString("hex"));
     mkdirSync(repository);
     tsctl(`update --dispatcher-heartbeat ${heartbeatSeconds()}s`);

@@ -83,8 +83,13 @@ test("usage rates are computed from two samples", (t) => {
   const cells = (view: ReturnType<typeof usageView>) => usageColumns(nodes).map(({ value }) => value(view));
   const before = row({ atMs: 1000, cpuMicros: 500_000 });
   const now = row({
-    ...{ atMs: 3000, cpuMicros: 1_500_000, memoryBytes: 12_345_678, memoryLimitBytes: 64 << 20, pids: 3 },
-    ...{ readBytes: 1500, writtenBytes: 0 },
+    atMs: 3000,
+    cpuMicros: 1_500_000,
+    memoryBytes: 12_345_678,
+    memoryLimitBytes: 64 << 20,
+    pids: 3,
+    readBytes: 1500,
+    writtenBytes: 0,
   });
   t.deepEqual(cells(usageView(task, now, before)), ["web.1", "host1", "50.0", "11.8MiB / 64MiB", "3", "1.46KiB / 0B"]);
   t.deepEqual(cells(usageView(task, { ...now, memoryLimitBytes: 0 }, undefined)).slice(2, 4), ["-", "11.8MiB / -"]);

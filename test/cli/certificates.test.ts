@@ -169,7 +169,8 @@ test("a rotation is followed to its end", async (t) => {
 
 test("a detached rotation to a root that the user supplies", async (t) => {
   const { peer, directory } = t.context;
-  const [certificate, key] = [join(directory, "ca.crt"), join(directory, "ca.key")];
+  const certificate = join(directory, "ca.crt");
+  const key = join(directory, "ca.key");
   writeFileSync(certificate, NEW.certificatePem);
   writeFileSync(key, NEW.keyPem);
   const stdout = await output(t, "ca", "--rotate", "-d", "--ca-cert", certificate, "--ca-key", key);
@@ -226,7 +227,8 @@ for (const [flags, message] of BAD_CA) {
 
 test("--ca-cert and --ca-key need each other, and are PEM files; what they hold is not shown", async (t) => {
   const { peer, directory } = t.context;
-  const [certificate, secret] = [join(directory, "ca.crt"), join(directory, "secret")];
+  const certificate = join(directory, "ca.crt");
+  const secret = join(directory, "secret");
   writeFileSync(certificate, NEW.certificatePem);
   writeFileSync(secret, "hunter2 is no key");
   const run = (...args: string[]) => tsctl(peer, "ca", "--rotate", ...args);

@@ -39,7 +39,8 @@ const node = (state: NodeState, message = ""): Known => ({
   $case: "node",
   value: { ...HOST1, status: { state, message, addr: "" } },
 });
-const [ready, down] = [node(NodeState.READY), node(NodeState.DOWN, "heartbeat failure")];
+const ready = node(NodeState.READY);
+const down = node(NodeState.DOWN, "heartbeat failure");
 const cutOff = node(NodeState.READY, "host1 cannot be reached from host2 by ESP");
 
 const CASES: readonly (readonly [string, WatchMessage_Event, RegExp | undefined])[] = [

@@ -28,10 +28,8 @@ test("an image is pinned by its digest and goes where it can run, at create and 
   const registry = await RegistryBed.start();
   t.teardown(() => registry.stop());
   const image = `${registry.address}/team/app`;
-  const [first, second] = [
-    await registry.push("team/app", "1", [AMD64]),
-    await registry.push("team/app", "2", [AMD64, ARM64]),
-  ];
+  const first = await registry.push("team/app", "1", [AMD64]);
+  const second = await registry.push("team/app", "2", [AMD64, ARM64]);
   const flags = ["--name", "app", "--detach=true", "--tty=false", "-p", "80:80"];
   t.like(await run(t, {}, "create", ...flags, "--image", `${image}:1`, "--", "-v"), { status: 0, stderr: "" });
   t.like(newest(t).container, { image: `${image}:1@${first}`, args: ["-v"], tty: false });

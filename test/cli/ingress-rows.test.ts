@@ -12,7 +12,9 @@ function statusWith(...certificates: readonly Partial<CertificateStatus>[]): Ing
     CertificateStatus.fromPartial({ host: `h${at}.test`, source: "acme", ...one }),
   );
   return IngressStatus.fromPartial({
-    ...{ settings: { isEnabled: true }, proxies: [{ isCurrent: true }], certificates: hosts },
+    settings: { isEnabled: true },
+    proxies: [{ isCurrent: true }],
+    certificates: hosts,
     routes: hosts.map(({ host }) => ({ route: { host, path: "/", shares: [{ weight: 100 }] }, backends: [{}] })),
   });
 }

@@ -151,7 +151,11 @@ host1   Serving   2.6.12
 
   const cleared = ["--constraint", "", "--trusted-proxy", "", "--acme-roots", "", "--skip-url-test=false"];
   t.like(JSON.parse(await output("ingress", "enable", ...cleared, "--format", "json")), {
-    ...{ email: "admin@example.com", constraints: [], trustedProxies: [], acmeRoots: "", skipUrlTest: false },
+    email: "admin@example.com",
+    constraints: [],
+    trustedProxies: [],
+    acmeRoots: "",
+    skipUrlTest: false,
     proxies: [{ state: "serving" }, { state: "serving" }],
   });
   const stale = { settings: IngressSettings.create(), previous: IngressSettings.create() };
@@ -315,7 +319,8 @@ test("a follower forwards the calls, and a read-only certificate may only read",
     await group.until("all managers know the certificate", () => group.hosts.every(isKnown));
     return (...args: readonly string[]) => execute(["--socket", follower!.address, "--certificate", file, ...args]);
   };
-  const [admin, viewer] = [await remote("alice"), await remote("bob", "--read-only")];
+  const admin = await remote("alice");
+  const viewer = await remote("bob", "--read-only");
   t.like(await viewer(...ENABLE, "-d"), { status: 1, stderr: "tsctl: this client certificate is read-only\n" });
   t.is((await admin(...ENABLE, "-d")).status, 0);
   for (const run of [local, viewer])

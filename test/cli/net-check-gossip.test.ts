@@ -8,7 +8,9 @@ import { gossipObstacle } from "../../src/daemon/agent/agent-gossip.js";
 import { TUNNEL_ADDRESS_LABEL } from "../../src/model/labels/node-labels.js";
 
 const view = (id: string, problem = ""): NodeView => ({
-  ...{ id, hostname: id, status: "answered" },
+  id,
+  hostname: id,
+  status: "answered",
   view: { problem, members: [], paths: [] },
 });
 

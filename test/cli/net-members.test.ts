@@ -131,7 +131,10 @@ test("net members NODE shows one whole view, in which an invented member cannot 
   const host2 = { id: idOf(2), hostname: "host2", address: "10.99.0.2" };
   t.like(JSON.parse((await tsctl(peer, "net", "members", "--format", "json")).stdout), [
     {
-      ...{ id: idOf(1), hostname: "host1", status: "answered", problem: "" },
+      id: idOf(1),
+      hostname: "host1",
+      status: "answered",
+      problem: "",
       members: [{ ...host2, port: 7946, state: "alive", ageMs: 200_000 }, { hostname: "" }],
       paths: [{ ...host2, kind: "ipsec", state: "unreachable", ageMs: 12_346 }, { kind: "vxlan" }],
     },
@@ -170,7 +173,9 @@ test("net members shows a worker its own view, and no other", async (t) => {
 test("net members knows one of Docker's nodes by its address, whatever it was called before", async (t) => {
   const docker = (name: string, host: number, state: GroupMember["state"]) => ({ ...member(host, state), name });
   const members = [
-    ...[docker("00000000000a", 2, "alive"), docker("00000000000b", 2, "dead"), member(2, "left")],
+    docker("00000000000a", 2, "alive"),
+    docker("00000000000b", 2, "dead"),
+    member(2, "left"),
     docker("00000000000c", 1, "dead"),
   ];
   const peer = await cluster(t, [view(members), OLDER_AGENT]);

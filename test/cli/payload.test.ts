@@ -59,7 +59,9 @@ test("what the cluster would refuse is not sent", async (t) => {
     writeFileSync(join(peer.directory, name), Buffer.alloc(length, 1));
     return join(peer.directory, name);
   };
-  const [empty, secret, config] = [path("empty", 0), path("secret", 512_000), path("config", 1_024_000)];
+  const empty = path("empty", 0);
+  const secret = path("secret", 512_000);
+  const config = path("config", 1_024_000);
   await refused(t, 2, /NAME: "-x" is not a valid name/, "secret", "create", "--", "-x", empty);
   await refused(t, 2, /NAME: "a{65}" is not a valid name/, "config", "create", "a".repeat(65), empty);
   await refused(t, 2, /FILE: .*empty is empty/, "secret", "create", "x", empty);

@@ -57,7 +57,8 @@ async function door(t: ExecutionContext, cluster: TestCluster, isDown: () => boo
 
 test("a manager that is down is passed over, from a variable and from a context", async (t) => {
   const { cluster, folder, tsctl, pipeline } = await start(t);
-  const [down, up] = [await door(t, cluster, () => true), await door(t, cluster, () => false)];
+  const down = await door(t, cluster, () => true);
+  const up = await door(t, cluster, () => false);
   const { stdout, stderr } = await pipeline(`${down},${up}`, "service ls");
   t.regex(stdout, /shop_web/);
   t.true(stderr.startsWith(`tsctl: using ${up} instead of ${down}: `), stderr);
@@ -76,7 +77,8 @@ test("a deployment whose manager fails while it waits goes on with the next", as
   const { cluster, folder, admin, deploy } = await start(t);
   // No node runs the task, so the deployment waits until the service is scaled down.
   await admin("service scale --detach shop_web=1");
-  let [isDown, hasDropped] = [false, false];
+  let isDown = false;
+  let hasDropped = false;
   const first = await door(t, cluster, () => {
     hasDropped ||= isDown;
     return isDown;

@@ -26,7 +26,8 @@ test("ports are given as PORT, LOCAL:PORT or :PORT", (t) => {
 });
 
 test("the chosen task is on a node that is up, gets traffic and stays", (t) => {
-  const [one, two] = [running(1), running(2)];
+  const one = running(1);
+  const two = running(2);
   const down = { ...HOST1, status: { ...HOST1.status!, state: NodeState.DOWN } };
   for (const [tasks, nodes, former, slot] of [
     [[two, one], [HOST1, HOST2], undefined, 1],

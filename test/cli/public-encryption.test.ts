@@ -57,7 +57,8 @@ test("doctor warns of what is unencrypted, only where the data path has a public
       ({ state, reason }) => `${state}: ${reason.split(/[:,]/)[0]}`,
     );
   };
-  const [hidden, open] = [node("a", "10.0.0.1"), node("b", "198.51.100.2")];
+  const hidden = node("a", "10.0.0.1");
+  const open = node("b", "198.51.100.2");
   const clear = [network("ingress"), network("back"), network("pay", { encrypted: "" }), network("host", {}, "host")];
   t.deepEqual(found("none", [hidden], ...clear), []);
   t.deepEqual(found("none", [hidden, open], ...clear), [

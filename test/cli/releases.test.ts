@@ -37,7 +37,11 @@ async function startShop(t: ExecutionContext) {
   };
   const all = () => cluster.manager.store.view((read) => servicesOf(read, "shop"));
   return {
-    ...{ cluster, folder, tsctl, succeed, deployLine },
+    cluster,
+    folder,
+    tsctl,
+    succeed,
+    deployLine,
     deploy: (services: object, flags = "-d", key?: string) => succeed(deployLine(services, flags, key)),
     service: (name: string) => all().find(({ spec }) => spec?.annotations?.name === `shop_${name}`)!,
     images: () =>

@@ -23,14 +23,16 @@ type Step = Partial<VolumeMove> | Refusal;
 function script(t: ExecutionContext<Context>, ...steps: readonly Step[]): (typeof PIN)[] {
   const { peer } = t.context;
   const pins = [{ ...PIN }];
-  let [at, moved] = [0, ""];
+  let at = 0;
+  let moved = "";
   peer.services.push(DB);
   peer.tasks = () => [taskOf(DB, 1, TaskState.RUNNING, { nodeId: HOST2.id })];
   peer.overrides.set("listPins", () =>
     ListPinsResponse.fromPartial({ pins, uses: pins.map(({ name }) => ({ ...USE, volume: name })) }),
   );
   peer.overrides.set("startMove", ({ name }: { name: string }) => {
-    [at, moved] = [0, name];
+    at = 0;
+    moved = name;
     return { move: MOVE };
   });
   peer.overrides.set("getMove", () => {
@@ -102,7 +104,8 @@ test("Ctrl-C ends the waiting, and says that the move goes on", async (t) => {
 });
 
 test("progress has the bytes and the rate, and a log gets a line only every ten seconds", (t) => {
-  let [nowMs, log] = [0, ""];
+  let nowMs = 0;
+  let log = "";
   const writeError = (text: string) => {
     log += text;
   };

@@ -17,8 +17,14 @@ import { type Context, json, test } from "./shop.js";
 
 const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
 const RESTORE = VolumeRestore.fromPartial({
-  ...{ id: "r", volume: "rows", source: "rows", target: "nas", nodeId: "n2", nodeName: "host2" },
-  ...{ snapshot: { id: "0a1b2c3d", time: { seconds: 60 } }, oldCopyName: "rows.old" },
+  id: "r",
+  volume: "rows",
+  source: "rows",
+  target: "nas",
+  nodeId: "n2",
+  nodeName: "host2",
+  snapshot: { id: "0a1b2c3d", time: { seconds: 60 } },
+  oldCopyName: "rows.old",
 });
 
 /** Lets a confirmed restore take these steps, one at each request, and stay at the last. */
@@ -26,7 +32,9 @@ function script(t: ExecutionContext<Context>, ...steps: readonly Partial<VolumeR
   const { overrides } = t.context.peer;
   let at = 0;
   overrides.set("startRestore", ({ isConfirmed }: StartRestoreRequest) => ({
-    ...{ restore: { ...RESTORE, id: isConfirmed ? "r" : "" }, risks: ["it replaces the data"], warnings: [] },
+    restore: { ...RESTORE, id: isConfirmed ? "r" : "" },
+    risks: ["it replaces the data"],
+    warnings: [],
   }));
   overrides.set("getRestore", () => ({
     restore: { ...RESTORE, ...steps[Math.min(at++, steps.length - 1)] },

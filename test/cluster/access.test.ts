@@ -16,7 +16,8 @@ interface Outcome {
 }
 
 function outcomeOf(child: ChildProcess): Promise<Outcome> {
-  let [stdout, stderr] = ["", ""];
+  let stdout = "";
+  let stderr = "";
   child.stdout!.setEncoding("latin1").on("data", (text: string) => {
     stdout += text;
   });

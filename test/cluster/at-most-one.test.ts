@@ -21,7 +21,9 @@ let cluster: Cluster;
 test.before("one manager, and a node for each fault", async (t) => {
   t.timeout(600_000);
   cluster = await Cluster.start({
-    ...{ tag: `o${process.pid % 10000}`, hosts: HOSTS, timeoutMs: LIMIT_MS },
+    tag: `o${process.pid % 10000}`,
+    hosts: HOSTS,
+    timeoutMs: LIMIT_MS,
     daemonArguments: ["--heartbeat-period", String(heartbeatSeconds())],
     ...(IS_SOAK ? { engines: {} } : {}),
   });

@@ -24,7 +24,8 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
 
     const stateDir = cluster.stateDir("host1");
     for (const name of UNIT_FILES) writeFileSync(join(stateDir, name), "");
-    const [file, key] = [join(directory, "backup"), join(directory, "key")];
+    const file = join(directory, "backup");
+    const key = join(directory, "key");
     t.regex(cluster.control(["backup", "--key-file", key, file]), /^Backup of host1 written to .*\n$/);
     t.deepEqual(
       [file, key].map((path) => (statSync(path).mode & 0o777).toString(8)),

@@ -3,7 +3,8 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { Rotation } from "./rotation.js";
 import { withCluster } from "./with-cluster.js";
 
-const [H1, H2] = ["host1", "host2"];
+const H1 = "host1";
+const H2 = "host2";
 const BOTH = [H1, H2];
 
 for (const [encryption, needs, packets, name] of [

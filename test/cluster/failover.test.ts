@@ -6,7 +6,9 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { ask, Rotation } from "./rotation.js";
 import { withCluster } from "./with-cluster.js";
 
-const [H1, H2, H3] = ["host1", "host2", "host3"];
+const H1 = "host1";
+const H2 = "host2";
+const H3 = "host3";
 const ALL = [H1, H2, H3];
 /** Twice as long as it takes to find a dead node. */
 const NOTICE_MS = 1700;

@@ -23,7 +23,8 @@ import { outcomeOf } from "../rpc/call-outcome.js";
 import { Authority } from "../security/authority.js";
 import { RemoteBed } from "../security/remote-bed.js";
 
-const [WORKER, VICTIM] = [2, 3];
+const WORKER = 2;
+const VICTIM = 3;
 const HOUR_MS = 3_600_000;
 
 function connect(
@@ -71,13 +72,15 @@ test("a compromised worker gets only its own node's tasks from the dispatcher, w
 
 test("a compromised worker learns nothing from the relay about networks that its tasks are not on", async (t) => {
   const cluster = await TestCluster.start(t, 3);
-  const [shop, vault] = [await cluster.createNetwork("shop"), await cluster.createNetwork("vault")];
+  const shop = await cluster.createNetwork("shop");
+  const vault = await cluster.createNetwork("vault");
   const at = (number: number) => ({ constraints: [`node.hostname==host${number}`] });
   const service = (name: string, networkId: string, number: number) =>
     cluster.createService(
       processService(name, 1, { task: { networks: [{ target: networkId }], placement: at(number) } }),
     );
-  const [open, secret] = [await service("open", shop.id, WORKER), await service("secret", vault.id, VICTIM)];
+  const open = await service("open", shop.id, WORKER);
+  const secret = await service("secret", vault.id, VICTIM);
   await cluster.untilRunning(open.id, 1);
   await cluster.untilRunning(secret.id, 1);
   const { path, requestSerialize, responseDeserialize } = AgentLinkService.link;
@@ -117,7 +120,8 @@ test("replaying another node's CSR yields only a certificate in the caller's nam
     nodeId(WORKER),
     "not the one that made it",
   );
-  const [certificatePem, rootPem] = [issued.certificate.toString(), issued.rootCa.toString()];
+  const certificatePem = issued.certificate.toString();
+  const rootPem = issued.rootCa.toString();
   t.throws(() => new Identity({ certificatePem, rootPem, keyPem: makeCsr().keyPem }), {
     message: /does not match the certificate/,
   });

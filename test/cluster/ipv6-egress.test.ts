@@ -143,7 +143,8 @@ async function checkMissingRoutes(t: ExecutionContext, cluster: Cluster): Promis
 }
 
 async function checkPostfix(t: ExecutionContext, cluster: Cluster): Promise<void> {
-  const [sender, receiver] = [new Postfix(t), new Postfix(t)];
+  const sender = new Postfix(t);
+  const receiver = new Postfix(t);
   cluster.spawn(
     "router",
     receiver.command(

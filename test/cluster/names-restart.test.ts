@@ -54,7 +54,8 @@ async function restartTenTimes(
   host: string,
   signal: "SIGTERM" | "SIGKILL",
 ): Promise<void> {
-  const [inside, name] = [inTask(cluster, host), `tasks.on-${HOSTS.find((other) => other !== host)}`];
+  const inside = inTask(cluster, host);
+  const name = `tasks.on-${HOSTS.find((other) => other !== host)}`;
   const stop = join(cluster.directory, `stop-${host}-${signal}`);
   const script = ["bash", "-c", LOOK_UPS, "bash", name, await untilResolved(cluster, inside, name), stop];
   const client = spawn("nsenter", [...inside, ...script], { stdio: ["ignore", "pipe", "ignore"] });
@@ -81,7 +82,8 @@ kernelTest.serial("no look-up fails while the only manager's node or a worker re
   withCluster(t, "nr", { hosts: HOSTS }, async (cluster) => {
     await deploy(cluster);
     await restartTenTimes(t, cluster, "host1", "SIGTERM");
-    const [inside, worker] = [inTask(cluster, "host2"), cluster.nodeId("host2")];
+    const inside = inTask(cluster, "host2");
+    const worker = cluster.nodeId("host2");
     await restartTenTimes(t, cluster, "host2", "SIGTERM");
     await restartTenTimes(t, cluster, "host2", "SIGKILL");
 
@@ -103,7 +105,8 @@ kernelTest.serial("names resolve after an upgrade from a release, and after a do
   const build = releasedBuild("87e7ad40");
   return withCluster(t, "nd", { hosts: ["host1"], build }, async (cluster) => {
     await deploy(cluster);
-    const [inside, nodeId] = [inTask(cluster, "host1"), cluster.nodeId("host1")];
+    const inside = inTask(cluster, "host1");
+    const nodeId = cluster.nodeId("host1");
     const address = await untilResolved(cluster, inside, "on-host1");
     await cluster.install("host1");
     t.is(await untilResolved(cluster, inside, "on-host1"), address);

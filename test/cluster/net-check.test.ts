@@ -115,8 +115,11 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
 /** Creates a conntrack entry in a host's ingress sandbox that keeps sending a client's datagrams to `backend`. */
 function leadDatagrams(cluster: Cluster, host: string, port: number, backend: string): void {
   using sandbox = openNamespace(`tsw-${cluster.nodeId(host).slice(0, 8)}-sbx-ingress`);
-  const [client, asked, sourcePort] = ["192.0.2.1", "192.0.2.2", 4000];
-  const [protocol, destinationPort] = [ct.IPPROTO_UDP, port];
+  const client = "192.0.2.1";
+  const asked = "192.0.2.2";
+  const sourcePort = 4000;
+  const protocol = ct.IPPROTO_UDP;
+  const destinationPort = port;
   track(
     sandbox,
     { source: client, destination: asked, protocol, sourcePort, destinationPort },

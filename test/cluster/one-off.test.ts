@@ -61,19 +61,29 @@ test.before(async (t) => {
   await cluster.engines.load(makeImage({ tags: ["plain:1"] }));
   const deploy = { placement: { constraints: ["node.hostname==host2"] } };
   const web = {
-    ...{ image: "web:1", pull_policy: "never", command: ["sh", "-c", SERVE], stop_grace_period: "1s", deploy },
-    ...{ environment: { COLOUR: "red" }, secrets: ["token"], configs: ["motd"], volumes: ["data:/data"] },
+    image: "web:1",
+    pull_policy: "never",
+    command: ["sh", "-c", SERVE],
+    stop_grace_period: "1s",
+    deploy,
+    environment: { COLOUR: "red" },
+    secrets: ["token"],
+    configs: ["motd"],
+    volumes: ["data:/data"],
     labels: { "com.tswarm.secret-env.TOKEN": "token" },
     ports: [{ target: 80, published: 8080, mode: "host" }],
     healthcheck: { test: "test -e /www/index.html", interval: "1s", retries: 1, start_period: "60s" },
   };
   const broken = {
-    ...{ image: "plain:1", pull_policy: "never", command: ["false"] },
+    image: "plain:1",
+    pull_policy: "never",
+    command: ["false"],
     deploy: { ...deploy, restart_policy: { delay: "1h" } },
   };
   const idle = { ...broken, volumes: ["unused:/data"], deploy: { replicas: 0 } };
   const noInit = { ...broken, init: false, deploy: { replicas: 0 } };
-  const [file, token] = [join(cluster.directory, "compose.json"), join(cluster.directory, "token")];
+  const file = join(cluster.directory, "compose.json");
+  const token = join(cluster.directory, "token");
   writeFileSync(token, "s3cret");
   const objects = {
     volumes: { data: {}, unused: {} },
@@ -170,7 +180,8 @@ test.serial("a reader that pauses loses no output of a container that has ended 
 });
 
 test.serial("without an init, a command that cannot start has the same statuses", (t) => {
-  const [missing, plain] = [run("shop_noInit nosuch"), run("shop_noInit /etc/passwd")];
+  const missing = run("shop_noInit nosuch");
+  const plain = run("shop_noInit /etc/passwd");
   t.deepEqual([missing.status, plain.status], [127, 126]);
   t.regex(missing.stderr, /^tsctl: .*"nosuch": executable file not found.*\n$/);
 });

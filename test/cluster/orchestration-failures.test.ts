@@ -210,7 +210,8 @@ slowTest(
       );
       const states = await standing();
       const inState = (wanted: NodeState) => silent.filter((_, at) => states[at]!.state === wanted);
-      const [down, withheld] = [inState(NodeState.DOWN), inState(NodeState.UNKNOWN)];
+      const down = inState(NodeState.DOWN);
+      const withheld = inState(NodeState.UNKNOWN);
       t.deepEqual([down.length, withheld.length], [2, 2]);
       const { message } = states.find(({ state }) => state === NodeState.UNKNOWN)!;
       t.regex(message, /too many nodes stopped responding at once, so the managers may be partitioned/);

@@ -148,7 +148,8 @@ slowTest(
   "an update whose tasks fail is rolled back by itself: what ran before runs, and most of it never stopped",
   async (t) => {
     // The failing tasks run briefly. However late their failure is reported, it counts, and the update has not moved on.
-    const [monitor, delay] = [{ seconds: 60 }, { seconds: 60 }];
+    const monitor = { seconds: 60 };
+    const delay = { seconds: 60 };
     const update = { parallelism: 2, monitor, delay, failureAction: FailureAction.ROLLBACK };
     const restart = { condition: 2, delay: NOW };
     const web = await create(

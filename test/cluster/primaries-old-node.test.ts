@@ -7,7 +7,9 @@ import { releasedBuild } from "./released-build.js";
 import { ask, Rotation } from "./rotation.js";
 import { withCluster } from "./with-cluster.js";
 
-const [H1, H2, OLD] = ["host1", "host2", "host3"];
+const H1 = "host1";
+const H2 = "host2";
+const OLD = "host3";
 
 test("a node of 0.3.0 sends nothing to a standby, with and without a manager", async (t) => {
   const setting = { hosts: [H1, H2, OLD], clients: ["client"], build: releasedBuild("2b5ef5b7") };

@@ -13,7 +13,9 @@ import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL } from "../../src/model/readine
 import { ask, Rotation } from "./rotation.js";
 import { running, withCluster } from "./with-cluster.js";
 
-const [H1, H2, H3] = ["host1", "host2", "host3"];
+const H1 = "host1";
+const H2 = "host2";
+const H3 = "host3";
 const ALL = [H1, H2, H3];
 const SETTING = { hosts: ALL, clients: ["client"] };
 const ENDED = /^E(CONNRESET|CONNABORTED|PIPE)$/;
@@ -89,7 +91,8 @@ test.serial("the virtual IP and the ports follow the primary, whatever has becom
     await web.rotation.until(ALL, [H2], 3);
 
     const member = await web.hold(H1, `at-${H2}`, H2);
-    const [pooled, outside] = [await web.hold(H1, "web", H2), await web.holdPort(H3, H2)];
+    const pooled = await web.hold(H1, "web", H2);
+    const outside = await web.holdPort(H3, H2);
     web.fail(H2);
     web.pass(H3);
     await web.rotation.until(ALL, [H3], 3);
@@ -112,7 +115,8 @@ test.serial("the virtual IP and the ports follow the primary, whatever has becom
     }
     await web.rotation.until(ALL, [H2], 3);
 
-    const [toDead, outsideToDead] = [await web.hold(H1, "web", H2), await web.holdPort(H1, H2)];
+    const toDead = await web.hold(H1, "web", H2);
+    const outsideToDead = await web.holdPort(H1, H2);
     await cluster.powerOff(H2);
     const begunMs = performance.now();
     web.pass(H3);
@@ -131,7 +135,8 @@ test.serial("several tasks that pass share the traffic, and keep their connectio
     using web = new Checked(cluster, [H2], (check) => primaryCheck(check, `${3 * DOUBT_MS}ms`));
     await web.rotation.until(ALL, [H2], 3);
     cluster.pauseManager(H1);
-    const [pooled, outside] = [await web.hold(H1, "web", H2), await web.holdPort(H3, H2)];
+    const pooled = await web.hold(H1, "web", H2);
+    const outside = await web.holdPort(H3, H2);
     for (const [host, serving] of [
       [H3, [H2, H3]],
       [H1, ALL],
@@ -150,7 +155,8 @@ test.serial("an unhealthy task keeps its names and its connections, and returns 
       ...["--health-cmd", check, "--health-interval", "100ms", "--env", `${ON_UNHEALTHY_LABEL}=no-traffic`],
     ]);
     await web.rotation.until(ALL, ALL);
-    const [pooled, outside] = [await web.hold(H1, "web", H2), await web.holdPort(H3, H2)];
+    const pooled = await web.hold(H1, "web", H2);
+    const outside = await web.holdPort(H3, H2);
     web.fail(H2);
     await web.rotation.until(ALL, [H1, H3], 3);
     t.regex(cluster.control(["net", "inspect", "web", "--all"]), /^ *web .* 0 +\d+ +unhealthy$/m);

@@ -12,7 +12,9 @@ import { running, webServer } from "./with-cluster.js";
 
 const SECRET = "card-4111111111111111";
 const SHOP = "shop.example.test";
-const [AF_PACKET, SOCK_RAW, ETH_P_ALL] = [17, 3, 3];
+const AF_PACKET = 17;
+const SOCK_RAW = 3;
+const ETH_P_ALL = 3;
 /** An emulated machine builds a network slowly. */
 const TRIAL_MS = 120_000;
 
@@ -105,7 +107,8 @@ for (const { kind, isEspBlocked } of CASES) {
           ...["--network", "back", "--network", "plain", ...webServer()],
         ]);
         const entry = cluster.host("host1").address;
-        const [published, proxied] = [`http://${entry}:8080/${SECRET}`, `https://${SHOP}/${SECRET}`];
+        const published = `http://${entry}:8080/${SECRET}`;
+        const proxied = `https://${SHOP}/${SECRET}`;
         const curl = `curl --noproxy '*' --silent --insecure --max-time 15 --connect-to ::${entry}: "$0" || true`;
         const isAnswered = (url: string) => cluster.run("client", ["sh", "-c", curl, url]).startsWith("web.");
         for (const url of [published, proxied]) {

@@ -26,8 +26,12 @@ test(`an upgrade from ${RELEASE} restarts no task and fails no request`, async (
   t.timeout(1_200_000);
   const build = releasedBuild(RELEASE);
   const bed = await HttpsBed.start({
-    ...{ tag: `ul${process.pid % 10_000}`, hosts: HOSTS, managers: HOSTS },
-    ...{ engines: {}, build, daemonArguments: STEADY_LEADER },
+    tag: `ul${process.pid % 10_000}`,
+    hosts: HOSTS,
+    managers: HOSTS,
+    engines: {},
+    build,
+    daemonArguments: STEADY_LEADER,
   });
   const { cluster } = bed;
   t.teardown(async () => {

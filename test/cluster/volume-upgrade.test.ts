@@ -68,8 +68,13 @@ test.before("a cluster of the release, with three services that have volumes", a
   t.timeout(2 * LIMIT_MS);
   release = releasedBuild();
   cluster = await Cluster.start({
-    ...{ tag: `g${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, clients: [DATABASE_CLIENT] },
-    ...{ engines: {}, build: release, timeoutMs: 120_000 },
+    tag: `g${process.pid % 10000}`,
+    hosts: HOSTS,
+    managers: HOSTS,
+    clients: [DATABASE_CLIENT],
+    engines: {},
+    build: release,
+    timeoutMs: 120_000,
   });
   await cluster.engines.load(witnessImage());
   database = new Postgres(cluster.directory, { name: "db", runtime: "container", port: 5432 });

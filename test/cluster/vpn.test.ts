@@ -132,7 +132,8 @@ step("large messages pass in both directions, and the nodes stay calm meanwhile"
     t.is(await send("1250"), "1250", address);
   };
   for (const host of HOSTS) await Promise.all([cluster.host(host).address, tailnet.address(host)].map(sendTo));
-  const [shop, echo] = [tasksOf("shop")[0]!.id, tasksOf("echo")[0]!.id];
+  const shop = tasksOf("shop")[0]!.id;
+  const echo = tasksOf("echo")[0]!.id;
   for (const [network, , mtu] of NETWORKS) {
     const dig = (name: string) => inTask(echo, ["dig", "+short", "@127.0.0.11", `${name}.${network}`]);
     const [shopAt, echoAt, taskAt] = ["shop", "echo", "tasks.shop"].map((name) =>

@@ -2,7 +2,8 @@
 import { availableParallelism, loadavg } from "node:os";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
-import { Cluster, type ClusterOptions } from "../../scripts/fabric/cluster.js";
+import { Cluster } from "../../scripts/fabric/cluster.js";
+import type { ClusterOptions } from "../../scripts/fabric/cluster-options.js";
 
 /** @param tag a short name that is unique among the tests */
 export async function withCluster(

@@ -155,7 +155,8 @@ calls("raft/transport/message-stream#MessageStream", 1, (Stream) => {
 });
 
 calls("agent/network/row-table#RowTable", "10.0.0.2", (Table) => {
-  const [table, row] = [new Table(), { id: "e", revision: 1, address: "10.0.0.2", address6: "" }];
+  const table = new Table();
+  const row = { id: "e", revision: 1, address: "10.0.0.2", address6: "" };
   const update = { endpoints: [row], services: [], removedEndpointIds: [], removedServices: [] };
   for (const again of [update, update]) table.apply(again);
   return table.endpoints.get("e").address;

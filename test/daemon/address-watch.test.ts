@@ -31,7 +31,9 @@ async function watched(finds: readonly (HostAddresses | string)[], moves: number
   return { moved, lines };
 }
 
-const [home, next, later] = [at("10.0.0.1"), at("10.0.0.2"), at("10.0.0.3")];
+const home = at("10.0.0.1");
+const next = at("10.0.0.2");
+const later = at("10.0.0.3");
 const rows: readonly (readonly [string, readonly (HostAddresses | string)[], readonly HostAddresses[]])[] = [
   ["it stays", [home], []],
   ["another address for a moment", [home, next, home], []],

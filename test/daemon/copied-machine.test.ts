@@ -55,7 +55,8 @@ test("a cloned machine is rejected and can leave, while the original stays the n
   chmodSync(wrapper, 0o755);
   copy.program = wrapper;
   await copy.start("--engine-socket", "off");
-  const [here, there] = [third.host.address, copy.host.address];
+  const here = third.host.address;
+  const there = copy.host.address;
   const isCopy = (what: string, port = "") =>
     new RegExp(
       `${what} \\w+ is at ${here}${port}, and this machine at ${there}${port} has its identity: .*tsctl leave`,

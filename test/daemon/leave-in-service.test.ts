@@ -12,7 +12,8 @@ const SERVER =
 test("a node that leaves loses no request of others", async (t) => {
   t.timeout(300_000);
   const hosts = new DaemonHosts(t, "leave", 2).hosts;
-  const [first, second] = [hosts[0]!, hosts[1]!];
+  const first = hosts[0]!;
+  const second = hosts[1]!;
   await Promise.all(hosts.map((one) => one.start()));
   const begun = await first.node.init({ advertiseAddr: first.host.address });
   await second.node.join({ remoteAddrs: [begun.managerAddr], joinToken: begun.workerJoinToken });

@@ -13,7 +13,8 @@ const FIRST: ManagerStart = { join: ["first:1"], forceNewCluster: false };
 /** @param result the result that systemd reports for a finished run */
 function unit(t: ExecutionContext, result = "success") {
   const folder = mkdtempSync(join(tmpdir(), "tswarm-unit-"));
-  const [enabled, flags] = [join(folder, "enabled"), join(folder, "flags")];
+  const enabled = join(folder, "enabled");
+  const flags = join(folder, "flags");
   const events: string[] = [];
   const wakes: (() => void)[] = [];
   const note = (event: string) => {

@@ -55,7 +55,8 @@ test("the manager's process has no groups or capabilities, cannot gain privilege
 asRoot("a folder becomes its own, but nothing that a name in it leads to", (t) => {
   const path = temporaryDirectory(t);
   const own = join(path, "a", "manager");
-  const [foreign, linked] = [join(path, "foreign"), join(path, "linked")];
+  const foreign = join(path, "foreign");
+  const linked = join(path, "linked");
   for (const file of [foreign, linked]) writeFileSync(file, "");
   mkdirSync(join(own, "raft"), { recursive: true });
   writeFileSync(join(own, "raft", "log"), "");

@@ -37,7 +37,11 @@ class ReleasedHost {
     // The machine only lends the mount point: the host has mounts of its own.
     if (mkdirSync(TARGET, { recursive: true })) t.teardown(() => rmdirSync(TARGET));
     const cluster = Cluster.prepare({
-      ...{ tag: `${tag}${process.pid % 10_000}`, hosts: [HOST], subnet: "10.77.0", engines: {}, timeoutMs: 120_000 },
+      tag: `${tag}${process.pid % 10_000}`,
+      hosts: [HOST],
+      subnet: "10.77.0",
+      engines: {},
+      timeoutMs: 120_000,
       daemonArguments: ["--dashboard-addr", `127.0.0.1:${DASHBOARD_PORT}`],
     });
     t.teardown(async () => {

@@ -45,7 +45,10 @@ test("only the store's variables are taken from the environment", (t) => {
 });
 
 const SAVED: Membership = {
-  ...{ nodeId: "a", role: "manager", isExpelled: false, joinAddresses: ["10.1.0.2:2377"] },
+  nodeId: "a",
+  role: "manager",
+  isExpelled: false,
+  joinAddresses: ["10.1.0.2:2377"],
   managers: [
     { nodeId: "a", address: "10.1.0.1:2377" },
     { nodeId: "b", address: "10.1.0.2:2377" },

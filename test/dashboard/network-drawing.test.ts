@@ -47,13 +47,11 @@ function cluster(nodes: number, tasks: number, message = "") {
     ],
     tasks: numbers(tasks).map((n) =>
       Task.fromPartial({
-        ...{
-          id: `t${n}`,
-          serviceId: "web",
-          slot: n,
-          nodeId: `h${1 + ((n - 1) % nodes)}`,
-          desiredState: TaskState.RUNNING,
-        },
+        id: `t${n}`,
+        serviceId: "web",
+        slot: n,
+        nodeId: `h${1 + ((n - 1) % nodes)}`,
+        desiredState: TaskState.RUNNING,
         status: { state: TaskState.RUNNING, message: n === tasks ? message : "" },
         networks: [{ network: shop, addresses: [`10.0.1.${n}/24`] }],
       }),
@@ -63,7 +61,9 @@ function cluster(nodes: number, tasks: number, message = "") {
 
 function answer(reports: Reports, services: TrafficAnswer["services"] = []): TrafficAnswer {
   const nodes = Object.entries(reports).map(([nodeId, report]) => ({
-    ...{ nodeId, hostname: nodeId, missing: typeof report === "string" ? report : "" },
+    nodeId,
+    hostname: nodeId,
+    missing: typeof report === "string" ? report : "",
     report: typeof report === "string" ? undefined : TrafficReport.fromPartial(report),
   }));
   return { nodes, services, isTruncated: false, atMs: 100_000 };
@@ -196,7 +196,10 @@ test("a service without a task, and a network that does not exist", (t) => {
 
 test("traffic is summed over a service's networks, with the newest steps aligned, and without removed services", (t) => {
   const part = (serviceId: string, networkId: string, connections: readonly number[]) => ({
-    ...{ serviceId, networkId, total: rate(7), rate: rate(connections.at(-1)!) },
+    serviceId,
+    networkId,
+    total: rate(7),
+    rate: rate(connections.at(-1)!),
     history: { connections, requestBytes: [], responseBytes: [] },
   });
   const traffic = answer({}, [part("web", "shop", [1, 2]), part("web", "ingress", [10]), part("gone", "shop", [100])]);

@@ -24,7 +24,8 @@ const APP = "tswarm.internal/app";
 let cluster: Cluster;
 /** It calls a manager that does not lead at first. */
 let user: Pusher;
-const [v1, v2] = [build("app:latest", "v1"), build("app:latest", "v2")];
+const v1 = build("app:latest", "v1");
+const v2 = build("app:latest", "v2");
 const other = build("other:1", "v3");
 
 test.before(async (t) => {

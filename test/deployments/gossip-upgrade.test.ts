@@ -5,7 +5,9 @@ import { releasedBuild } from "../cluster/released-build.js";
 import { Rotation } from "../cluster/rotation.js";
 import { running, withCluster } from "../cluster/with-cluster.js";
 
-const [H1, H2, H3] = ["host1", "host2", "host3"];
+const H1 = "host1";
+const H2 = "host2";
+const H3 = "host3";
 const ALL = [H1, H2, H3];
 
 test("new nodes probe old ones, under an old manager too, and the upgrade restarts no task", async (t) => {

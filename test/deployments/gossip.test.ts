@@ -9,7 +9,9 @@ import { GOSSIP_PORT } from "../../src/agent/gossip/group.js";
 import { Rotation } from "../cluster/rotation.js";
 import { withCluster } from "../cluster/with-cluster.js";
 
-const [H1, H2, H3] = ["host1", "host2", "host3"];
+const H1 = "host1";
+const H2 = "host2";
+const H3 = "host3";
 const ALL = [H1, H2, H3];
 const SETTING = { hosts: ALL, clients: ["client"] };
 

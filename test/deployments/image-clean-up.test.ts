@@ -93,8 +93,12 @@ test.serial("an image is kept while a container, a specification or a user needs
   await cluster.startDaemon(WORKER);
   await cluster.until("the worker answers", () => cluster.outcome(["image", "ls"]).stderr === "");
   const kept = {
-    ...{ previous: "previous", current: "current", running: "in-use", ended: "stopped" },
-    ...{ tagged: "unmanaged", theirs: "unmanaged" },
+    previous: "previous",
+    current: "current",
+    running: "in-use",
+    ended: "stopped",
+    tagged: "unmanaged",
+    theirs: "unmanaged",
   };
   t.deepEqual(states(), { ...kept, old: "unused", bytag: "unused" });
   const rows = imageRows(cluster, "ls", "--node", WORKER);

@@ -104,7 +104,8 @@ test.serial("docker stack deploy deploys a new :latest, and asks the registry on
 test.serial("a tag that the registry denies is refused before anything changes, unless a node has it", async (t) => {
   const { cluster, registry } = bed();
   const user = new ImageUser(t, bed());
-  const [image, typo] = [registry.image("web:1"), registry.image("web:l")];
+  const image = registry.image("web:1");
+  const typo = registry.image("web:l");
   await registry.push("web:1", release("v1"));
   await user.create(apiSpec("web", image));
   const tasks = await user.expect("web", "v1");

@@ -16,6 +16,8 @@ export interface ApiSpec {
   Labels?: Record<string, string>;
   TaskTemplate: { ContainerSpec: { Image: string; Labels?: Record<string, string> }; ForceUpdate?: number };
   Mode?: { Replicated: { Replicas: number } };
+  UpdateConfig?: { Parallelism: number; Monitor: number };
+  RollbackConfig?: { Parallelism: number; Monitor: number };
 }
 
 interface ApiAnswer {
@@ -147,7 +149,7 @@ interface Container {
 export function apiSpec(Name: string, Image: string, Replicas = 1): ApiSpec {
   const quick = { Parallelism: 0, Monitor: 1e6 };
   const TaskTemplate = { ContainerSpec: { Image }, RestartPolicy: { Condition: "any", Delay: 1e6 } };
-  return { Name, TaskTemplate, Mode: { Replicated: { Replicas } }, ...{ UpdateConfig: quick, RollbackConfig: quick } };
+  return { Name, TaskTemplate, Mode: { Replicated: { Replicas } }, UpdateConfig: quick, RollbackConfig: quick };
 }
 
 /** The same for a Compose file. */

@@ -39,7 +39,8 @@ const ids = (service: string) => running(cluster, service).map(({ id }) => id);
 const variable = (service: string, name: string) => tsctl(`exec ${ids(service)[0]} sh -c`, `printf %s "$${name}"`);
 
 function deploy(password: string): string {
-  const [file, data] = [join(cluster.directory, "compose.json"), join(cluster.directory, "data")];
+  const file = join(cluster.directory, "compose.json");
+  const data = join(cluster.directory, "data");
   mkdirSync(data, { recursive: true });
   execFileSync("chown", ["nobody", data]);
   const labels = {
@@ -47,7 +48,12 @@ function deploy(password: string): string {
     "com.tswarm.secret-env.PGPASSWORD": "password",
   };
   const db = {
-    ...{ image: IMAGE, pull_policy: "never", user: "nobody", command: ["sh", "/serve"], stop_signal: "SIGINT", labels },
+    image: IMAGE,
+    pull_policy: "never",
+    user: "nobody",
+    command: ["sh", "/serve"],
+    stop_signal: "SIGINT",
+    labels,
     secrets: ["password"],
     volumes: ["/usr:/usr:ro", `${PACKAGE}:/package:ro`, `${data}:/data`, "notes:/notes"],
     healthcheck: { test: `exec ${PSQL} -c 'SELECT 1'`, interval: "1s", timeout: "20s", start_period: "120s" },
@@ -72,7 +78,9 @@ function assertHidden(t: ExecutionContext, service: string): void {
       `service ps ${service} --format json`,
       "events --since 1h --until 0s",
     ].map((line) => tsctl(line)),
-    ...[swarm(`service inspect ${service}`), engine(`inspect ${containers}`), cluster.logs()],
+    swarm(`service inspect ${service}`),
+    engine(`inspect ${containers}`),
+    cluster.logs(),
     ...readdirSync("/proc").map((pid) => (/^\d+$/.test(pid) ? procText(Number(pid), "cmdline") : "")),
   ];
   t.deepEqual(
@@ -96,7 +104,8 @@ test.before(async (t) => {
   cluster = await Cluster.start({ ...setting, tag: `sv${process.pid % 10000}` });
   const config = { Env: ["POSTGRES_PASSWORD=of-the-image"] };
   await cluster.engines.load(makeImage({ tags: [IMAGE], files: { "/serve": SERVE }, config }));
-  const [key, folder] = [join(cluster.directory, "recovery.key"), join(cluster.directory, "nas")];
+  const key = join(cluster.directory, "recovery.key");
+  const folder = join(cluster.directory, "nas");
   writeFileSync(key, randomBytes(32).toString("hex"));
   mkdirSync(folder);
   tsctl("secret create key", key);

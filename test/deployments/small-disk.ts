@@ -12,7 +12,8 @@ export const MEGABYTE = 1_000_000;
 export async function useSmallDisk(cluster: Cluster, host: string, megabytes: number, below = ""): Promise<string> {
   const engine = cluster.engines.of(host);
   const folder = dirname(engine.socket);
-  const [file, target] = [join(folder, "disk.img"), join(folder, "data", below)];
+  const file = join(folder, "disk.img");
+  const target = join(folder, "data", below);
   await engine.stop();
   cluster.run(host, ["truncate", "--size", String(megabytes * MEGABYTE), file]);
   cluster.run(host, ["/sbin/mkfs.ext4", "-q", "-b", "4096", file]);

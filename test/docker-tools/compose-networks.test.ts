@@ -75,7 +75,8 @@ for (const [host, role] of [
   ["host2", "worker"],
 ] as const) {
   test.serial(`on a ${role}, the project starts, is left alone, is recreated and is removed`, async (t) => {
-    const [manager, user] = [userOf(t, "host1"), userOf(t, host)];
+    const manager = userOf(t, "host1");
+    const user = userOf(t, host);
     const compose = `compose --project-directory ${cluster.directory}/site`;
     const proxy = await manager.docker("ps -q --filter name=proxy.");
     const checkNetworks = async () => {

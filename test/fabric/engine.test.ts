@@ -73,7 +73,9 @@ test("an engine runs a container, finds it after a restart, and leaves nothing; 
 
   /** Checks that namespaces are visible machine-wide whoever creates them, and that the host's daemons share mounts that the machine does not see. */
   function seesWhatOthersMount(engine: Engine, namespace: string): void {
-    const [outside, inside, mounted] = [`${namespace}-out`, `${namespace}-in`, join(folder, "a/mounted")];
+    const outside = `${namespace}-out`;
+    const inside = `${namespace}-in`;
+    const mounted = join(folder, "a/mounted");
     const onHost = (...command: string[]) => run(...(engine.hostCommand(command) as [string, ...string[]]));
     run("ip", "netns", "add", outside);
     onHost("ip", "netns", "add", inside);

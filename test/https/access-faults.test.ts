@@ -10,13 +10,26 @@ import { releasedBuild } from "../cluster/released-build.js";
 import { useHttpsBed } from "./use-bed.js";
 
 const RELEASE = releasedBuild("87e7ad40");
-const [MANAGER, WORKER] = ["host1", "host2"];
-const [APP, OPEN] = ["app.example.test", "open.example.test"];
+const MANAGER = "host1";
+const WORKER = "host2";
+const APP = "app.example.test";
+const OPEN = "open.example.test";
 const ON_MANAGER = ["--constraint", `node.hostname==${MANAGER}`];
 const ANN = ["--user", `ann:${PASSWORD}`];
 const SPELLINGS = [
-  ...["/admin", "/admin/", "//admin", "/./admin", "/x/../admin", "/%61dmin", "/admin%2f", "/admin;x", "/x/..;/admin"],
-  ...["/x/%2e%2e/admin", "/x%2f..%2fadmin", "/x\\..\\admin", "/ADMIN"],
+  "/admin",
+  "/admin/",
+  "//admin",
+  "/./admin",
+  "/x/../admin",
+  "/%61dmin",
+  "/admin%2f",
+  "/admin;x",
+  "/x/..;/admin",
+  "/x/%2e%2e/admin",
+  "/x%2f..%2fadmin",
+  "/x\\..\\admin",
+  "/ADMIN",
 ];
 
 const bed = useHttpsBed(test, "ha", { hosts: [MANAGER, WORKER], build: RELEASE });
@@ -41,7 +54,8 @@ function untilStatus(node: string, url: string, status: number, ...flags: readon
 
 /** Sends requests without credentials to all nodes while something is done. The tasks answer every request with 200. @returns how many have passed */
 async function passedDuring(urls: readonly string[], work: () => Promise<void>): Promise<number> {
-  let [isDone, passed] = [false, 0];
+  let isDone = false;
+  let passed = 0;
   const round = async () => {
     for (const node of bed().nodes) passed += (await statuses(node, urls)).filter((status) => status === 200).length;
   };

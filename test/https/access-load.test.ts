@@ -34,7 +34,8 @@ test.serial(`through ${CHANGES} changes of the rules, no user is refused and no 
   await proxy.apply(setupOf(0));
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  let [isDone, requests] = [false, 0];
+  let isDone = false;
+  let requests = 0;
   const wrong: (string | number)[] = [];
   const client = async (options: Options, expected: readonly (string | number)[]) => {
     for (; !isDone; requests++) {

@@ -116,11 +116,15 @@ test.serial("a follower gets each line once through a restart of the agent, whic
   const { cluster } = bed();
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
   const ended = new AbortController();
-  const [shown, warnings]: [string[], string[]] = [[], []];
+  const shown: string[] = [];
+  const warnings: string[] = [];
   const { proxies } = await bed().status();
   const filter = { hosts: [], services: [], clients: [], statuses: [], paths: ["/restart"], isRefused: false };
   const following = readAccessLogs(connection, {
-    ...{ request: { follows: true, filter }, nodes: proxies, nodesNow: async () => proxies, signal: ended.signal },
+    request: { follows: true, filter },
+    nodes: proxies,
+    nodesNow: async () => proxies,
+    signal: ended.signal,
     show: async (lines) => void shown.push(...lines),
     warn: (text) => void warnings.push(text),
   });

@@ -36,8 +36,15 @@ async function startApache(t: ExecutionContext) {
     ...["mpm_event", "authz_core", "ssl"].map(
       (name) => `LoadModule ${name}_module ${APACHE}/lib/apache2/modules/mod_${name}.so`,
     ),
-    ...[`Listen ${address}:${port}`, "ServerName first.test", "User nobody", "Group nogroup"],
-    ...["PidFile pid", "DefaultRuntimeDir .", "ErrorLog errors", "SSLStrictSNIVHostCheck on", ...sites],
+    `Listen ${address}:${port}`,
+    "ServerName first.test",
+    "User nobody",
+    "Group nogroup",
+    "PidFile pid",
+    "DefaultRuntimeDir .",
+    "ErrorLog errors",
+    "SSLStrictSNIVHostCheck on",
+    ...sites,
   ];
   writeFileSync(`${directory}/config`, config.join("\n"));
   writeFileSync(`${directory}/roots.pem`, certificates.join(""));

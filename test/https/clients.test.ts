@@ -84,7 +84,9 @@ test.serial("1,000 WebSockets survive 100 changes of other routes", async (t) =>
   // Each change is awaited on all nodes, so that none is merged with the next.
   const isFrom = (service: string) => (answer: { body: string }) => answer.body.includes(`"service":"${service}"`);
   for (let round = 0; round < 10; round++) {
-    const [service, first, second] = [`other${round}`, `a${round}.example.test`, `b${round}.example.test`];
+    const service = `other${round}`;
+    const first = `a${round}.example.test`;
+    const second = `b${round}.example.test`;
     await Promise.all([bed().point(first), bed().point(second)]);
     await bed().createService(service, { host: first });
     await bed().untilServed(first);

@@ -104,8 +104,11 @@ for (const provider of ["cloudflare", "httpreq"] as const) {
       const before = pebble.issued();
       bed.lead();
       const names = {
-        ...{ "a.shop.test": "*.shop.test", "b.shop.test": "*.shop.test", "*.shop.test": "*.shop.test" },
-        ...{ "shop.test": "shop.test", "a.eu.shop.test": "*.eu.shop.test" },
+        "a.shop.test": "*.shop.test",
+        "b.shop.test": "*.shop.test",
+        "*.shop.test": "*.shop.test",
+        "shop.test": "shop.test",
+        "a.eu.shop.test": "*.eu.shop.test",
       };
       await bed.route(Object.keys(names).join());
       for (const [host, name] of Object.entries(names)) {

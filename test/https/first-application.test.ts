@@ -58,7 +58,8 @@ test.serial("the page's commands deploy, update and move the application, and it
   await reader.untilHealthy();
   await follow("Use it");
 
-  const [version, database] = [await reader.version("host1"), running(cluster, "reader_db")[0]!.id];
+  const version = await reader.version("host1");
+  const database = running(cluster, "reader_db")[0]!.id;
   await followWhileStoring("Update");
   t.not(await reader.version("host1"), version);
   t.is(running(cluster, "reader_db")[0]!.id, database, "the database was not restarted");

@@ -54,9 +54,11 @@ test("no request fails and no WebSocket closes while tasks, weights and certific
   const clients = Array.from({ length: CLIENTS }, () => [load(overHttp1), load(overHttp2)]).flat();
 
   const stops: Promise<void>[] = [];
-  let [round, reloads] = [0, 0];
+  let round = 0;
+  let reloads = 0;
   while (sent < REQUESTS) {
-    const [old, next] = [tasks[round++] as Task, await Task.start(t, `task${round}`)];
+    const old = tasks[round++] as Task;
+    const next = await Task.start(t, `task${round}`);
     tasks.push(next);
     // The only task is now of one service, now of the other.
     await proxy.apply(round % 4 < 2 ? setupAt(round, [next], []) : setupAt(round, [], [next]));

@@ -4,7 +4,8 @@ import { CA, CLIENT } from "./bed.js";
 import { useHttpsBed } from "./use-bed.js";
 
 const bed = useHttpsBed(test, "hn", { hosts: ["host1", "host2"] });
-const [SHOP, WIKI] = ["shop.example.test", "wiki.example.test"];
+const SHOP = "shop.example.test";
+const WIKI = "wiki.example.test";
 const VPN = { node: "10.88.0.1", client: "10.88.0.2", prefix: "10.88.0.0/24" };
 const LISTEN = `${VPN.prefix},fd88::1`;
 const REFUSED = "403 This route is not served at this address";
@@ -26,8 +27,11 @@ test.serial.before(async () => {
   await bed().enable();
   await Promise.all([SHOP, WIKI].map((name) => bed().point(name)));
   await bed().createService("shop", {
-    ...{ host: SHOP, "routes.admin.path": "/admin", "routes.admin.listen": LISTEN },
-    ...{ "routes.wiki.host": WIKI, "routes.wiki.listen": LISTEN },
+    host: SHOP,
+    "routes.admin.path": "/admin",
+    "routes.admin.listen": LISTEN,
+    "routes.wiki.host": WIKI,
+    "routes.wiki.listen": LISTEN,
   });
   await bed().untilServed(SHOP);
   // The CA has reached only the public addresses.

@@ -63,8 +63,16 @@ export class Nsd {
 
   #start(): void {
     const server = {
-      ...{ "ip-address": this.address, port: DNS_PORT, zonesdir: this.#folder, xfrdir: this.#folder },
-      ...{ username: "", database: "", pidfile: "", xfrdfile: "", zonelistfile: "list", logfile: "log" },
+      "ip-address": this.address,
+      port: DNS_PORT,
+      zonesdir: this.#folder,
+      xfrdir: this.#folder,
+      username: "",
+      database: "",
+      pidfile: "",
+      xfrdfile: "",
+      zonelistfile: "list",
+      logfile: "log",
       "rrl-ratelimit": 0,
     };
     const config = [

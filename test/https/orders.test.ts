@@ -17,8 +17,13 @@ let pebble: Pebble;
 
 function start(options: Partial<PebbleOptions> = {}): Promise<Pebble> {
   return startPebble({
-    ...{ address: ownLoopbackAddress(), dnsPort: 8053, defaultAddress: proxy.address, httpPort: proxy.port },
-    ...{ validitySeconds: LIFETIME_MS / 1000, config: { domainBlocklist: ["forbidden.test"] }, ...options },
+    address: ownLoopbackAddress(),
+    dnsPort: 8053,
+    defaultAddress: proxy.address,
+    httpPort: proxy.port,
+    validitySeconds: LIFETIME_MS / 1000,
+    config: { domainBlocklist: ["forbidden.test"] },
+    ...options,
   });
 }
 
@@ -99,7 +104,8 @@ test.serial("a certificate is renewed at two thirds of its lifetime, also with a
   const bed = await leading(t, "renewed.test");
   await bed.untilServed("renewed.test");
   const { notBefore, notAfter, nextAttempt } = bed.status("renewed.test")!;
-  const [startMs, endMs] = [timestampMs(notBefore), timestampMs(notAfter)];
+  const startMs = timestampMs(notBefore);
+  const endMs = timestampMs(notAfter);
   t.true(Math.abs(timestampMs(nextAttempt) - (startMs + ((endMs - startMs) * 2) / 3)) < 1);
   for (let renewal = 0; renewal < 5; renewal++) {
     const before = bed.pem("renewed.test");
@@ -110,7 +116,8 @@ test.serial("a certificate is renewed at two thirds of its lifetime, also with a
 });
 
 test.serial("a name that leads elsewhere costs no order and no record, until it is corrected", async (t) => {
-  const [closed, other] = [ownLoopbackAddress(), ownLoopbackAddress()];
+  const closed = ownLoopbackAddress();
+  const other = ownLoopbackAddress();
   await serve(t, other, proxy.port, (_request, response) => response.writeHead(404, { server: "nginx" }).end());
   let addresses = [closed];
   const orders = pebble.orders();
@@ -197,7 +204,8 @@ test.serial(
   async (t) => {
     const bed = await leading(t, "removed.test");
     await bed.untilServed("removed.test");
-    const [before, orders] = [bed.pem("removed.test"), pebble.orders()];
+    const before = bed.pem("removed.test");
+    const orders = pebble.orders();
     await bed.unroute();
     t.deepEqual([bed.leader.served().size, bed.leader.statuses()], [0, []]);
     await bed.changeLeader();

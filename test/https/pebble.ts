@@ -71,8 +71,12 @@ export class Pebble {
     const ca = makeRootCa(nowMs, { commonName: "pebble's directory" });
     const key = newPrivateKey();
     const certificate = issueServerCertificate({
-      ...{ ca, key, hosts: ["pebble.test"], addresses: [Uint8Array.from(address.split("."), Number)] },
-      ...{ notBeforeMs: nowMs - BACKDATE_MS, notAfterMs: nowMs + DAY_MS },
+      ca,
+      key,
+      hosts: ["pebble.test"],
+      addresses: [Uint8Array.from(address.split("."), Number)],
+      notBeforeMs: nowMs - BACKDATE_MS,
+      notAfterMs: nowMs + DAY_MS,
     });
     this.rootsPem = ca.certificatePem;
     this.rootsFile = this.#write("roots.pem", ca.certificatePem);
@@ -141,7 +145,8 @@ export class Pebble {
 
   /** Replaces the TXT records of a name. */
   async setTexts(name: string, values: readonly string[]): Promise<void> {
-    const [url, host] = [`http://${this.#options.address}:${NAMES_PORT}`, `${name}.`];
+    const url = `http://${this.#options.address}:${NAMES_PORT}`;
+    const host = `${name}.`;
     await this.#curl(`${url}/clear-txt`, { host });
     for (const value of values) await this.#curl(`${url}/set-txt`, { host, value });
   }

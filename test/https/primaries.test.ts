@@ -11,7 +11,8 @@ import { kernelTest } from "../kernel/kernel-test.js";
 import { CLIENT, HttpsBed } from "./bed.js";
 import type { Echo } from "./programs/backend.js";
 
-const [H1, H2] = ["host1", "host2"];
+const H1 = "host1";
+const H2 = "host2";
 const NAME = "shop.example.test";
 const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
 

@@ -45,10 +45,17 @@ function serveOn(t: ExecutionContext, host: string): void {
 test.serial("one service has routes to three ports, a redirect and response headers", async (t) => {
   await Promise.all(["shop.example.test", "www.example.test"].map((name) => bed().point(name)));
   const labels = {
-    ...{ host: "shop.example.test", hsts: "1d", "header.X-Frame-Options": "DENY" },
-    ...{ "routes.api.path": "/api", "routes.api.port": "9000", "routes.api.strip-prefix": "true" },
-    ...{ "routes.tls.path": "/tls", "routes.tls.port": "8443", "routes.tls.protocol": "https" },
-    ...{ "routes.www.host": "www.example.test", "routes.www.redirect": "https://shop.example.test" },
+    host: "shop.example.test",
+    hsts: "1d",
+    "header.X-Frame-Options": "DENY",
+    "routes.api.path": "/api",
+    "routes.api.port": "9000",
+    "routes.api.strip-prefix": "true",
+    "routes.tls.path": "/tls",
+    "routes.tls.port": "8443",
+    "routes.tls.protocol": "https",
+    "routes.www.host": "www.example.test",
+    "routes.www.redirect": "https://shop.example.test",
   };
   await bed().createService("shop", labels, [], COMMAND);
   await untilAnswer("https://shop.example.test/cart", /^host\d 8000 \/cart 200$/);

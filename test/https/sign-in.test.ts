@@ -11,7 +11,9 @@ import type { Echo } from "./programs/backend.js";
 import { useHttpsBed } from "./use-bed.js";
 
 const DOMAIN = "example.test";
-const [WIKI, SHOP, TOOLS] = [`wiki.${DOMAIN}`, `shop.${DOMAIN}`, `tools.${DOMAIN}`];
+const WIKI = `wiki.${DOMAIN}`;
+const SHOP = `shop.${DOMAIN}`;
+const TOOLS = `tools.${DOMAIN}`;
 const OAUTH2_PROXY = [
   ...[join(BUILD, "oauth2-proxy"), "--http-address=0.0.0.0:4180", "--reverse-proxy", "--upstream=static://202"],
   ...["--set-xauthrequest", "--htpasswd-file=/run/secrets/users", `--cookie-secret=${"s".repeat(32)}`],

@@ -89,7 +89,8 @@ test.serial("routes, ports on one address, schedules and backups work beside Doc
     t.regex(await tsctl("service logs tick"), /@d +\| ticked/);
 
     t.log("a label of backups");
-    const [share, key] = [join(cluster.directory, "share"), join(cluster.directory, "key")];
+    const share = join(cluster.directory, "share");
+    const key = join(cluster.directory, "key");
     mkdirSync(share);
     writeFileSync(key, "0123456789abcdef".repeat(4));
     await tsctl("secret create key", [key]);

@@ -93,7 +93,8 @@ export class Identities {
    */
   async visit(host: string, called = host): Promise<readonly string[]> {
     const addresses = [host, called].map((name) => this.cluster.host(name).address);
-    const [token, rootPem] = [await this.swarm.token(this.manager, "manager"), await this.docker("swarm", "ca")];
+    const token = await this.swarm.token(this.manager, "manager");
+    const rootPem = await this.docker("swarm", "ca");
     const command = [process.execPath, VISITOR, ...addresses, token, rootPem];
     return JSON.parse(this.cluster.run(host, command)) as readonly string[];
   }

@@ -174,7 +174,8 @@ export class MixedPair {
   }
 
   async #form(): Promise<void> {
-    const [cluster, swarm] = [this.#cluster, this.#swarm];
+    const cluster = this.#cluster;
+    const swarm = this.#swarm;
     if (this.#leader === "t") {
       await cluster.startDaemon("t");
       const tokenFile = (await cluster.joinFlags("t", "worker")).at(-1)!;

@@ -32,7 +32,8 @@ const look: Happening = (member, all) => {
 };
 
 const restart: Happening = (member, all) => {
-  Object.assign(member, { isAgentAlive: true, isMember: true });
+  member.isAgentAlive = true;
+  member.isMember = true;
   for (const one of all) look(one, all);
 };
 

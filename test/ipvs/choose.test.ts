@@ -46,7 +46,8 @@ kernelTest(
     if (choice.name === "none") return t.fail("some driver works on every kernel that the tests run on");
     t.deepEqual(choice.algorithms, ["round-robin", "source-hash", ...(nftables ? [] : ["least-connections"])]);
     t.is(choice.marking, nftables ? undefined : "ipset");
-    const [one, other] = [choice.create(), choice.create()];
+    const one = choice.create();
+    const other = choice.create();
     t.is(one.name, choice.name);
     t.not(one, other);
   },

@@ -129,7 +129,9 @@ for (const { title, before, after, stale, looks } of tables) {
 
 test("a draining destination keeps its TCP connections, but not its UDP flows", (t) => {
   const udp = (source: string): Flow => ({ ...tcp(VIP, 80, source), original: { protocol: 17, destination: VIP } });
-  const [before, drained, alone] = [web(300, { [A]: 1, [B]: 1 }), web(300, { [A]: 0, [B]: 1 }), web(300, { [A]: 0 })];
+  const before = web(300, { [A]: 1, [B]: 1 });
+  const drained = web(300, { [A]: 0, [B]: 1 });
+  const alone = web(300, { [A]: 0 });
   const rules = flowRulesOfChanges(serviceChanges([before], [drained]));
   t.deepEqual(
     [udp(A), udp(B), flows["VIP→A"]].map((flow) => isStale(flow, rules)),
@@ -144,12 +146,11 @@ test("a draining destination keeps its TCP connections, but not its UDP flows", 
 });
 
 test("an unreachable destination loses the connections that it has not answered, while another one takes them", (t) => {
-  const [syn, established] = [
-    { ...flows["VIP→A"], status: IPS_CONFIRMED },
-    { ...flows["VIP→A"], status: IPS_SEEN_REPLY },
-  ];
+  const syn = { ...flows["VIP→A"], status: IPS_CONFIRMED };
+  const established = { ...flows["VIP→A"], status: IPS_SEEN_REPLY };
   const cut = { address: A, weight: 0, isUnreachable: true };
-  const [active, draining] = [web(300, { [A]: 1, [B]: 1 }), web(300, { [A]: 0, [B]: 1 })];
+  const active = web(300, { [A]: 1, [B]: 1 });
+  const draining = web(300, { [A]: 0, [B]: 1 });
   const unreachable = web(300, {}, { destinations: [cut, { address: B, weight: 1 }] });
   const alone = web(300, {}, { destinations: [cut] });
   const ended = (before: VirtualService, after: VirtualService) => {

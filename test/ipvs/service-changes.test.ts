@@ -4,7 +4,10 @@ import { serviceChanges } from "../../ipvs/service-changes.js";
 import { forAll } from "../for-all.js";
 import { A, B, TCP80, web } from "./services.js";
 
-const [one, two, three, four] = [web(300, { [A]: 1 }), web(301, {}), web(302, {}), web(303, {})];
+const one = web(300, { [A]: 1 });
+const two = web(301, {});
+const three = web(302, {});
+const four = web(303, {});
 const ids = (services: readonly { readonly id: string }[]) => services.map(({ id }) => id);
 
 const tables = [

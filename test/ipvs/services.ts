@@ -19,11 +19,14 @@ export function web(
   };
 }
 
-export const [A, B, C] = ["10.77.0.11", "10.77.0.12", "10.77.0.13"] as const;
+export const A = "10.77.0.11";
+export const B = "10.77.0.12";
+export const C = "10.77.0.13";
 export const TCP80 = [{ protocol: "tcp", port: 80 }] as const;
 
 export const SOURCE6 = "fd00:77::10";
-export const [A6, B6] = ["fd00:77::11", "fd00:77::12"] as const;
+export const A6 = "fd00:77::11";
+export const B6 = "fd00:77::12";
 
 /** Builds an IPv6 service with the id `web<mark>/6` and the virtual address `fd00:99::<mark - 299>`. */
 export function web6(

@@ -77,7 +77,8 @@ const hashed = (weights: Readonly<Record<string, number>>) => slotsOf(web(300, w
 test("source hash: a destination that goes moves only its own slots, and the order of the list does not matter", (t) => {
   forAll(t, [fc.uniqueArray(fc.ipV4(), { minLength: 2, maxLength: 16 })], { numRuns: 30 }, (addresses) => {
     const row = (list: readonly string[]) => hashed(Object.fromEntries(list.map((address) => [address, 1])));
-    const [all, rest] = [row(addresses), row(addresses.slice(1))];
+    const all = row(addresses);
+    const rest = row(addresses.slice(1));
     t.deepEqual(row(addresses.toReversed()), all);
     return all.every((address, index) => address === addresses[0] || rest[index] === address);
   });

@@ -77,7 +77,8 @@ const tables = [
 
 for (const { title, before, after, ...wanted } of tables) {
   test(title, (t) => {
-    const [table, marks] = [nftables(before, after), ipvs(before, after)];
+    const table = nftables(before, after);
+    const marks = ipvs(before, after);
     t.deepEqual(
       table.map(({ kind }) => kind),
       wanted.nftables as (typeof table)[number]["kind"][],

@@ -58,7 +58,8 @@ test("a compromised worker can access only its own session, tasks and reports", 
   const mine = tasks.find((task) => task.nodeId === nodeId(2))!;
   const other = tasks.find((task) => task.nodeId === nodeId(3))!;
   const client = takenOver(t, cluster, 2);
-  const [own, foreign] = [cluster.agents[1]!.sessionId, cluster.agents[2]!.sessionId];
+  const own = cluster.agents[1]!.sessionId;
+  const foreign = cluster.agents[2]!.sessionId;
 
   t.is(await outcome(client, DispatcherService.heartbeat, { sessionId: own }), "OK");
   t.is(await outcome(client, DispatcherService.heartbeat, { sessionId: foreign }), "INVALID_ARGUMENT: session invalid");

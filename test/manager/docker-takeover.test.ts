@@ -28,7 +28,9 @@ test("a task without an endpoint is up to date with DNS round robin, until a por
 
 test("Docker's services get tswarm's socket, and those of earlier releases keep the engine's", async (t) => {
   const store = new Store(new MemoryProposer(), new ManualClock());
-  const [dockers, earlier, idle] = [serviceOf("dockers"), serviceOf("earlier"), serviceOf("idle")];
+  const dockers = serviceOf("dockers");
+  const earlier = serviceOf("earlier");
+  const idle = serviceOf("idle");
   const tasks = [taskOf(dockers), taskOf(earlier, "earlier.1.x")];
   t.deepEqual(tasks.map(expectsSwarmSocket), [true, false]);
   const marked = async () => {

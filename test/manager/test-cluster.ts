@@ -86,7 +86,8 @@ export class TestCluster {
 
   /** The manager's own node uses the socket, the others the port. */
   async #agent(number: number): Promise<FakeAgent> {
-    const [id, host] = [nodeId(number), `host${number}`];
+    const id = nodeId(number);
+    const host = `host${number}`;
     if (number === 1) return new FakeAgent(this.socket, id, host);
     const { store, remotePort } = this.manager;
     await admit(store, id, NodeRole.WORKER);

@@ -100,8 +100,13 @@ function serviceOf(workload: Workload): Service {
 function tasksOf({ on = [], before = [] }: Workload, { id, spec }: Service): readonly Task[] {
   const task = (nodeId: string, slot: number, state: TaskState, seconds: number) =>
     Task.fromPartial({
-      ...{ id: `${id}.${slot}.${seconds}`, serviceId: id, nodeId, slot: spec?.mode?.$case === "global" ? 0 : slot },
-      ...{ spec: spec?.task, serviceAnnotations: spec?.annotations, endpoint: { spec: spec?.endpoint } },
+      id: `${id}.${slot}.${seconds}`,
+      serviceId: id,
+      nodeId,
+      slot: spec?.mode?.$case === "global" ? 0 : slot,
+      spec: spec?.task,
+      serviceAnnotations: spec?.annotations,
+      endpoint: { spec: spec?.endpoint },
       meta: { createdAt: { seconds } },
       desiredState: state === TaskState.SHUTDOWN ? state : TaskState.RUNNING,
       status: { state, runtimeStatus: nodeId === "" ? undefined : { $case: "container", value: {} } },

@@ -19,7 +19,8 @@ const many = (count: number, item: (at: number) => string) => Array.from({ lengt
 test("two labels are a route, and the rest has defaults", (t) => {
   t.is(parseHttpRouting({ tier: "front", "tswarm.httpd": "x" }), undefined);
   t.deepEqual(parseHttpRouting(labels({}))?.routes[0], {
-    ...{ name: "", layers: [] },
+    name: "",
+    layers: [],
     hosts: ["shop.example.com"],
     paths: ["/"],
     target: { port: 8000, isH2c: false },
@@ -36,7 +37,8 @@ test("hosts and paths get one spelling each", (t) => {
     certificate: "secret:shop.pem",
   };
   t.deepEqual(parseHttpRouting(labels(values))?.routes[0], {
-    ...{ name: "", layers: [] },
+    name: "",
+    layers: [],
     hosts: ["shop.example.com", "*.example.com", "xn--bcher-kva.example"],
     paths: ["/api", "/v1.2/~a_b-c"],
     target: { port: 8000, isH2c: true },
@@ -65,7 +67,16 @@ const REFUSED: Readonly<Record<string, readonly string[]>> = {
   ],
   path: [
     ...SYNTAX.map((sign) => `/a${sign}b`),
-    ...["", "api", "//", "/a//b", "/a/../b", "/.", "/a*", "/a,", `/${"a".repeat(200)}`, many(21, (at) => `/${at}`)],
+    "",
+    "api",
+    "//",
+    "/a//b",
+    "/a/../b",
+    "/.",
+    "/a*",
+    "/a,",
+    `/${"a".repeat(200)}`,
+    many(21, (at) => `/${at}`),
   ],
   port: ["", "0", "65536", "-1", "80.0", "0x50", "1e3", " 80", "80\n", "80,81", "80/tcp", "9".repeat(1e6)],
   weight: ["", "101", "-1", "50%", "0.5"],
@@ -147,13 +158,21 @@ test("labels that are missing, unknown or do not fit together are named", (t) =>
 test("a named route inherits all but the path, and brings its own port to the tasks", (t) => {
   const { routes, hosts, target } = parseHttpRouting(
     labels({
-      ...{ path: "/app", "strip-prefix": "true", policy: "sso", allow: "10.0.0.0/8" },
-      ...{ "routes.open.path": "/app/health", "routes.open.allow": "none" },
-      ...{ "routes.admin.host": "admin.example.com", "routes.admin.port": "9443", "routes.admin.protocol": "https" },
-      ...{ "routes.nas.host": "nas.example.com", "routes.nas.upstream": "https://NAS.lan:5001/" },
+      path: "/app",
+      "strip-prefix": "true",
+      policy: "sso",
+      allow: "10.0.0.0/8",
+      "routes.open.path": "/app/health",
+      "routes.open.allow": "none",
+      "routes.admin.host": "admin.example.com",
+      "routes.admin.port": "9443",
+      "routes.admin.protocol": "https",
+      "routes.nas.host": "nas.example.com",
+      "routes.nas.upstream": "https://NAS.lan:5001/",
     }),
   )!;
-  const [admin, inherited] = [{ port: 9443, isH2c: false, isTls: true }, ["sso", { allow: "10.0.0.0/8" }]];
+  const admin = { port: 9443, isH2c: false, isTls: true };
+  const inherited = ["sso", { allow: "10.0.0.0/8" }];
   t.deepEqual(hosts, ["shop.example.com", "admin.example.com", "nas.example.com"]);
   t.deepEqual(target, { port: 8000, isH2c: false, others: { routes: { admin } } });
   t.like(routes, [

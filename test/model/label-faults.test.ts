@@ -87,8 +87,16 @@ for (const [place, name, outcome, ending] of WRONG_NAMES) {
 test("nothing is said of labels in their places, nor of those of other programs", (t) => {
   const ours = LABELS.flatMap(({ name, places }) => places.map((place): PlacedLabel => [place, name, ""]));
   const others = [
-    ...["swarm.cronjob.schedule", "swarm.autoscaler", "com.docker.swarm.task.id", "traefik.http.routers.a.rule"],
-    ...["swarmpit.service.deployment.autoredeploy", "backup.schedule", "tswarm", "tswarm-test", "constructor", ""],
+    "swarm.cronjob.schedule",
+    "swarm.autoscaler",
+    "com.docker.swarm.task.id",
+    "traefik.http.routers.a.rule",
+    "swarmpit.service.deployment.autoredeploy",
+    "backup.schedule",
+    "tswarm",
+    "tswarm-test",
+    "constructor",
+    "",
   ].map((name): PlacedLabel => ["service", name, ""]);
   t.deepEqual(labelFaults([...ours, ...others, ["cluster", "tswarm.client.alice", ""]]), []);
 });

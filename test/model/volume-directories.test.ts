@@ -29,7 +29,9 @@ test("a name spells its path", (t) => {
 
 const bind = (source: string, target = "/data") => ({ type: MountType.BIND, source, target });
 const bound = (device: string) => ({
-  ...{ type: MountType.VOLUME, source: "data", target: "/data" },
+  type: MountType.VOLUME,
+  source: "data",
+  target: "/data",
   volumeOptions: { driverConfig: { options: { type: "none", o: "rw,bind", device } } },
 });
 

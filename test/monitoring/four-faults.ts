@@ -1,5 +1,6 @@
 /** Prepares the four faults that an operator has to find: an image that crashes, a silent port, a blocked tunnel and a database without its node. */
-import type { Cluster, ClusterOptions } from "../../scripts/fabric/cluster.js";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
+import type { ClusterOptions } from "../../scripts/fabric/cluster-options.js";
 import { VXLAN_PORT } from "../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import type { Problem } from "../../src/client/diagnosis/problem.js";

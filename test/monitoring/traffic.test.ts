@@ -8,7 +8,8 @@ import { openConnection } from "../../src/client/connection.js";
 import { readTraffic } from "../../src/client/traffic.js";
 import { answersAt, answersTo, running, webServer, withCluster } from "../cluster/with-cluster.js";
 
-const [H1, H2] = ["host1", "host2"];
+const H1 = "host1";
+const H2 = "host2";
 
 async function traffic(cluster: Cluster): Promise<TrafficResponse> {
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 30_000 });

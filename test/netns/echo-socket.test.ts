@@ -6,7 +6,8 @@ import { scratchNamespace } from "./scratch.js";
 
 test("a socket gets the tokens of its own requests back, and says when another's replies crowd them out", async (t) => {
   const { name } = scratchNamespace(t, "echo");
-  const [own, other] = [new EchoSocket(name), new EchoSocket(name)];
+  const own = new EchoSocket(name);
+  const other = new EchoSocket(name);
   t.teardown(() => {
     own.close();
     other.close();

@@ -119,7 +119,8 @@ test("names that would escape the namespace folder are refused", (t) => {
 });
 
 test("the thread's namespace is restored after an exception, a returned promise and nested calls", async (t) => {
-  const [outer, inner] = [scratchNamespace(t, "outer"), scratchNamespace(t, "inner")];
+  const outer = scratchNamespace(t, "outer");
+  const inner = scratchNamespace(t, "inner");
   t.throws(
     () =>
       inNamespace(outer, () => {

@@ -11,7 +11,8 @@ import { scratchNamespace } from "./scratch.js";
 const ANY_PORT = { address: "127.0.0.1", port: 0 };
 
 test("UDP: a socket answers inside its namespace and is unreachable from outside", async (t) => {
-  const [one, other] = [scratchNamespace(t, "one"), scratchNamespace(t, "other")];
+  const one = scratchNamespace(t, "one");
+  const other = scratchNamespace(t, "other");
   const server = await openUdpSocket(one, ANY_PORT);
   const client = await openUdpSocket(one, ANY_PORT);
   const stranger = await openUdpSocket(other, { address: "127.0.0.1", port: portOf(server) });

@@ -4,7 +4,8 @@ import { readSysctl, readSysctls, sysctlFile, writeSysctl, writeSysctls } from "
 import { scratchNamespace } from "./scratch.js";
 
 test("a setting is the namespace's own", (t) => {
-  const [one, other] = [scratchNamespace(t, "one"), scratchNamespace(t, "other")];
+  const one = scratchNamespace(t, "one");
+  const other = scratchNamespace(t, "other");
   const path = "net/ipv4/conf/all/arp_ignore";
   const home = readFileSync(sysctlFile(path), "utf8");
   writeSysctl(one, path, 2);

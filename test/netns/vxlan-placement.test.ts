@@ -38,8 +38,10 @@ const WAYS: Readonly<Record<string, (host: RouteSocket, network: Namespace) => v
 
 for (const [way, make] of Object.entries(WAYS)) {
   kernelTest(`a VXLAN device ${way} keeps its UDP socket in the host's`, { needs: ["vxlan"] }, (t) => {
-    const [host, network] = [scratchNamespace(t, "host"), scratchNamespace(t, "network")];
-    const [inHost, inNetwork] = [socketIn(t, host), socketIn(t, network)];
+    const host = scratchNamespace(t, "host");
+    const network = scratchNamespace(t, "network");
+    const inHost = socketIn(t, host);
+    const inNetwork = socketIn(t, network);
     make(inHost, network);
     inNetwork.execute(setLink({ name: "vxlan0" }, { up: true }));
     t.is(inHost.link({ name: "vxlan0" }), undefined);
@@ -73,7 +75,8 @@ kernelTest("packets pass between the network namespaces of two hosts over VXLAN"
     address: `10.0.1.${index + 1}`,
     mac: `02:42:0a:00:01:0${index + 1}`,
   }));
-  const [one, two] = [sides[0]!, sides[1]!];
+  const one = sides[0]!;
+  const two = sides[1]!;
   socketIn(t, one.host).execute(
     addLink({ kind: "veth", name: "under0", peer: { name: "under0", namespaceFd: two.host.fd } }),
   );

@@ -110,7 +110,8 @@ test("IPv6 addresses and prefixes are read as RFC 5952 writes them, and only tho
 test("a text is accepted as an IPv6 address exactly when it is in canonical form", (t) => {
   const groups = fc.array(fc.constantFrom("0", "0", "1", "fd00", "00", "", "12345", "g", "A", "abc"), { maxLength: 9 });
   const written = fc.tuple(groups, fc.nat(9), fc.nat(1)).map(([texts, gap, hasGap]) => {
-    const [head, tail] = [texts.slice(0, gap).join(":"), texts.slice(gap).join(":")];
+    const head = texts.slice(0, gap).join(":");
+    const tail = texts.slice(gap).join(":");
     return `fd00:${hasGap === 1 ? `${head}::${tail}` : texts.join(":")}`;
   });
   let good = 0;

@@ -9,7 +9,8 @@ import { GATEWAY_BRIDGE, HostBed, isSilent, pings, pings6, run, runIn, type Test
 
 const NEEDS = { needs: ["vxlan", "bridge", "ipv6"] } as const;
 const MARK = RETURN_TABLES.first + 2;
-const [ROUTER, TASK] = [pairedIpv6("10.77.0.2"), pairedIpv6("10.77.0.3")];
+const ROUTER = pairedIpv6("10.77.0.2");
+const TASK = pairedIpv6("10.77.0.3");
 
 /** Returns a node with a sandbox that forwards, and a task that has return routes through it. */
 function node(hasIpv6: boolean, task: Partial<Sandbox> = {}, isGuarded = false): NodeWanted {
@@ -111,7 +112,8 @@ kernelTest(
   (t) => {
     const bed = HostBed.of(t, { hosts: 1 });
     const host = bed.hosts[0]!;
-    const [router, task] = [sandboxNamespace(host.nodeId, "router"), sandboxNamespace(host.nodeId, "task")];
+    const router = sandboxNamespace(host.nodeId, "router");
+    const task = sandboxNamespace(host.nodeId, "task");
     t.deepEqual(host.reconcile(node(true), { verify: false }).failures, []);
     t.deepEqual(host.drift(node(true)), []);
     run("ip", "-n", host.namespace, "address", "add", "2001:db8::1/64", "dev", "eth0", "nodad");
@@ -139,7 +141,8 @@ kernelTest(
   { needs: [...NEEDS.needs, "nftables"] },
   (t) => {
     const host = HostBed.of(t, { hosts: 1 }).hosts[0]!;
-    const [router, task] = [sandboxNamespace(host.nodeId, "router"), sandboxNamespace(host.nodeId, "task")];
+    const router = sandboxNamespace(host.nodeId, "router");
+    const task = sandboxNamespace(host.nodeId, "task");
     const wanted = node(true, {}, true);
     host.reconcile(wanted);
     const guards = new SourceGuards(host.nodeId);

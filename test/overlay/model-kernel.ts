@@ -92,7 +92,11 @@ export class ModelKernel {
         return;
       case "create-bridge":
         this.#addLink(step.place, {
-          ...{ name: step.link, type: "bridge", mac: step.mac, mtu: 1500, bridge: PLAIN_BRIDGE },
+          name: step.link,
+          type: "bridge",
+          mac: step.mac,
+          mtu: 1500,
+          bridge: PLAIN_BRIDGE,
           ...(step.index !== undefined && { index: step.index }),
         });
         return;
@@ -105,9 +109,17 @@ export class ModelKernel {
           }
         }
         const vxlan = {
-          ...{ vni, port, sourcePort, learning: false, proxy: true, l2Miss: false, l3Miss: false },
-          ...{ underlayIsHost: underlay === undefined, ...(underlay !== undefined && { underlay }) },
-          ...{ lowerIndex, ...(lowerIndex > 0 && { dropsReceived: true }) },
+          vni,
+          port,
+          sourcePort,
+          learning: false,
+          proxy: true,
+          l2Miss: false,
+          l3Miss: false,
+          underlayIsHost: underlay === undefined,
+          ...(underlay !== undefined && { underlay }),
+          lowerIndex,
+          ...(lowerIndex > 0 && { dropsReceived: true }),
         };
         this.#addLink(step.place, { name: step.link, type: "vxlan", mtu: step.mtu, vxlan });
         return;

@@ -16,8 +16,16 @@ const outcomes = [];
 for (const args of JSON.parse(process.argv[1])) outcomes.push(await runTsctl({ args, env: process.env }));
 console.log(JSON.stringify(outcomes));`;
 const OF_A_NODE = [
-  ...["init", "join --token-file token 192.0.2.1", "leave", "doctor", "backup file", "debug wal"],
-  ...["migrate check", "migrate host", "migrate status", "migrate back"],
+  "init",
+  "join --token-file token 192.0.2.1",
+  "leave",
+  "doctor",
+  "backup file",
+  "debug wal",
+  "migrate check",
+  "migrate host",
+  "migrate status",
+  "migrate back",
 ].map((line) => line.split(" "));
 
 /** Runs Node without a network and without other programs. */

@@ -101,7 +101,8 @@ test.serial("a release has all packages with their checksums, and the laptop has
 });
 
 test.serial("the npm package of the release installs without git or a compiler, and is the same build", (t) => {
-  const [folder, prefix] = [join(work, "release"), join(work, "from-release")];
+  const folder = join(work, "release");
+  const prefix = join(work, "from-release");
   const file = join(folder, `tswarm-${releaseOf(first.version)}.tgz`);
   t.notRegex(output("tar", "--list", "--file", file), /\.(code|js\.map)$|\/src\/.*\.d\.ts$/m);
   const flags = ["--global", `--prefix=${prefix}`, "--script-shell=/bin/sh", "--loglevel=error", "--prefer-offline"];

@@ -47,7 +47,8 @@ test.serial(
   "setup changes nothing when a check fails, names a closed firewall, and takes no other cluster's host",
   async (t) => {
     const { beds, laptop } = await boot(t, { hosts: 2, network: "198.51.100" });
-    const [first, second] = [beds[0]!, beds[1]!];
+    const first = beds[0]!;
+    const second = beds[1]!;
     const refuses = async (hosts: string, expected: RegExp) => {
       const { status, stderr } = await laptop.attempt(`${SETUP} ${hosts}`);
       t.regex(unwrapped(stderr), expected);
@@ -121,7 +122,8 @@ test.serial("setup works through sudo with a password, a locked apt and ufw, and
 
 test.serial("setup says what is wrong with other people's machines, and opens iptables only to nodes", async (t) => {
   const { beds, laptop } = await boot(t, { hosts: 2, plain: true });
-  const [first, second] = [beds[0]!, beds[1]!];
+  const first = beds[0]!;
+  const second = beds[1]!;
   const says = async (hosts: string, status: number, ...expected: readonly RegExp[]) => {
     const outcome = await laptop.attempt(`${SETUP} ${hosts}`);
     t.log(outcome.stderr);
@@ -132,8 +134,11 @@ test.serial("setup says what is wrong with other people's machines, and opens ip
 
   // cloud-init gives root's keys such a command, and the laptop does not know this server's key yet.
   await startSshd(t, {
-    ...{ onHost: (command) => first.command(command), address: "10.77.0.1", port: 2222 },
-    ...{ folder: join(first.shared, "cloud"), folderOnHosts: "/bed/cloud" },
+    onHost: (command) => first.command(command),
+    address: "10.77.0.1",
+    port: 2222,
+    folder: join(first.shared, "cloud"),
+    folderOnHosts: "/bed/cloud",
     settings: [`ForceCommand echo 'Please login as the user "debian" rather than the user "root".'; echo; exit 142`],
   });
   copyFileSync(join(first.shared, "cloud/key"), join(laptop.bed.shared, "cloud.key"));

@@ -234,7 +234,8 @@ async function live(t: ExecutionContext, story: Story): Promise<void> {
   // Rotate to a user-supplied root, whose key must never be shown.
   const own = makeRootCa(Date.now());
   story.search.add(...secretsOfKey("the root's key", own.keyPem));
-  const [certificate, key] = [file("own.crt", own.certificatePem), file("own.key", own.keyPem)];
+  const certificate = file("own.crt", own.certificatePem);
+  const key = file("own.key", own.keyPem);
   await story.does(one, ["ca", "--rotate", "-q", "--ca-cert", certificate, "--ca-key", key]);
   drop(key);
   for (const host of [one, two, three]) await story.keys(host, secondKey);

@@ -17,7 +17,8 @@ for (let first = 1; first <= SEEDS; first += SEEDS_OF_A_TEST) {
 }
 
 test.serial("a seed is deterministic", async (t) => {
-  const [first, second] = [await simulate(17), await simulate(17)];
+  const first = await simulate(17);
+  const second = await simulate(17);
   t.deepEqual(second.told, first.told);
   t.is(second.transactions, first.transactions);
 });

@@ -63,7 +63,8 @@ export function injectFault(cluster: Cluster, fault: Fault): void {
       return;
     }
     case "cut": {
-      const [from, to] = [cluster.hostAt(fault.from), cluster.hostAt(fault.to)];
+      const from = cluster.hostAt(fault.from);
+      const to = cluster.hostAt(fault.to);
       if (from !== to) network.cut(from.name, to.name);
       cluster.mendLater(fault.forMs);
       return;

@@ -154,7 +154,8 @@ test("builds that cannot be made are refused", (t) => {
   }
 });
 
-const [APP, WEB] = ["tswarm.internal/app:latest", "tswarm.internal/shop_web:latest"];
+const APP = "tswarm.internal/app:latest";
+const WEB = "tswarm.internal/shop_web:latest";
 const [OLD, NEW, BUILT] = ["1", "2", "3"].map((digit) => `sha256:${digit.repeat(64)}`);
 const kept = [ClusterImage.fromPartial({ digest: NEW, names: [APP, WEB] })];
 const limited = [{ ...kept[0]!, limitedNames: [APP, WEB] }];
@@ -162,7 +163,8 @@ const built = new Map([[APP, ClusterImage.fromPartial({ digest: BUILT })]]);
 const NOTHING: OwnImageFacts = { live: [], kept: [], built: new Map(), resolve: "always" };
 
 test("a service runs what was built, what it has, or what was pushed", (t) => {
-  const [named, alone] = ["web: { image: app }", "web: { build: . }"];
+  const named = "web: { image: app }";
+  const alone = "web: { build: . }";
   const live = [deployed(named, `${APP}@${OLD}`)];
   const rows: readonly (readonly [string, Partial<OwnImageFacts>, string | undefined])[] = [
     [named, {}, undefined],

@@ -25,7 +25,8 @@ const WHOLE = `pre_stop: [{ command: "a '{{b}}'", user: root, working_dir: /srv,
 for (const [name, runtime] of Object.entries(RUNTIMES)) {
   test(`the hooks of a ${name} need a node that runs them, and their environment is not shown`, (t) => {
     t.deepEqual(stackOf(WHOLE, runtime).warnings, []);
-    const [spec, task] = [specOf(WHOLE, runtime), taskOf(WHOLE, runtime)];
+    const spec = specOf(WHOLE, runtime);
+    const task = taskOf(WHOLE, runtime);
     t.deepEqual(hooksOf(spec.task, "pre_stop"), [
       { command: ["a", "{{b}}"], user: "root", working_dir: "/srv", environment: { TOKEN: "hunter2" } },
     ]);

@@ -15,8 +15,33 @@ const FILES = readdirSync(FOLDER)
   .map((name) => parse(readFileSync(join(FOLDER, name), "utf8"), { merge: true }) as object);
 
 const ODD: readonly unknown[] = [
-  ...[null, "", "x", 0, -1, 1.5, true, "a:b:c:d", "=", "$", "${", "/", ".", "~", "0x10", "__proto__", "constructor"],
-  ...[[], {}, [null], [[]], [{}], { a: null }, { a: { b: 1 } }, ["a", "a"], { constructor: {} }, { toString: null }],
+  null,
+  "",
+  "x",
+  0,
+  -1,
+  1.5,
+  true,
+  "a:b:c:d",
+  "=",
+  "$",
+  "${",
+  "/",
+  ".",
+  "~",
+  "0x10",
+  "__proto__",
+  "constructor",
+  [],
+  {},
+  [null],
+  [[]],
+  [{}],
+  { a: null },
+  { a: { b: 1 } },
+  ["a", "a"],
+  { constructor: {} },
+  { toString: null },
 ];
 
 /** Returns every place in a value, as the object or list that holds it and the key there. */

@@ -59,7 +59,9 @@ test("tasks of a service share what they have in common, frozen, and nothing els
     });
     return readObject("task", new MessageReader(withLength(Task.encode(task).finish()), shared));
   };
-  const [a, b, c] = [read("3", "nginx:1"), read("4", "nginx:1"), read("5", "nginx:2")];
+  const a = read("3", "nginx:1");
+  const b = read("4", "nginx:1");
+  const c = read("5", "nginx:2");
   t.is(a.spec, b.spec);
   t.is(a.endpoint, b.endpoint);
   t.is(a.networks[0]!.network, c.networks[0]!.network);

@@ -100,7 +100,8 @@ test("secrets and configs are found by name or by the beginning of their id", as
     await cluster.call(ControlService.createConfig, { spec: ConfigSpec.fromPartial(given) });
     return (await cluster.call(ControlService.createSecret, { spec: SecretSpec.fromPartial(given) })).secret!.id;
   };
-  const [pw, conf] = [await create("pw"), await create("conf")];
+  const pw = await create("pw");
+  const conf = await create("conf");
   const names = (found: readonly { spec?: SecretSpec | ConfigSpec | undefined }[]) =>
     found.map(({ spec }) => spec?.annotations?.name).sort();
   const [secrets] = await replay(cluster.socket, "secret inspect pw");

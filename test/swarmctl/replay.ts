@@ -16,7 +16,11 @@ const RECORDING: Record<string, string[]> = JSON.parse(
   readFileSync(join(PROJECT, "test/swarmctl/frames.json"), "utf8"),
 );
 
-const [DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY] = [0, 1, 3, 4, 7];
+const DATA = 0;
+const HEADERS = 1;
+const RST_STREAM = 3;
+const SETTINGS = 4;
+const GOAWAY = 7;
 const END_STREAM = 1;
 const HEAD_BYTES = 9;
 const MESSAGE_HEAD_BYTES = 5;

@@ -127,7 +127,10 @@ test.serial("a user without root installs tsctl from the repository, where npm s
   // The programs that npm starts for the build see Linux, since the compilers for macOS cannot run here.
   const onMacos = (program: string, ...args: readonly string[]) =>
     execFileSync(process.execPath, ["--require", join(home, "macos.cjs"), program, ...args], {
-      ...{ cwd: home, uid: NOBODY, gid: NOBODY, encoding: "utf8" },
+      cwd: home,
+      uid: NOBODY,
+      gid: NOBODY,
+      encoding: "utf8",
       env: { ...env, npm_config_registry: output("npm", ["config", "get", "registry"]) },
     });
   const [, ...args] = COMMAND.replace("URL", `file://${home}/tswarm.git`).split(" ");

@@ -42,7 +42,11 @@ function mountDisks(): void {
 
 mountDisks();
 const cluster = Cluster.prepare({
-  ...{ tag: "cut", hosts: Object.keys(DISKS), clients: [DATABASE_CLIENT], directory: DIRECTORY, timeoutMs: LIMIT_MS },
+  tag: "cut",
+  hosts: Object.keys(DISKS),
+  clients: [DATABASE_CLIENT],
+  directory: DIRECTORY,
+  timeoutMs: LIMIT_MS,
   daemonArguments: ["--heartbeat-period", "30"],
 });
 const database = new Postgres(DIRECTORY, { name: "db", runtime: "process", port: 5432 });

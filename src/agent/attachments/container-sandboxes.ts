@@ -51,7 +51,9 @@ export class ContainerSandboxes {
     await this.#releaseEnded();
     const before = this.of(id);
     const plan = planSandbox({
-      ...{ container, isEngineConnecting, before },
+      container,
+      isEngineConnecting,
+      before,
       attachments: this.#requests.held(id),
       shared: { path, folder, ...engineNetworking(path, before?.shared) },
       hostResolver: hostResolverConfig(),

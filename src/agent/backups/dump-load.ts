@@ -176,7 +176,8 @@ export class DumpLoad {
     file.on("data", () => silence.refresh()).on("error", (error) => this.#failed.abort(error));
     // A command that has ended no longer reads, and its status says why.
     file.pipe(session.stdin).on("error", () => {});
-    const [output, errors] = [new ErrorTail(), new ErrorTail()];
+    const output = new ErrorTail();
+    const errors = new ErrorTail();
     const into = (tail: ErrorTail) => (line: string) => {
       silence.refresh();
       tail.add(line);

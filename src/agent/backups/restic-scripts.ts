@@ -52,8 +52,11 @@ const RESTORE_CAPABILITIES = ["chown", "fowner", "fsetid", "setfcap", "mknod"];
 const HOST_FILES = ["resolv.conf", "hosts", "ld.so.cache"];
 /** The root certificates of Debian, Red Hat, Arch and SUSE, without the private keys beside them. */
 const CERTIFICATE_FOLDERS = [
-  ...["/etc/ssl/certs", "/etc/pki/tls/certs", "/etc/pki/ca-trust"],
-  ...["/etc/ca-certificates", "/var/lib/ca-certificates"],
+  "/etc/ssl/certs",
+  "/etc/pki/tls/certs",
+  "/etc/pki/ca-trust",
+  "/etc/ca-certificates",
+  "/var/lib/ca-certificates",
 ];
 
 const fileOf = (purpose: FilePurpose | "password") => `/root/${purpose}`;
@@ -134,14 +137,12 @@ export function resticInput(repository: Repository, args: readonly string[]): st
   const environment = {
     ...repository.environment,
     ...Object.fromEntries(given(FILE_VARIABLES)),
-    ...{
-      PATH: RESTIC_PATH,
-      HOME: "/root",
-      TMPDIR: "/tmp",
-      TZ: "UTC",
-      RESTIC_CACHE_DIR: "/cache",
-      RESTIC_PROGRESS_FPS: "2",
-    },
+    PATH: RESTIC_PATH,
+    HOME: "/root",
+    TMPDIR: "/tmp",
+    TZ: "UTC",
+    RESTIC_CACHE_DIR: "/cache",
+    RESTIC_PROGRESS_FPS: "2",
     RESTIC_REPOSITORY: localFolderOf(location) === undefined ? location : REPOSITORY_PATH,
     RESTIC_PASSWORD_FILE: fileOf("password"),
   };

@@ -112,7 +112,9 @@ export class ResticSteps {
       throw failedPrecondition(`too many concurrent backups on this node (limit: ${MAX_RUNS})`);
     }
     const run: Run = {
-      ...{ work: new BackupRun(this.#node, key, volume), results: new Map(), over: new AbortController() },
+      work: new BackupRun(this.#node, key, volume),
+      results: new Map(),
+      over: new AbortController(),
       abandoned: setTimeout(() => void this.#end(key), ABANDONED_MS).unref(),
       idle: Promise.resolve(),
     };

@@ -381,7 +381,11 @@ export class Restic {
     for (const name of ["root", "cache", "tmp"]) mkdirSync(join(folder, name), { recursive: true, mode: 0o700 });
     const path = localFolderOf(this.#repository.location);
     const confinement: Confinement = {
-      ...{ folder, data, isBackground, hostname: `${HOST_PREFIX}${nodeId}`, isTrusted: !noHostAccess },
+      folder,
+      data,
+      isBackground,
+      hostname: `${HOST_PREFIX}${nodeId}`,
+      isTrusted: !noHostAccess,
       local: path === undefined ? undefined : { path, proof: this.#proofOf(path), creates: command.args[0] === "init" },
       refusesLinks:
         directoryOf(this.#volume) !== undefined && data?.path.startsWith(directoryOf(this.#volume)!) === true,

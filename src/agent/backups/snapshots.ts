@@ -54,7 +54,9 @@ const PERIODS: Record<keyof Retention, (timeMs: number, index: number) => number
 export function tagsOf({ kind, bytes, nodeName, labels, wasKilled, maker }: SnapshotFacts): readonly string[] {
   const encoded = Buffer.from(JSON.stringify(labels)).toString("base64url");
   return [
-    ...[`tswarm=${kind}`, `node=${encodeURIComponent(nodeName)}`, `bytes=${bytes}`],
+    `tswarm=${kind}`,
+    `node=${encodeURIComponent(nodeName)}`,
+    `bytes=${bytes}`,
     ...(wasKilled ? [KILLED_TAG] : []),
     ...(Object.keys(labels).length > 0 ? [`labels=${encoded}`] : []),
     ...(maker ? makerTags(maker) : []),

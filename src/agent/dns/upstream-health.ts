@@ -67,8 +67,17 @@ export class UpstreamHealth {
     if (!this.#suspects.has(key) && (failure === undefined || isFull)) return;
     const nowMs = this.#now();
     const suspect = getOrAdd(this.#suspects, key, () => ({
-      ...{ list, server, firstMs: nowMs, lastMs: nowMs, domains: new Set<string>(), serviceIds: new Set<string>() },
-      ...{ failure: Failure.TIMEOUT, queries: 0, failed: 0, answeredInRow: 0, failedChecks: 0 },
+      list,
+      server,
+      firstMs: nowMs,
+      lastMs: nowMs,
+      domains: new Set<string>(),
+      serviceIds: new Set<string>(),
+      failure: Failure.TIMEOUT,
+      queries: 0,
+      failed: 0,
+      answeredInRow: 0,
+      failedChecks: 0,
     }));
     suspect.queries++;
     if (failure === undefined) {
@@ -76,7 +85,10 @@ export class UpstreamHealth {
       if (isBack || suspect.failed < MIN.share * suspect.queries) this.#suspects.delete(key);
       return;
     }
-    Object.assign(suspect, { failure, lastMs: nowMs, failed: suspect.failed + 1, answeredInRow: 0 });
+    suspect.failure = failure;
+    suspect.lastMs = nowMs;
+    suspect.failed++;
+    suspect.answeredInRow = 0;
     if (suspect.domains.size < MIN.domains) suspect.domains.add(name.split(".").slice(-2).join("."));
     if (serviceId !== "" && suspect.serviceIds.size < MAX_SERVICES) suspect.serviceIds.add(serviceId);
   }
@@ -87,7 +99,10 @@ export class UpstreamHealth {
       const { list, server, lastMs, failedChecks } = suspect;
       const isListed = list.servers().some(({ address }) => address === server.address);
       const isRecent = this.#now() - lastMs < RETENTION_MS[failedChecks > 0 ? "failing" : "answering"];
-      if (!isListed || !isRecent) return void this.#suspects.delete(key);
+      if (!isListed || !isRecent) {
+        this.#suspects.delete(key);
+        return;
+      }
       // Nothing leaves a sandbox unasked: a VPN that is stopping may have removed its tunnel and its kill switch.
       if (server.namespacePath !== undefined) return;
       const result = await this.#exchange(ROOT_QUERY, server, "udp", CHECK_TIMEOUT_MS);
@@ -99,8 +114,12 @@ export class UpstreamHealth {
 
   report(): FailingNameServer[] {
     return [...this.#suspects.values()].filter(isAtFault).map(({ list, server, firstMs, serviceIds, ...counts }) => ({
-      ...{ address: server.address, ownerId: list.ownerId, serviceIds: [...serviceIds] },
-      ...{ failure: counts.failure, queries: counts.queries, failed: counts.failed },
+      address: server.address,
+      ownerId: list.ownerId,
+      serviceIds: [...serviceIds],
+      failure: counts.failure,
+      queries: counts.queries,
+      failed: counts.failed,
       ageMs: Math.round(this.#now() - firstMs),
       hasFallback: list.servers().some((other) => !isAtFault(this.#suspects.get(keyOf(list, other)))),
     }));

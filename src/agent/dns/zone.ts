@@ -104,7 +104,8 @@ export class NetworkZone {
     }
     const own = isOneMember && tasks.find(({ taskId }) => taskId === asker.id);
     const chosen = own ? [own] : this.#namesakes(tasks);
-    const [four, six] = [new AddressCollector(4), new AddressCollector(6)];
+    const four = new AddressCollector(4);
+    const six = new AddressCollector(6);
     four.addTasks(chosen, ({ address }) => address);
     six.addTasks(chosen, ({ address6 }) => address6);
     return { four: four.records(), six: six.records() };

@@ -157,7 +157,8 @@ export class ContainerFiles {
 
   /** Leaves the variables that {@link make} was given for the OCI runtime, for one start. */
   offerVariables(containerId: string): void {
-    const [file, folder] = [join(this.#folder, VARIABLES), sandboxesFolder(this.runDir)];
+    const file = join(this.#folder, VARIABLES);
+    const folder = sandboxesFolder(this.runDir);
     if (!existsSync(file)) return;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const link = join(folder, containerId + VARIABLES_SUFFIX);

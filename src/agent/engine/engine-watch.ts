@@ -300,7 +300,15 @@ function sameState(a: EngineState, b: EngineState): boolean {
 export function engineFingerprint(info: EngineInfo): string {
   const runtimes = Object.entries(info.Runtimes ?? {}).map(([name, one]) => [name, one.path, one.runtimeArgs]);
   return JSON.stringify([
-    ...[info.ID, info.ServerVersion, info.RuncCommit?.ID, info.ContainerdCommit?.ID],
-    ...[info.DefaultRuntime, runtimes, info.SecurityOptions, info.CgroupDriver, info.Driver, info.DockerRootDir],
+    info.ID,
+    info.ServerVersion,
+    info.RuncCommit?.ID,
+    info.ContainerdCommit?.ID,
+    info.DefaultRuntime,
+    runtimes,
+    info.SecurityOptions,
+    info.CgroupDriver,
+    info.Driver,
+    info.DockerRootDir,
   ]);
 }

@@ -82,7 +82,8 @@ export class GossipNode implements TableGroup {
     if (options.leave) this.#step((machine) => machine.leave());
     const sockets = this.#sockets;
     this.#isStopped = true;
-    this.#machine = this.#sockets = undefined;
+    this.#machine = undefined;
+    this.#sockets = undefined;
     clearTimeout(this.#timer);
     await Promise.all([this.#binding, sockets?.close()]);
   }

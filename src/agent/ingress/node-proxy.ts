@@ -146,7 +146,9 @@ export class NodeProxy {
   /** Must be called when a link begins, since revisions and certificates belong to one link. */
   linkUp(): void {
     this.#feed = new ProxyFeed();
-    this.#received = this.#served = this.#lastReport = undefined;
+    this.#received = undefined;
+    this.#served = undefined;
+    this.#lastReport = undefined;
   }
 
   received(update: ProxyUpdate): void {
@@ -196,7 +198,8 @@ export class NodeProxy {
   #currentServers(): Servers {
     if (!this.#hasNewRows) return this.#servers;
     const { directory, ingress, node } = this.#options;
-    const [rows, network] = [[...directory.view().endpoints.values()], ingress()];
+    const rows = [...directory.view().endpoints.values()];
+    const network = ingress();
     const servers = proxyServers(rows, network, node);
     this.#unreachable = rows.filter((row) => row.isUnreachable && row.http && row.networkId === network?.id);
     if (!isDeepStrictEqual(servers, this.#servers)) this.#servers = servers;
@@ -208,7 +211,8 @@ export class NodeProxy {
   async #round(): Promise<void> {
     if (this.#isStopped) return;
     const servers = this.#settings === "off" ? this.#servers : this.#currentServers();
-    const [feed, received] = [this.#feed, this.#received];
+    const feed = this.#feed;
+    const received = this.#received;
     try {
       if (this.#isDue(servers)) {
         await this.#converge(servers);

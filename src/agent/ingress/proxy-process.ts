@@ -33,10 +33,15 @@ export async function startProxyProcess(
   if (unit === undefined) return spawnProxy(folder, launch);
   const properties = [
     // The unit lasts as long as its cgroup has processes.
-    ...["Type=forking", "GuessMainPID=no", "TimeoutStartSec=30s"],
+    "Type=forking",
+    "GuessMainPID=no",
+    "TimeoutStartSec=30s",
     // For a shutdown of the host: with this signal HAProxy finishes its requests.
-    ...["KillSignal=SIGUSR1", `TimeoutStopSec=${STOP_GRACE_MS}ms`],
-    ...[`LimitNOFILE=${launch.maxDescriptors}`, "OOMScoreAdjust=-500", "SyslogIdentifier=tswarmd"],
+    "KillSignal=SIGUSR1",
+    `TimeoutStopSec=${STOP_GRACE_MS}ms`,
+    `LimitNOFILE=${launch.maxDescriptors}`,
+    "OOMScoreAdjust=-500",
+    "SyslogIdentifier=tswarmd",
   ];
   // systemd may not have noticed yet that the last process has ended. Usually there is no such unit.
   await run("systemctl", "--quiet", "stop", "--", unit).catch(({ message, cause }: Error) => {

@@ -208,8 +208,14 @@ export class ProxyRunner {
     const inode = namespaceInode(namespacePath);
     if (inode === undefined) throw new Error("the node has no ingress sandbox: see the log of its tswarmd");
     return {
-      ...{ program, ...files, namespacePath, namespaceInode: inode, hasIpv6 },
-      ...{ owner: proxyOwner(), maxDescriptors: descriptorLimit(), output: join(this.#folder.haproxy, HAPROXY_OUTPUT) },
+      program,
+      ...files,
+      namespacePath,
+      namespaceInode: inode,
+      hasIpv6,
+      owner: proxyOwner(),
+      maxDescriptors: descriptorLimit(),
+      output: join(this.#folder.haproxy, HAPROXY_OUTPUT),
     };
   }
 

@@ -115,10 +115,16 @@ async function join(client: Socket, isRestricted: boolean, port: number, connect
   };
   track(client);
   // A client that has already reset its connection has no address.
-  if (client.remoteAddress === undefined) return void client.destroy();
+  if (client.remoteAddress === undefined) {
+    client.destroy();
+    return;
+  }
   const target = await connectBetween(endsFor(client.remoteAddress, isRestricted), port);
   track(target);
-  if (client.destroyed) return void target.destroy();
+  if (client.destroyed) {
+    target.destroy();
+    return;
+  }
   for (const [one, other] of [
     [client, target],
     [target, client],

@@ -72,7 +72,8 @@ export class AgentRelayMachine {
 
   linkUp(): AgentRelayOutput {
     this.#linked = true;
-    this.#isComplete = this.#hasNamedDockerNodes = false;
+    this.#isComplete = false;
+    this.#hasNamedDockerNodes = false;
     this.rows.revision = 0;
     const abilities = { takesCalls: true, countsTraffic: true, runsProxy: true };
     return {
@@ -86,7 +87,8 @@ export class AgentRelayMachine {
   }
 
   linkDown(): void {
-    this.#linked = this.#isComplete = false;
+    this.#linked = false;
+    this.#isComplete = false;
   }
 
   subscribe(networkIds: ReadonlySet<string>): AgentRelayOutput {

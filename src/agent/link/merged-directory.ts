@@ -135,7 +135,9 @@ export class MergedDirectory implements EndpointDirectory {
     const before = this.#merged;
     if (!before) return;
     if (relay.isComplete && relay.dockerNodes?.length === 0) {
-      this.#merged = this.#lastRelayed = this.#saved = undefined;
+      this.#merged = undefined;
+      this.#lastRelayed = undefined;
+      this.#saved = undefined;
       this.#own.clear();
       gossip.setWanted(false);
     } else this.#merged = this.#merge();

@@ -101,7 +101,10 @@ export class FailureLogs {
     // The log is gone, or its driver cannot be read.
     if (output.length === 0 && messages.length > 0) return;
     const failure: FailureLog = {
-      ...{ taskId: task.id, serviceId: task.serviceId, slot: task.slot, time: task.status?.timestamp },
+      taskId: task.id,
+      serviceId: task.serviceId,
+      slot: task.slot,
+      time: task.status?.timestamp,
       exitCode: task.status?.runtimeStatus?.value.exitCode ?? 0,
       lines: output.slice(-MAX_LINES).map(({ data }) => lineOf(data)),
       firstTaskId: namedFailure(task)?.taskId ?? "",

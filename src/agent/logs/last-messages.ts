@@ -11,7 +11,11 @@ export async function lastMessages(logs: TaskLogs, task: Task, lines: number): P
   const merge = new OrderedMerge<LogMessage>((a, b) => compareTimes(a.timestamp, b.timestamp));
   await logs.poll();
   const sources = logs.open({
-    ...{ task, nodeId: task.nodeId, lines, sinceNanos: 0n, follow: false },
+    task,
+    nodeId: task.nodeId,
+    lines,
+    sinceNanos: 0n,
+    follow: false,
     streams: [LogStream.LOG_STREAM_STDOUT, LogStream.LOG_STREAM_STDERR],
     openLane: () => merge.open(() => {}),
     wake: () => {},

@@ -24,8 +24,16 @@ export async function resolveIn(
   try {
     const id = randomInt(0x10000);
     const header = {
-      ...{ id, response: false, opcode: OPCODE_QUERY, authoritative: false, truncated: false, recursionDesired: true },
-      ...{ recursionAvailable: false, authenticData: false, checkingDisabled: false, rcode: RCODE.NOERROR },
+      id,
+      response: false,
+      opcode: OPCODE_QUERY,
+      authoritative: false,
+      truncated: false,
+      recursionDesired: true,
+      recursionAvailable: false,
+      authenticData: false,
+      checkingDisabled: false,
+      rcode: RCODE.NOERROR,
     };
     const questions = [{ name, type: TYPE.A, class: CLASS_IN }];
     const answer = once(udp, "message", { signal: cancellation.signal });

@@ -53,7 +53,10 @@ export function membersResponse(
       ageMs: whole(ageMs),
     })),
     paths: paths.map(({ nodeId, kind, state, ageMs, address = "" }) => ({
-      ...{ nodeId, kind, state, address },
+      nodeId,
+      kind,
+      state,
+      address,
       ageMs: whole(ageMs),
     })),
   };

@@ -61,8 +61,12 @@ export class NetworkReporter {
       closedPorts: [...closedPorts],
       losses: pathLosses(view),
       ambiguousNames: names.ambiguousNames(),
-      ...{ nameServers: names.upstreams.report(), missedNames: names.missedNames(), blackHoles: this.#holes.report() },
-      ...{ ...this.#tables.report(), forwardingBlockedBy: blockedBy, gossipMissingNodeIds: missingMembers(view) },
+      nameServers: names.upstreams.report(),
+      missedNames: names.missedNames(),
+      blackHoles: this.#holes.report(),
+      ...this.#tables.report(),
+      forwardingBlockedBy: blockedBy,
+      gossipMissingNodeIds: missingMembers(view),
     };
     return { network, unchecked: [...this.#unchecked, ...(error ? [`the host's firewall: ${error}`] : [])] };
   }

@@ -32,8 +32,10 @@ export class DriftRecord {
   repaired(repairs: readonly Repair[], nameOf: (sandboxId: string) => string, atMs: number): string {
     for (const { kind } of repairs) this.repairs[kind]++;
     const entries = repairs.slice(0, MAX_KEPT).map((repair) => ({
-      ...{ text: describeRepair(repair, nameOf), sandboxId: repair.sandboxId },
-      ...{ isRepaired: true, atMs },
+      text: describeRepair(repair, nameOf),
+      sandboxId: repair.sandboxId,
+      isRepaired: true,
+      atMs,
     }));
     const earlier = this.#repaired.filter(({ text }) => !entries.some((entry) => entry.text === text));
     this.#repaired = [...entries, ...earlier].slice(0, MAX_KEPT);
@@ -44,8 +46,10 @@ export class DriftRecord {
   /** Takes what the kernel has refused in the last resync, in place of that of the one before. */
   refused(problems: readonly DataPlaneProblem[], isSandbox: (place: string) => boolean, atMs: number): void {
     this.#refused = problems.slice(0, MAX_KEPT).map(({ place, text }) => ({
-      ...{ text: text.slice(0, MAX_DRIFT_TEXT), sandboxId: isSandbox(place) ? place : "" },
-      ...{ isRepaired: false, atMs },
+      text: text.slice(0, MAX_DRIFT_TEXT),
+      sandboxId: isSandbox(place) ? place : "",
+      isRepaired: false,
+      atMs,
     }));
   }
 

@@ -65,8 +65,13 @@ export class TrafficLedger {
       const service = known ?? { seenMs: this.#stepBeganMs, accounts: new Map() };
       this.#services.set(serviceId, service);
       const account = getOrAdd<string, Account>(service.accounts, networkId, () => ({
-        ...{ serviceId, networkId, via: row?.ports.length || row?.restricted ? "published-port" : "virtual-ip" },
-        ...{ total: NO_AMOUNTS, step: new Map(), flows: new Map(), rates: [] },
+        serviceId,
+        networkId,
+        via: row?.ports.length || row?.restricted ? "published-port" : "virtual-ip",
+        total: NO_AMOUNTS,
+        step: new Map(),
+        flows: new Map(),
+        rates: [],
       }));
       account.total = addAmounts(account.total, backend);
       account.step.set(backend.address, addAmounts(account.step.get(backend.address), backend));
@@ -120,7 +125,10 @@ export class TrafficLedger {
       .sort(busiestFirst);
     const services = accounts.slice(0, limit).map(
       ({ serviceId, networkId, total, rate, rates }): ServiceTraffic => ({
-        ...{ serviceId, networkId, total, rate },
+        serviceId,
+        networkId,
+        total,
+        rate,
         history: request.history ? historyOf(rates) : undefined,
       }),
     );

@@ -28,7 +28,8 @@ export class Series {
     const firstOf = (step: number) =>
       sampled.lastTick + 1 - HISTORY_SAMPLES + Math.floor((step * HISTORY_SAMPLES) / steps);
     return Array.from({ length: steps }, (_, step) => {
-      let [sum, count] = [Number.NaN, 0];
+      let sum = Number.NaN;
+      let count = 0;
       for (let tick = firstOf(step); tick < firstOf(step + 1); tick++) {
         if (sampled.#has(tick)) count++;
         if (this.#has(tick)) sum = (sum || 0) + this.#values[tick % HISTORY_SAMPLES]!;

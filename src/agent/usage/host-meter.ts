@@ -23,7 +23,8 @@ const EXHAUSTED_BYTES = 128 * 2 ** 20;
 const STALLED_PERCENT = 10;
 
 export function readHost(): HostCounters {
-  const [stat, memory] = [readFileSync("/proc/stat", "utf8"), readFileSync("/proc/meminfo", "utf8")];
+  const stat = readFileSync("/proc/stat", "utf8");
+  const memory = readFileSync("/proc/meminfo", "utf8");
   // user, nice, system, idle, iowait, irq, softirq and steal. The time of guests is part of the first two.
   const ticks = stat.split(/\s+/, 9).slice(1).map(Number);
   const allTicks = ticks.reduce((sum, one) => sum + one);
@@ -32,7 +33,9 @@ export function readHost(): HostCounters {
   const pressure =
     availableBytes < LOW_MEMORY_SHARE * totalMemoryBytes ? readIfExists("/proc/pressure/memory", "ENOTSUP") : "";
   return {
-    ...{ allTicks, totalMemoryBytes, availableBytes },
+    allTicks,
+    totalMemoryBytes,
+    availableBytes,
     cpus: stat.match(/^cpu\d/gm)?.length ?? 1,
     busyTicks: allTicks - ticks[3]! - ticks[4]!,
     freeSwapBytes: 1024 * numberIn(memory, /^SwapFree: +(\d+)/m),
@@ -76,7 +79,9 @@ export class HostMeter {
     if (!this.#last || this.#busyPercent === undefined) return undefined;
     const { cpus, totalMemoryBytes, availableBytes } = this.#last;
     return {
-      ...{ cpus, cpuPercent: cpus * this.#busyPercent, totalMemoryBytes },
+      cpus,
+      cpuPercent: cpus * this.#busyPercent,
+      totalMemoryBytes,
       memoryBytes: totalMemoryBytes - availableBytes,
       cpuSaturated: this.#saturated.episode(nowMs),
       memoryExhausted: this.#exhausted.episode(nowMs),

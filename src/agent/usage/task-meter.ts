@@ -28,7 +28,8 @@ export class TaskMeter {
   sample(cgroups: TaskCgroups, isHostSaturated: boolean, nowMs: number): void {
     this.#rates = undefined;
     this.isKilledByHost = false;
-    const [last, counters] = [this.#last, cgroups.read(isHostSaturated)];
+    const last = this.#last;
+    const counters = cgroups.read(isHostSaturated);
     this.#last = counters && { counters, atMs: nowMs };
     if (!last || !counters) return;
     const added = (name: keyof TaskCounters) => Math.max(0, (counters[name] ?? 0) - (last.counters[name] ?? Infinity));
@@ -50,7 +51,11 @@ export class TaskMeter {
     if (!this.#rates || !this.#last) return undefined;
     const { memoryBytes, oomKills, refusedForks } = this.#last.counters;
     return {
-      ...{ taskId, ...this.#rates, memoryBytes, oomKills, refusedForks },
+      taskId,
+      ...this.#rates,
+      memoryBytes,
+      oomKills,
+      refusedForks,
       killed: this.#killed.episode(nowMs),
       throttled: this.#throttled.episode(nowMs),
       forksRefused: this.#forksRefused.episode(nowMs),

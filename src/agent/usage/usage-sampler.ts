@@ -102,7 +102,8 @@ export class UsageSampler {
   history({ onlyId, hostSteps, serviceSteps, taskSteps }: UsageHistoryRequest): UsageHistoryResponse {
     if (Math.max(hostSteps, serviceSteps, taskSteps) > HISTORY_SAMPLES)
       throw invalidArgument(`a graph has at most ${HISTORY_SAMPLES} steps`);
-    const [nowMs, host] = [performance.now(), this.#hostHistory];
+    const nowMs = performance.now();
+    const host = this.#hostHistory;
     const isWanted = (id: string) => onlyId === id || onlyId === "" || onlyId === this.#tasks.get(id)?.serviceId;
     const graphs = (histories: Map<string, History>, steps: number, isShown: (id: string) => boolean) =>
       Object.fromEntries(
@@ -176,7 +177,8 @@ export class UsageSampler {
   }
 
   #record(nowMs: number): void {
-    const [tick, host] = [Math.round(nowMs / SAMPLE_INTERVAL_MS), this.#host.resources(nowMs)];
+    const tick = Math.round(nowMs / SAMPLE_INTERVAL_MS);
+    const host = this.#host.resources(nowMs);
     if (!host || tick === this.#hostHistory.cpu.lastTick) return;
     this.#hostHistory.add(tick, host);
     this.#diskHistory.add(tick, fullestPercent(this.#disks()) ?? Number.NaN);

@@ -109,7 +109,8 @@ export class DirectoryVolumes {
    * @throws VolumeError
    */
   async rename(from: string, to: string, labels: Volume["labels"], run: RunScript): Promise<void> {
-    const [source, target] = [directoryOf(from)!, directoryOf(to)];
+    const source = directoryOf(from)!;
+    const target = directoryOf(to);
     if (target === undefined || dirname(target) !== dirname(source)) {
       throw new VolumeError(`volume ${to} is no directory beside ${source}`, "refused");
     }

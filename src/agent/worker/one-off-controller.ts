@@ -65,7 +65,8 @@ export class OneOffController implements TaskController {
   }
 
   async start(sandbox: TaskSandbox): Promise<StartedTask> {
-    const [caller, inner] = [this.#caller, this.#inner];
+    const caller = this.#caller;
+    const inner = this.#inner;
     try {
       if (!caller || caller.gone.aborted) this.#fail("its client has disconnected");
       // A container is connected before it starts, so that no output is lost. A process waits, and the command runs beside it.

@@ -109,7 +109,8 @@ async function* dataOf(
   for (let part = await next(); part?.$case === "data"; part = await next()) {
     bytes += part.value.length;
     if (terminal.now() - shownMs >= PROGRESS_EVERY_MS) {
-      [shownMs, hasShown] = [terminal.now(), true];
+      shownMs = terminal.now();
+      hasShown = true;
       show();
     }
     yield part.value;

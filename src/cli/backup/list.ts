@@ -51,8 +51,10 @@ const listStatuses: Action = async (invocation) => {
       { title: "VERIFIED", value: ({ last, checks }) => age(checks?.verified) || (last ? "never" : "") },
     ],
     json: (status) => ({
-      ...{ volume: status.volume, ...statusJson(status) },
-      ...{ state: stateOf(status), sizeBytes: status.last?.bytes ?? 0 },
+      volume: status.volume,
+      ...statusJson(status),
+      state: stateOf(status),
+      sizeBytes: status.last?.bytes ?? 0,
     }),
   });
   const remarks = [

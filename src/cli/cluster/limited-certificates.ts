@@ -14,7 +14,8 @@ import { type FlagReader, nonEmpty } from "../flag-reader.js";
 
 /** @returns undefined without `--service` and `--stack` @throws UsageError */
 export function readLimit(flags: FlagReader): ClientLimit | undefined {
-  const [services, stacks] = [flags.values("--service", nonEmpty), flags.values("--stack", nonEmpty)];
+  const services = flags.values("--service", nonEmpty);
+  const stacks = flags.values("--stack", nonEmpty);
   if (services.length + stacks.length === 0) return undefined;
   flags.refuse(["--read-only"], "cannot be combined with --service or --stack");
   if (stacks.length === 0) return { kind: "service", names: services };

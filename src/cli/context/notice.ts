@@ -16,7 +16,8 @@ const READING = new Set(
 const SHOWING = new Set(["join-token", "unlock-key", "ca", "policy"]);
 
 export function changesCluster(command: Command): boolean {
-  const [name, flags] = [command.name(), command.opts()];
+  const name = command.name();
+  const flags = command.opts();
   if (READING.has(name) || flags.dryRun === true) return false;
   if (name === "client-certificate") return command.args.length > 0;
   return !SHOWING.has(name) || flags.rotate === true;

@@ -63,7 +63,8 @@ function readSpan(flags: FlagReader, nowMs: number): EventSpan {
     /^-\d.*[a-z]$/.test(text)
       ? timestampOf(nowMs + durationMs(parseDuration(text.slice(1), flag)))
       : parseSince(text, flag, nowMs);
-  const [since, until] = [flags.value("--since", parse), flags.value("--until", parse)];
+  const since = flags.value("--since", parse);
+  const until = flags.value("--until", parse);
   if (until && compareTimes(since, until) > 0) {
     const [from, to] = [since, until].map((time) => utcText(timestampMs(time)));
     throw new UsageError(`--since (${from}) cannot be after --until (${to})`);

@@ -40,9 +40,16 @@ export async function listClusterImages(invocation: Invocation): Promise<undefin
     ],
     fields: { Platform: platform },
     json: (row) => ({
-      ...{ name: row.name ?? null, digest: row.digest, platform: platform(row), size: row.sizeBytes },
-      ...{ pushedAt: timestampText(row.pushedAt), holderIds: row.holderIds, wantedCopies: row.wantedCopies },
-      ...{ problem: row.problem, services: row.services, limited: row.limitedNames.includes(row.name ?? "") },
+      name: row.name ?? null,
+      digest: row.digest,
+      platform: platform(row),
+      size: row.sizeBytes,
+      pushedAt: timestampText(row.pushedAt),
+      holderIds: row.holderIds,
+      wantedCopies: row.wantedCopies,
+      problem: row.problem,
+      services: row.services,
+      limited: row.limitedNames.includes(row.name ?? ""),
     }),
   });
   const problems = rows

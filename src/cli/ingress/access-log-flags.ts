@@ -19,7 +19,8 @@ export function addAccessLogFlags(command: Command): void {
 
 /** @throws UsageError */
 export function readAccessLogFlags(flags: FlagReader): Partial<IngressSettings> {
-  const [logsAccess, logsQueries] = [flags.switched("--access-log"), flags.switched("--access-log-queries")];
+  const logsAccess = flags.switched("--access-log");
+  const logsQueries = flags.switched("--access-log-queries");
   if (logsQueries && logsAccess === false)
     throw new UsageError("--access-log-queries cannot be combined with --no-access-log");
   return { logsAccess: logsQueries || logsAccess, logsQueries };

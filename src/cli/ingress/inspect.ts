@@ -42,10 +42,20 @@ function ingressJson(status: IngressStatus) {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = status.settings!;
   const dns = DnsSettings.create(status.settings!.dns);
   return {
-    ...{ enabled: isEnabled, email, constraints, acmeDirectory, acmeRoots, skipUrlTest: skipsUrlTest, trustedProxies },
-    ...{ dnsProvider: dns.provider, dnsDomains: dns.domains, dnsSecret: dns.secret },
-    ...{ dnsEndpoint: dns.endpoint, dnsResolvers: dns.resolvers },
-    ...{ accessLog: status.settings!.logsAccess ?? false, accessLogQueries: status.settings!.logsQueries ?? false },
+    enabled: isEnabled,
+    email,
+    constraints,
+    acmeDirectory,
+    acmeRoots,
+    skipUrlTest: skipsUrlTest,
+    trustedProxies,
+    dnsProvider: dns.provider,
+    dnsDomains: dns.domains,
+    dnsSecret: dns.secret,
+    dnsEndpoint: dns.endpoint,
+    dnsResolvers: dns.resolvers,
+    accessLog: status.settings!.logsAccess ?? false,
+    accessLogQueries: status.settings!.logsQueries ?? false,
     proxies: proxiesOf(status),
   };
 }

@@ -53,7 +53,10 @@ const ingressLogs: Action = async (invocation) => {
   };
   const isComplete = await readAccessLogs(connection, {
     request: { follows, tail, since, filter: { ...filter, services: services.map(serviceName) } },
-    ...{ nodes: nodesOf(status), nodesNow: () => requireIngress(connection).then(nodesOf), show, warn },
+    nodes: nodesOf(status),
+    nodesNow: () => requireIngress(connection).then(nodesOf),
+    show,
+    warn,
   });
   return isComplete ? ExitCode.success : ExitCode.failure;
 };

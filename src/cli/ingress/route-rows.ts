@@ -74,9 +74,16 @@ export function certificateText({ route, certificate }: RouteRow, nowMs: number)
 export function routeJson({ route, backend, weight, name, rules, certificate }: RouteRow): Record<string, unknown> {
   const { requests = 0, clientErrors = 0, serverErrors = 0 } = backend.counts ?? {};
   return {
-    ...{ host: route.host, path: route.path, https: !route.isPlain },
-    ...{ service: backend.serviceName, serviceId: backend.serviceId, weight, backends: backend.activeTasks },
-    ...{ requests, clientErrors, serverErrors },
+    host: route.host,
+    path: route.path,
+    https: !route.isPlain,
+    service: backend.serviceName,
+    serviceId: backend.serviceId,
+    weight,
+    backends: backend.activeTasks,
+    requests,
+    clientErrors,
+    serverErrors,
     certificate: certificate ? certificateJson(certificate) : null,
     ...(name && { name }),
     ...(rules && { protections: protectionsOf(rules) }),
@@ -88,8 +95,13 @@ export function routeJson({ route, backend, weight, name, rules, certificate }: 
 
 function certificateJson({ source, issuer, notBefore, notAfter, nextAttempt, problem }: CertificateStatus): object {
   return {
-    ...{ source, issuer, notBefore: timestampText(notBefore), notAfter: timestampText(notAfter) },
-    ...{ nextAttempt: timestampText(nextAttempt), problem: problem?.text ?? "", remedy: problem?.remedy ?? "" },
+    source,
+    issuer,
+    notBefore: timestampText(notBefore),
+    notAfter: timestampText(notAfter),
+    nextAttempt: timestampText(nextAttempt),
+    problem: problem?.text ?? "",
+    remedy: problem?.remedy ?? "",
   };
 }
 

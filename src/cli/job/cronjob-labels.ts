@@ -24,7 +24,8 @@ const switchLabels: Action = async (invocation) => {
       .catch(explainOutdated);
     printWarnings(terminal, warnings);
   }
-  const [enabled, timeZone] = [settings.readsCronjobLabels, settings.cronjobTimeZone || "UTC"];
+  const enabled = settings.readsCronjobLabels;
+  const timeZone = settings.cronjobTimeZone || "UTC";
   if (invocation.settings.format === "json") printJson(invocation, { enabled, timeZone });
   else terminal.write(enabled ? `on, in the time zone ${visible(timeZone)}\n` : "off\n");
 };

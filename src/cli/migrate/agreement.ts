@@ -50,7 +50,8 @@ async function ask(invocation: Invocation, { host, goal, folder, way }: Proposal
 
 function planLines(host: ThisHost, { record, findings }: PreparedMigration, columns: number): readonly string[] {
   const name = host.daemon!.hostname;
-  const [from, to] = [SIDE_NAMES[otherSide(record.goal)], SIDE_NAMES[record.goal]];
+  const from = SIDE_NAMES[otherSide(record.goal)];
+  const to = SIDE_NAMES[record.goal];
   const found = findings.length > 0 ? ["", ...findingLines(findings, columns)] : [];
   if (host.record?.goal === record.goal) return [`Continuing the move of ${name} to ${to}.`, ...found];
   if (host.record) return [`The unfinished move of ${name} to ${from} will be reversed.`, ...found];

@@ -151,7 +151,8 @@ function holdTexts(holds: ClusterStatus["holds"], hosts: readonly HostStatus[]):
       .filter((hold) => hold.isMissing === isMissing)
       .map(({ service, hostname }) => `${service} on ${hostname}`)
       .join(", ");
-  const [held, missing] = [list(false), list(true)];
+  const held = list(false);
+  const missing = list(true);
   const danger = "Docker's scheduler could start them without their volumes until the next move holds them";
   // The last move keeps a hold whose volume has no pin yet, and no move is left to release it.
   const removal = ` Once "tsctl volume ls" shows their pins, remove the node.id constraint and the label ${HOLD_LABEL}.`;

@@ -22,7 +22,8 @@ export function readablePlace(names: {
  * @param cells the width of each text; Infinity keeps all
  */
 export function contrast(wanted: string, found: string, cells: number): readonly [wanted: string, found: string] {
-  const [left, right] = [visible(wanted), visible(found)];
+  const left = visible(wanted);
+  const right = visible(found);
   if (Math.max(displayWidth(left), displayWidth(right)) <= cells) return [left, right];
   if (left === right || left === "" || right === "") return [cutTo(left, cells), cutTo(right, cells)];
   let same = 0;

@@ -41,7 +41,9 @@ Examples:
     const flags = new FlagReader(invocation.flags);
     const text = (flag: string) => flags.value(flag, nonEmpty) ?? "";
     const [objectKind = "", another] = SILENCED_OBJECTS.filter((kind) => text(`--${kind}`) !== "");
-    const [problem, reason, duration] = [text("--problem"), text("--reason"), flags.value("--for", parseSpan)];
+    const problem = text("--problem");
+    const reason = text("--reason");
+    const duration = flags.value("--for", parseSpan);
     if (another) throw new UsageError(`--${objectKind} and --${another} need a silence each`);
     if (!objectKind && !problem) throw new UsageError("say what to silence: --node, --stack, --service or --problem");
     if (!duration) throw new UsageError("--for is required: say how long the silence lasts, such as 2h");

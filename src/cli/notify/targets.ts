@@ -48,7 +48,9 @@ Example:
   async run(invocation) {
     const flags = new FlagReader(invocation.flags);
     const text = (flag: string) => flags.value(flag, nonEmpty) ?? "";
-    const [name, urlSecret, kind] = [nonEmpty(invocation.args[0] ?? "", "NAME"), text("--url-secret"), text("--kind")];
+    const name = nonEmpty(invocation.args[0] ?? "", "NAME");
+    const urlSecret = text("--url-secret");
+    const kind = text("--kind");
     if (urlSecret === "") {
       throw new UsageError('--url-secret is required: store the URL with "tsctl secret create", and name the secret');
     }

@@ -6,6 +6,7 @@ import { filterValues } from "../values/filter.js";
 export function readPayloadFilters(texts: readonly string[]): Partial<PayloadFilters> | undefined {
   if (texts.length === 0) return undefined;
   const values = filterValues(texts, { id: {}, name: {}, label: {} });
-  const [idPrefixes = [], namePrefixes = []] = [values.get("id"), values.get("name")];
+  const idPrefixes = values.get("id") ?? [];
+  const namePrefixes = values.get("name") ?? [];
   return { idPrefixes, namePrefixes, labels: labelFilters(values.get("label")) };
 }

@@ -93,7 +93,8 @@ export async function filesOf(
         return { id, name, target: fileTarget(flag, name) };
       }),
     );
-  const [ofSecrets, ofConfigs] = [await found("secret", secrets), await found("config", configs)];
+  const ofSecrets = await found("secret", secrets);
+  const ofConfigs = await found("config", configs);
   return {
     secrets: ofSecrets.map(({ id, name, target }) => ({ secretId: id, secretName: name, target })),
     configs: ofConfigs.map(({ id, name, target }) => ({ configId: id, configName: name, target })),

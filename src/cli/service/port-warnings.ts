@@ -74,7 +74,8 @@ export async function warnOfPorts(
     const { addressesOf } = restrictionOf(one);
     return (port: PortConfig) => `${portKey(port)} ${addressesOf(port)}`;
   };
-  const [known, key] = [new Set(before?.endpoint?.ports.map(keyIn(before))), keyIn(spec)];
+  const known = new Set(before?.endpoint?.ports.map(keyIn(before)));
+  const key = keyIn(spec);
   const isRestricted = restrictsPorts(spec);
   const fresh = (spec?.endpoint?.ports ?? []).filter(
     (port) => (port.publishedPort > 0 || isRestricted) && !known.has(key(port)),

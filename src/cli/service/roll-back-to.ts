@@ -40,7 +40,8 @@ export async function rollBackToRevision(
   await rollBackTo(connection, service, number);
   if (spec && resumes(service.spec, spec)) printWarnings(terminal, [resumedText(serviceName(service))]);
   // Those who go back to an earlier image rarely think of the scale that the service had then.
-  const [before, after] = [replicasOf(service.spec), replicasOf(spec)];
+  const before = replicasOf(service.spec);
+  const after = replicasOf(spec);
   if (before !== after)
     printWarnings(terminal, [`revision ${number} also changes the replicas from ${before} to ${after}`]);
 }

@@ -119,7 +119,11 @@ async function planAndApply(
         show: (text: string) => progress.show(host.facts.label, text),
       }));
       const applying = applySetup({
-        ...{ invocation, plan, options, hosts, progress },
+        invocation,
+        plan,
+        options,
+        hosts,
+        progress,
         saveContext(managers, ids) {
           saveSshContext(terminal.env, context.name, [...managers.map(({ login }) => login.host), ...context.kept]);
           const nodes = [...ids].flatMap(([{ login }, id]) => (id === "" ? [] : [[id, login.host] as const]));

@@ -112,7 +112,8 @@ export function parsePlaces(source: string, destination: string): readonly [Plac
     if (text === "-") throw new UsageError('cp does not use standard input or output: use "tsctl exec" for that');
     return task ? { task, path } : { path };
   };
-  const [from, to] = [parse(source), parse(destination)];
+  const from = parse(source);
+  const to = parse(destination);
   if (from.task && to.task)
     throw new UsageError("cannot copy between tasks: write a local path with a colon as ./PATH");
   if (!from.task && !to.task)
@@ -184,7 +185,8 @@ async function* withProgress(
 ): AsyncGenerator<Buffer> {
   const lines = flags.quiet === true ? undefined : new StepLines(terminal);
   const begunMs = terminal.now();
-  let [bytes, shownMs] = [0, begunMs];
+  let bytes = 0;
+  let shownMs = begunMs;
   // An archive is larger than its files.
   const show = () =>
     lines?.show(0, `copying${progressText({ bytes: Math.min(bytes, totalBytes || bytes), totalBytes })}`);

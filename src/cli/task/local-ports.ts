@@ -16,7 +16,8 @@ const MAX_PORT = 65_535;
 export function parsePortPairs(texts: readonly string[]): readonly PortPair[] {
   const pairs = texts.map((text) => {
     const [, localText, remoteText] = /^(?:(\d*):)?(\d+)(?:\/tcp)?$/.exec(text) ?? [];
-    const [local, remote] = [Number(localText ?? remoteText), Number(remoteText)];
+    const local = Number(localText ?? remoteText);
+    const remote = Number(remoteText);
     if (local <= MAX_PORT && remote >= 1 && remote <= MAX_PORT) return { local, remote };
     throw new UsageError(`invalid port ${JSON.stringify(text)}: use a TCP port, or LOCAL:PORT such as 15432:5432`);
   });

@@ -102,7 +102,8 @@ async function byContainerName(connection: Connection, argument: string): Promis
 
 async function onNode(connection: Connection, argument: string): Promise<Task | undefined> {
   const dot = argument.indexOf(".");
-  const [service, hostname] = [argument.slice(0, dot), argument.slice(dot + 1)];
+  const service = argument.slice(0, dot);
+  const hostname = argument.slice(dot + 1);
   if (dot < 1 || /^\d*$/.test(hostname)) return undefined;
   const running = (await runningTasksOf(connection, service))?.filter(({ slot }) => slot === 0);
   if (!running || running.length === 0) return undefined;

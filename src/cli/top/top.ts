@@ -43,11 +43,9 @@ const top: Action = async (invocation) => {
 
   const sorted = <Row extends UsageRow>(rows: readonly Row[]) =>
     [...rows].sort((a, b) => weightOf(b) - weightOf(a) || byName(a.name, b.name));
-  const [nodes, services, tasks] = [
-    sorted(usage.nodes),
-    sorted(target?.kind === "task" ? [] : usage.services),
-    sorted(usage.tasks),
-  ];
+  const nodes = sorted(usage.nodes);
+  const services = sorted(target?.kind === "task" ? [] : usage.services);
+  const tasks = sorted(usage.tasks);
   if (isJson) printJson(invocation, { stepSeconds: HISTORY_MS / steps / 1000, ...usage, nodes, services, tasks });
   else {
     const width = invocation.flags.trunc === false ? undefined : terminal.outputColumns();

@@ -141,7 +141,8 @@ export function formatPorts(ports: readonly PortConfig[], addressesOf?: Addresse
     else runs.push([port]);
   }
   return runs.flatMap((run) => {
-    const [first, last] = [run[0]!, run.at(-1)!];
+    const first = run[0]!;
+    const last = run.at(-1)!;
     const addresses = addressesOf?.(first);
     if (first === last && !addresses) return formatPort(first);
     const range = (key: "publishedPort" | "targetPort") =>

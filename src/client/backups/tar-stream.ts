@@ -24,7 +24,9 @@ export async function* readTarStream(source: AsyncIterable<Uint8Array>): AsyncGe
     const field = (start: number, size: number) => header.slice(start, start + size).split("\0")[0]!;
     const number = (key: string, start: number, size: number) =>
       Number(pax.get(key) ?? Number.parseInt(field(start, size), 8));
-    const [type, size, prefix] = [field(156, 1), number("size", 124, 12), field(345, 155)];
+    const type = field(156, 1);
+    const size = number("size", 124, 12);
+    const prefix = field(345, 155);
     if (field(257, 6) !== "ustar" || !(size >= 0) || (type === "x" && size > MAX_PAX_BYTES)) throw damaged();
     const end = input.position + Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
     if (type !== "x") {

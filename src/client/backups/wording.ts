@@ -75,7 +75,8 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
   const state = backupState(status);
   const kept = last ? `the last backup is from ${utcText(timestampMs(last.time))}` : "there is no backup yet";
   const inspect = volume === "" ? tsctl("backup-target inspect", target) : tsctl("volume inspect", volume);
-  const [command, sinceMs] = [backupCommand(status) + targetFlag(status), timestampMs(run?.since) || undefined];
+  const command = backupCommand(status) + targetFlag(status);
+  const sinceMs = timestampMs(run?.since) || undefined;
   if (state === "invalid") {
     return { kind: state, summary: "it is not backed up", cause: status.problem, command: inspect, sinceMs: undefined };
   }

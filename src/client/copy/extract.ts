@@ -9,7 +9,10 @@ import type { CopyPlan } from "./plan.js";
 const PERMISSIONS = 0o777;
 /** A folder has to be filled. */
 const OWNER = 0o700;
-const [FILE, HARD_LINK, SYMBOLIC_LINK, FOLDER] = ["0", "1", "2", "5"];
+const FILE = "0";
+const HARD_LINK = "1";
+const SYMBOLIC_LINK = "2";
+const FOLDER = "5";
 
 interface OpenFolder {
   /** Its name in the archive. */

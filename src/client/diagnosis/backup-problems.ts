@@ -63,7 +63,11 @@ function missingBackups(snapshot: ClusterSnapshot): readonly Problem[] {
   const label = `--label-add '${BACKUP_LABEL.schedule}=0 3 * * *'`;
   return [
     {
-      ...{ kind: "backup-missing", key: "backup/missing", severity: "warning", subject: CLUSTER, sinceMs: undefined },
+      kind: "backup-missing",
+      key: "backup/missing",
+      severity: "warning",
+      subject: CLUSTER,
+      sinceMs: undefined,
       summary: `${names.length === 1 ? "a pinned volume has" : `${names.length} pinned volumes have`} no backup: ${nameList(names)}`,
       cause: `no schedule is set; for data that needs no backup, set ${BACKUP_LABEL.schedule}=${NO_SCHEDULE}`,
       command: service ? tsctl(`service update ${label}`, service) : tsctl("backup create", names[0]!),

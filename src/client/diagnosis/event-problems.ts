@@ -57,7 +57,8 @@ export function memoryKillProblems(the: ServiceCase, { problems }: ServiceDiagno
       !!readExit(errorText(snapshot, task))?.outOfMemory &&
       isSameTask(task.spec, service.spec?.task),
   );
-  const [last, first] = [kills[0], kills.at(-1)];
+  const last = kills[0];
+  const first = kills.at(-1);
   if (!last || !first) return [];
   const ageMs = Math.max(0, nowMs - changedMs(last));
   // A leak that takes hours has not ended after one of them.

@@ -45,7 +45,8 @@ export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): re
   const own = routes.byService.get(service.id) ?? [];
   const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
   const whileOn = () => {
-    const [closed, login] = [closedRoutes(the, own), withoutLogin(the, own)];
+    const closed = closedRoutes(the, own);
+    const login = withoutLogin(the, own);
     const traffic = isExplained
       ? undefined
       : (withoutTasks(the, own, diagnosis) ?? (closed || login ? undefined : serverErrors(the, own)));

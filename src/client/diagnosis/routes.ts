@@ -65,7 +65,9 @@ export function routesOf(snapshot: ClusterSnapshot): Routes {
     }
     return {
       state: on ? "on" : snapshot.ingress ? "off" : "unknown",
-      ...{ all, byHost, byService },
+      all,
+      byHost,
+      byService,
       certificates: new Map(on?.certificates.map((one) => [one.host, one])),
       proxies: new Map(on?.proxies.map((one) => [one.nodeId, one])),
     };

@@ -51,7 +51,8 @@ export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis
   if (isScheduled(service)) return diagnoseScheduled(the, only);
   const slots = surveySlots(the);
   const count = (state: Slot["state"]) => slots.filter((slot) => slot.state === state).length;
-  const [running, done] = [count("running"), count("done")];
+  const running = count("running");
+  const done = count("done");
   const wanted = wantedSlots(service) ?? slots.length;
   const isComplete = (isJob(service.spec) ? done : running + done) >= wanted;
   const backedUp = isComplete ? undefined : stoppedForBackup(the);

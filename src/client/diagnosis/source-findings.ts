@@ -19,7 +19,8 @@ export function sourceFindings(snapshot: ClusterSnapshot, service: Service): rea
     (service.endpoint?.ports ?? []).flatMap(({ publishMode, publishedPort, targetPort }) =>
       publishMode === mode ? String(publishedPort || `*:${targetPort}`) : [],
     );
-  const [mesh, own] = [portsIn(PublishMode.INGRESS), portsIn(PublishMode.HOST)];
+  const mesh = portsIn(PublishMode.INGRESS);
+  const own = portsIn(PublishMode.HOST);
   if (mesh.length + own.length === 0) return [];
   const nodes = [...snapshot.nodes.values()];
   const tasks = (snapshot.tasksByService.get(service.id) ?? []).filter(isWanted);

@@ -108,7 +108,8 @@ function leaderProblem(snapshot: LeaderlessSnapshot, preferred: readonly Node[])
 
 export function describeLeaderless(snapshot: LeaderlessSnapshot, { subject, historyOf }: Description): Description {
   const { kind, id } = subject;
-  const [node, task] = [snapshot.nodes.get(id), snapshot.tasks.get(id)];
+  const node = snapshot.nodes.get(id);
+  const task = snapshot.tasks.get(id);
   const tasks = task ? [task] : (node ? snapshot.tasksByNode : snapshot.tasksByService).get(id);
   const seen = tasksAsSeen(snapshot, tasks);
   const nodes = node
@@ -117,7 +118,10 @@ export function describeLeaderless(snapshot: LeaderlessSnapshot, { subject, hist
   const concerns = ({ affected = [] }: Problem) =>
     kind === "host" || affected.some((one) => one.id === (task?.nodeId ?? id));
   return {
-    ...{ subject, historyOf, isChanging: false, driftScope: undefined },
+    subject,
+    historyOf,
+    isChanging: false,
+    driftScope: undefined,
     summary: node ? nodeText(snapshot, node) : tasksText(seen) || "its state is unknown without a leader",
     problems: leaderlessProblems(snapshot, nodes).filter((problem, at) => at === 0 || concerns(problem)),
     findings: seenFindings(snapshot, nodes, tasks ?? []),

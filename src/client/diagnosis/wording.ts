@@ -50,7 +50,9 @@ export function shownTaskName(snapshot: ClusterSnapshot, task: Task): string {
 export function readable(snapshot: ClusterSnapshot, text: string): string {
   const line = text.replace(/\s+/g, " ").trim();
   const named = line.replace(ID, (whole, slotName: string | undefined, id: string) => {
-    const [task, service, network] = [snapshot.tasks.get(id), snapshot.services.get(id), snapshot.networks.get(id)];
+    const task = snapshot.tasks.get(id);
+    const service = snapshot.services.get(id);
+    const network = snapshot.networks.get(id);
     if (task) return shownTaskName(snapshot, task);
     if (slotName) return whole;
     return service ? serviceName(service) : network ? networkName(network) : hostOf(snapshot, id);

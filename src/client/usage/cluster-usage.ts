@@ -98,10 +98,8 @@ export function clusterUsage(
 ): ClusterUsage {
   const answers = replies.flatMap(([nodeId, reply]) => ("problem" in reply ? [] : { nodeId, ...reply }));
   const measured = answers.flatMap(({ nodeId, tasks }) => measuredTasks(snapshot, nodeId, tasks));
-  const [byService, byTask] = [
-    groupBy(measured, ({ task }) => task.serviceId),
-    groupBy(measured, ({ taskId }) => taskId),
-  ];
+  const byService = groupBy(measured, ({ task }) => task.serviceId);
+  const byTask = groupBy(measured, ({ taskId }) => taskId);
   const graphsOf = new Map<string, UsageGraph[]>();
   for (const [id, graph] of answers.flatMap(({ serviceGraphs }) => Object.entries(serviceGraphs)))
     getOrAdd(graphsOf, id, () => []).push(graph);
@@ -117,7 +115,8 @@ export function clusterUsage(
     tasks: answers.flatMap(({ nodeId, taskGraphs }) =>
       (snapshot.tasksByNode.get(nodeId) ?? []).flatMap((task) => {
         const { id, serviceId } = task;
-        const [own = [], graph] = [byTask.get(id), taskGraphs[id]];
+        const own = byTask.get(id) ?? [];
+        const graph = taskGraphs[id];
         if (own.length === 0 && !graph) return [];
         const names = { id, name: shownTaskName(snapshot, task), serviceId, nodeId, node: hostOf(snapshot, nodeId) };
         return { ...names, ...added(own, [graph], taskSteps), notes: own.flatMap(limitNotes) };
@@ -147,7 +146,9 @@ function nodeUsage(
   if (!host) return undefined;
   const fullest = fullestPercent(disks);
   return {
-    ...{ id, name, disks },
+    id,
+    name,
+    disks,
     cpuPercent: amount("cpuPercent", host.cpuPercent, 100 * host.cpus, [hostGraph], steps),
     memoryBytes: amount("memoryBytes", host.memoryBytes, host.totalMemoryBytes, [hostGraph], steps),
     diskPercent: fullest === undefined ? null : amount("diskPercent", fullest, 100, [hostGraph], steps),

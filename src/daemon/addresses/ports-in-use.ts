@@ -53,7 +53,9 @@ export class PortsInUse {
     const own = tasks().flatMap(({ hasNativePorts, hostPorts }) => (hasNativePorts ? hostPorts : []));
     return {
       nativePorts: [...mesh, ...own].map(({ protocol, publishedPort, targetPort, addresses = [] }) => ({
-        ...{ protocol, publishedPort, targetPort },
+        protocol,
+        publishedPort,
+        targetPort,
         addresses: [...addresses],
       })),
       relayedPorts: this.#proxiedPorts("tcp"),

@@ -41,14 +41,25 @@ export function agentContainers(options: AgentOptions, parts: AgentParts): Agent
   const { volumes, clusterImages, network, ports, ipv6Clients, tasks, connect } = parts;
   const thresholds = imageThresholds ?? DEFAULT_IMAGE_THRESHOLDS;
   const executor = new DockerExecutor({
-    ...{ nodeId, stateDir, runDir, socketPath, apiSockets, allowed, volumes, clusterImages, log },
+    nodeId,
+    stateDir,
+    runDir,
+    socketPath,
+    apiSockets,
+    allowed,
+    volumes,
+    clusterImages,
+    log,
     needsProof: true,
     onRemoved: (id) => attachments.removed(id),
     imageCleanUp: { thresholds, tasks, listNamed: namedImagesCall(connect) },
   });
   announceAgent(stateDir);
   const attachments: ContainerAttachments = new ContainerAttachments({
-    ...{ runDir, network, tasks, log },
+    runDir,
+    network,
+    tasks,
+    log,
     records: new ContainerRecords(attachedFolder(stateDir)),
     containers: executor.containers,
     calls: attachmentCalls(connect),

@@ -59,12 +59,19 @@ export class AgentGossip {
     const seeds = () => this.#seeds();
     this.#group = new GossipNode({ name: nodeId, address: tunnelAddress, stateDir, seeds, log });
     this.#tables = new TableGossip({
-      ...{ nodeId, tunnelAddress, networks, log, group: this.#group },
+      nodeId,
+      tunnelAddress,
+      networks,
+      log,
+      group: this.#group,
       dockerNodes: () => relay.dockerNodes,
       hasRelay: () => relay.isComplete,
     });
     this.#rows = new MergedDirectory({
-      ...{ nodeId, relay, gossip: this.#tables, now: () => performance.now() },
+      nodeId,
+      relay,
+      gossip: this.#tables,
+      now: () => performance.now(),
       serviceOf: ({ taskId, networkId }) => {
         const task = assigned().find(({ id }) => id === taskId);
         return task && serviceRowOfTask(task, networkId);

@@ -59,8 +59,12 @@ export function agentProxy(
   const { relay, directory, network, dataPlane, ports, gossip, keeper } = neighbours;
   const sandbox = namespacePath(sandboxNamespace(nodeId, INGRESS_SANDBOX));
   const recorder = new RequestRecorder({
-    ...{ nodeName: settings.hostname, namespacePath: sandbox, keeper, log },
-    ...{ path: accessLogPath(settings.stateDir), notePath: new ProxyFolder(runDir).records },
+    nodeName: settings.hostname,
+    namespacePath: sandbox,
+    keeper,
+    log,
+    path: accessLogPath(settings.stateDir),
+    notePath: new ProxyFolder(runDir).records,
   });
   const runner = new ProxyRunner({
     runDir,
@@ -74,7 +78,10 @@ export function agentProxy(
     return inNamespace(namespace, () => endTcpConnections(addresses));
   };
   const options: NodeProxyOptions = {
-    ...{ node: { nodeId, tunnelAddress: underlay.address }, runner, directory, log },
+    node: { nodeId, tunnelAddress: underlay.address },
+    runner,
+    directory,
+    log,
     ingress: () => network.ingress,
     flushed: () => dataPlane.flushed(),
     publishedPorts: () => ports.published.filter(({ protocol }) => protocol === "tcp").map((one) => one.publishedPort),

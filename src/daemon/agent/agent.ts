@@ -10,11 +10,8 @@ import { LocalTasks } from "../../agent/access/local-tasks.js";
 import { taskAccess } from "../../agent/access/task-access.js";
 import type { ContainerAttachments } from "../../agent/attachments/container-attachments.js";
 import { withoutAttachments } from "../../agent/attachments/without-attachments.js";
-import { ResticSteps } from "../../agent/backups/restic-steps.js";
-import { RestoreSteps } from "../../agent/backups/restore-steps.js";
 import { CallServer } from "../../agent/calls/call-server.js";
 import { systemClock } from "../../agent/clock.js";
-import { isUnitProcess } from "../../agent/daemon-unit.js";
 import { NameServer, type NameServerStats } from "../../agent/dns/name-server.js";
 import { HostWatch } from "../../agent/host/host-watch.js";
 import { ClusterImages } from "../../agent/images/cluster-images.js";
@@ -26,12 +23,11 @@ import { FailureLogs } from "../../agent/logs/failure-logs.js";
 import { LogListener } from "../../agent/logs/log-listener.js";
 import { findRemoved } from "../../agent/logs/removed-services.js";
 import { AgentNetwork } from "../../agent/network/agent-network.js";
-import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
+import type { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
 import type { DataPlaneFacts, LoadBalancerSetting } from "../../agent/network/data-plane/data-plane-protocol.js";
 import { type AnswersByName, dnsItems } from "../../agent/network/inspect/dns-items.js";
 import { isServing, loopbackPorts, servedPorts, silentPorts } from "../../agent/network/kernel/listening-ports.js";
 import { encryptionsOf } from "../../agent/network/network-facts.js";
-import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
 import { membersAccess } from "../../agent/probe/members.js";
 import { NetworkReporter } from "../../agent/probe/network-reporter.js";
 import { probeAccess } from "../../agent/probe/probes.js";
@@ -47,8 +43,6 @@ import { AnonymousData } from "../../agent/volumes/anonymous-data.js";
 import { NodeVolumes } from "../../agent/volumes/node-volumes.js";
 import { nodeIngress } from "../../agent/volumes/transfer/node-ingress.js";
 import type { PeerNetwork } from "../../agent/volumes/transfer/peer-connections.js";
-import type { TransferNode } from "../../agent/volumes/transfer/transfer-context.js";
-import { VolumeTransfers } from "../../agent/volumes/transfer/volume-transfers.js";
 import { volumeAccess } from "../../agent/volumes/volume-calls.js";
 import { Worker } from "../../agent/worker/worker.js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
@@ -60,6 +54,7 @@ import { expandTask } from "../../model/task-template.js";
 import { runtimeName } from "../../model/workload.js";
 import { PortsInUse } from "../addresses/ports-in-use.js";
 import { agentContainers } from "./agent-containers.js";
+import { startDataPlane } from "./agent-data-plane.js";
 import { departureAccess } from "./agent-departure.js";
 import { describeAgent, templateNodeOf } from "./agent-description.js";
 import { doctorAccess } from "./agent-doctor.js";
@@ -67,13 +62,12 @@ import { AgentGossip, gossipObstacle } from "./agent-gossip.js";
 import type { AgentOptions } from "./agent-options.js";
 import { type AgentProxy, agentProxy } from "./agent-proxy.js";
 import { AgentReports } from "./agent-reports.js";
+import { AgentVolumeSteps } from "./agent-volume-steps.js";
 import { DiskPressure } from "./disk-pressure.js";
 import { isInDockerSwarm } from "./docker-swarm.js";
 import { taskPolicy } from "./host-access-check.js";
 import { isolatedTasks } from "./isolated-tasks.js";
 
-/** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
-const RESYNC_INTERVAL_MS = 4000;
 /** The managers' name for the keys of encrypted networks. */
 const IPSEC_KEYS = "networking:ipsec";
 
@@ -96,9 +90,7 @@ export class Agent {
   readonly #processes: ProcessExecutor;
   readonly #containers: DockerExecutor | undefined;
   readonly #volumes: NodeVolumes;
-  readonly #transfers: VolumeTransfers;
-  readonly #restores: RestoreSteps;
-  readonly #backups: ResticSteps;
+  readonly #volumeSteps: AgentVolumeSteps;
   readonly #worker: Worker;
   readonly #session: DispatcherSession;
   readonly #calls: CallServer;
@@ -115,31 +107,7 @@ export class Agent {
 
   /** Starts the agent. @throws Error with a message of one line when the kernel lacks what a node needs */
   static async start(options: AgentOptions): Promise<Agent> {
-    const { settings, underlay, nodeId, log } = options;
-    const underlayMtu = ipv4PathMtu(underlay);
-    const { client, facts } = await DataPlaneClient.start(
-      {
-        nodeId,
-        stateDir: settings.stateDir,
-        ...{ vxlanPort: settings.dataPathPort, managerPort: settings.managerPort },
-        tunnelAddress: underlay.address,
-        underlayMtu,
-        bridgeName: GATEWAY_BRIDGE,
-        loadBalancer: settings.loadBalancer,
-        clusterLoadBalancer: settings.clusterLoadBalancer,
-        packetFilter: settings.packetFilter,
-        lookIntervalMs: RESYNC_INTERVAL_MS,
-      },
-      log,
-      options.onFailure,
-    );
-    log(
-      `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlay traffic via ${underlay.address} (${underlay.linkName})`,
-    );
-    for (const reason of [...facts.loadBalancerReasons, ...facts.packetFilterReasons]) log(`not used: ${reason}`);
-    const blocker = ipv6Blocker({}, facts);
-    if (blocker) log(`IPv6 is disabled on overlay networks: ${blocker}`);
-    for (const reason of facts.encryptionReasons) log(`network encryption is unavailable with ${reason}`);
+    const { client, facts } = await startDataPlane(options);
     const agent = new Agent(options, client, facts);
     await agent.#begin();
     return agent;
@@ -169,7 +137,11 @@ export class Agent {
       };
     });
     this.#gossip = new AgentGossip({
-      ...{ nodeId, tunnelAddress: underlay.address, identity: options.identity, stateDir: settings.stateDir, log },
+      nodeId,
+      tunnelAddress: underlay.address,
+      identity: options.identity,
+      stateDir: settings.stateDir,
+      log,
       obstacle: gossipObstacle(settings, isInDockerSwarm()),
       relay: this.#relay,
       networks: () => this.#network.networks,
@@ -198,7 +170,11 @@ export class Agent {
       log,
     });
     this.traffic = new NodeTraffic({
-      ...{ dataPlane, relay: this.#relay, view: () => directory.view(), tasks: () => this.#network.tasks, log },
+      dataPlane,
+      relay: this.#relay,
+      view: () => directory.view(),
+      tasks: () => this.#network.tasks,
+      log,
       paths: () => this.#gossip.view().paths,
       loadBalancer: () => this.#facts.loadBalancer,
     });
@@ -212,7 +188,8 @@ export class Agent {
       tasks: () => this.#network.tasks,
       proxied: () => this.#ipv6Clients.ports,
       ingress: () => this.proxy.state,
-      ...{ dataPathPort: settings.dataPathPort, tunnelAddress: underlay.address },
+      dataPathPort: settings.dataPathPort,
+      tunnelAddress: underlay.address,
     });
     const neighbours = { relay: this.#relay, directory, network: this.#network, dataPlane, ports: this.ports };
     this.proxy = agentProxy(options, { ...neighbours, gossip: this.#gossip, keeper: this.#names.keeper });
@@ -229,7 +206,11 @@ export class Agent {
     this.#processes = new ProcessExecutor({ stateDir, runDir, nodeId, volumes, log });
     const clusterImages = new ClusterImages(stateDir, () => this.#managers.ofSession(true), log);
     const engine = agentContainers(options, {
-      ...{ volumes, clusterImages, network: this.#network, ports: this.ports, ipv6Clients: this.#ipv6Clients },
+      volumes,
+      clusterImages,
+      network: this.#network,
+      ports: this.ports,
+      ipv6Clients: this.#ipv6Clients,
       tasks: () => this.#worker.tasks(),
       connect: () => this.#managers.ofSession(),
     });
@@ -239,7 +220,10 @@ export class Agent {
     const logsOf = ({ spec }: Task) =>
       this.#executors.find(({ runtime }) => runtime === runtimeName(spec))?.logs ?? NO_LOGS;
     this.#failures = new FailureLogs({
-      ...{ stateDir, logsOf, log, tasks: () => this.#worker.tasks() },
+      stateDir,
+      logsOf,
+      log,
+      tasks: () => this.#worker.tasks(),
       findRemoved: (ids) => findRemoved(() => this.#managers.ofSession(), ids),
     });
     this.#worker = new Worker({
@@ -267,18 +251,14 @@ export class Agent {
       onSilent: (address) => this.#link.leave(address),
     });
     let ingress: PeerNetwork["ingress"];
-    const transferNode: TransferNode = {
-      ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, identity: options.identity, isUnit: isUnitProcess() },
+    this.#volumeSteps = new AgentVolumeSteps(options, {
+      ...assigned,
+      volumes,
+      clusterImages,
+      nodeName: templateNode.hostname,
       network: () => ({ hostAddress: underlay.address, ingress, publishedPorts: this.ports.published }),
-      tasks: () => this.#worker.tasks(),
       fetchImages: async (task, signal) => this.#containers?.fetchImages(task, signal),
-    };
-    this.#transfers = new VolumeTransfers(transferNode);
-    this.#restores = new RestoreSteps(transferNode, isolatedTasks(this.#worker, this.#network, this.#executors, log));
-    this.#backups = new ResticSteps({
-      ...{ nodeId, stateDir, runDir, volumes, log, noHostAccess, nodeName: templateNode.hostname },
-      ...{ ...assigned, isUnit: isUnitProcess(), clusterId: options.clusterId, writeState: options.writeState },
-      collectImages: (folder, warn, signal) => clusterImages.collect(folder, warn, signal),
+      isolated: isolatedTasks(this.#worker, this.#network, this.#executors, log),
     });
     this.#session = new DispatcherSession({
       connect: () => this.#managers.session(),
@@ -313,11 +293,20 @@ export class Agent {
     });
     const usage = new UsageSampler({ ...assigned, disks: () => this.host.disks.fileSystems });
     const networkReporter = new NetworkReporter({
-      ...{ nodeId, linkName: underlay.linkName, names: this.#names, dataPlane, network: this.#network },
-      ...{ endpoints: () => directory.view().endpoints, members: () => this.#gossip.view() },
+      nodeId,
+      linkName: underlay.linkName,
+      names: this.#names,
+      dataPlane,
+      network: this.#network,
+      endpoints: () => directory.view().endpoints,
+      members: () => this.#gossip.view(),
     });
     this.host = new HostWatch({
-      ...{ stateDir, runDir, log, tasks: assigned.tasks, engine: () => this.#containers?.engineInfo },
+      stateDir,
+      runDir,
+      log,
+      tasks: assigned.tasks,
+      engine: () => this.#containers?.engineInfo,
       directories: () => (noHostAccess ? undefined : volumes.directories.names),
       onChange: () => this.describeAnew(),
     });
@@ -327,13 +316,14 @@ export class Agent {
         ...taskAccess(assigned.controller, assigned.tasks),
         ...volumeAccess(volumes, noHostAccess),
         ...imageAccess(this.#containers?.nodeImages),
-        ...[this.#reports.handler, usage.handler, this.#failures.handler, doctorAccess(options.controlSocket)],
+        this.#reports.handler,
+        usage.handler,
+        this.#failures.handler,
+        doctorAccess(options.controlSocket),
         departureAccess(options.controlSocket),
         ...clusterImages.handlers,
         ...this.proxy.handlers,
-        ...this.#transfers.handlers,
-        ...this.#restores.handlers,
-        ...this.#backups.handlers,
+        ...this.#volumeSteps.handlers,
         ...probeAccess(nodeId, (name) => this.#gossip.sealedPing(name)),
         ...membersAccess(() => this.#gossip.view()),
         ...(this.#containers?.lookUps ?? []),
@@ -348,8 +338,13 @@ export class Agent {
       log,
     });
     this.tasks = new LocalTasks({
-      ...{ nodeId, stateDir, sandboxes: () => this.#network.tasks, view: () => directory.view() },
-      ...{ ...assigned, peers: () => this.#gossip.view(), logsOf },
+      nodeId,
+      stateDir,
+      sandboxes: () => this.#network.tasks,
+      view: () => directory.view(),
+      ...assigned,
+      peers: () => this.#gossip.view(),
+      logsOf,
     });
     this.#logs = new LogListener({
       nodeId,
@@ -439,9 +434,7 @@ export class Agent {
     await this.#gossip.stop(this.#isLeaving);
     await this.#ipv6Clients.stop();
     await this.#calls.stop();
-    await this.#transfers.stop();
-    await this.#restores.stop();
-    await this.#backups.stop();
+    await this.#volumeSteps.stop();
     await this.#logs.stop();
     await this.#worker.stop();
     await this.#failures.stop();
@@ -462,9 +455,7 @@ export class Agent {
     await this.#names.releaseUntaken();
     this.proxy.start();
     this.traffic.start();
-    this.#transfers.start();
-    this.#restores.start();
-    this.#backups.start();
+    this.#volumeSteps.start();
     this.#processes.start();
     this.#containers?.start();
     for (const { logs } of this.#executors) await logs?.start?.();
@@ -490,9 +481,16 @@ export class Agent {
   #describe(facts: DataPlaneFacts): NodeDescription {
     const { settings, version, underlay, tlsInfo } = this.#options;
     return describeAgent({
-      ...{ hostname: settings.hostname, version, tunnelAddress: underlay.address, tlsInfo: tlsInfo(), facts },
-      ...{ executors: this.#executors, listeners: this.ports.hostListeners, diskPressure: this.#disk.check() },
-      ...{ anonymousData: this.#anonymous.report, noHostAccess: settings.containers.noHostAccess },
+      hostname: settings.hostname,
+      version,
+      tunnelAddress: underlay.address,
+      tlsInfo: tlsInfo(),
+      facts,
+      executors: this.#executors,
+      listeners: this.ports.hostListeners,
+      diskPressure: this.#disk.check(),
+      anonymousData: this.#anonymous.report,
+      noHostAccess: settings.containers.noHostAccess,
       faultyDisks: this.host.disks.faults,
     });
   }

@@ -45,7 +45,8 @@ export function tlsInfoOfNode(agent: PublicCertificate, manager: PublicCertifica
 
 function isEarlier(one: PublicCertificate, other: PublicCertificate): boolean {
   // The chains tell more than the times, which Docker rounds to a minute and each external CA backdates in its own way.
-  const [precedes, follows] = [hasCrossSigned(one, other), hasCrossSigned(other, one)];
+  const precedes = hasCrossSigned(one, other);
+  const follows = hasCrossSigned(other, one);
   if (precedes !== follows) return precedes;
   const [oneMs, otherMs] = [one, other].map(({ certificatePem }) => parseCertificatePem(certificatePem).notBeforeMs);
   return oneMs! < otherMs! || (oneMs === otherMs && isBehind(one, other));

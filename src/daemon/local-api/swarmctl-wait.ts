@@ -39,7 +39,10 @@ export async function waitForSwarmctl(path: string, init: () => Promise<void>, l
     client.once("data", (hello: Buffer) => {
       client.pause().setTimeout(0);
       // grpc-go names the socket as the server in TLS's first message, which is not encrypted.
-      if (!hello.includes(SWARMD_SOCKET)) return void client.destroy();
+      if (!hello.includes(SWARMD_SOCKET)) {
+        client.destroy();
+        return;
+      }
       passOn(client, hello).catch((error: Error) => {
         log(`cannot initialize a cluster for swarmctl: ${error.message}`, "warning");
         client.destroy();

@@ -57,7 +57,8 @@ function parseUser(passwd: string, name: string): ManagerUser | undefined {
     .split("\n")
     .map((line) => line.split(":"))
     .find(([first]) => first === name);
-  const [uid, gid] = [Number(fields?.[2]), Number(fields?.[3])];
+  const uid = Number(fields?.[2]);
+  const gid = Number(fields?.[3]);
   return Number.isInteger(uid) && Number.isInteger(gid) ? { name, uid, gid } : undefined;
 }
 

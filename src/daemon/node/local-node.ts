@@ -120,8 +120,14 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     const plan = planStart(flags.start, { path: state.path, membership, hasManagerLog: state.hasManagerLog });
     this.#onPlanned();
     if (plan.kind === "wait") return this.#waitForSwarmctl();
-    if (plan.kind === "init") return void (await this.#init(this.#initByFlags()));
-    if (plan.kind === "join") return void (await this.#join(this.#joinByFlags(plan.addresses, plan.tokenFile)));
+    if (plan.kind === "init") {
+      await this.#init(this.#initByFlags());
+      return;
+    }
+    if (plan.kind === "join") {
+      await this.#join(this.#joinByFlags(plan.addresses, plan.tokenFile));
+      return;
+    }
     const settings = this.#settingsOf(flags.addresses, plan.membership.settings);
     const resumed = { ...plan.membership, settings: { ...plan.membership.settings, ...settings } };
     await this.#resume({ ...plan, membership: resumed });

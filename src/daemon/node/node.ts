@@ -1,6 +1,5 @@
 /** Runs a node of a cluster: its agent, its manager where the cluster wants one here, and what the node knows of the cluster. */
 
-import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { LocalTasks } from "../../agent/access/local-tasks.js";
@@ -9,21 +8,18 @@ import { ManagerList } from "../../agent/session/manager-picker.js";
 import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeRole, type WeightedPeer } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { InitClusterRequest } from "../../api/generated/tswarm/v1/node.js";
-import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
 import { type DriverChoice, parseDriverChoice } from "../../model/load-balancing.js";
-import { taskSockets } from "../../model/local-sockets.js";
 import type { Encryption } from "../../model/network-encryption.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { CertificateStore } from "../../security/node-certificate/certificate-store.js";
 import type { NodeCertificate } from "../../security/node-certificate/node-certificate.js";
 import { AddressWatch } from "../addresses/address-watch.js";
-import { DEFAULT_LISTEN, formatHostPort, isUnspecified, parseHostPort } from "../addresses/choose.js";
+import { formatHostPort, isUnspecified, parseHostPort } from "../addresses/choose.js";
 import { describeAddressChange, findHostAddresses, type HostAddresses } from "../addresses/host-addresses.js";
 import { InterfaceCache } from "../addresses/interface-cache.js";
 import { type HostInterface, hostInterfaces } from "../addresses/interfaces.js";
 import { describeMissingVpn } from "../addresses/vpn.js";
 import { Agent } from "../agent/agent.js";
-import type { AgentSettings } from "../agent/agent-options.js";
 import { AgentIdentity, systemRenewerClock } from "../identity/agent-identity.js";
 import { readManagerCertificate, tlsInfoOfNode } from "../identity/manager-certificate.js";
 import { firstCertificate } from "../identity/renew-certificate.js";
@@ -33,6 +29,7 @@ import { type Membership, otherManagers, unmarkJoining, writeMembership } from "
 import { openRunFolder } from "../state/run-folder.js";
 import { writeState } from "../state/target-backup.js";
 import { driverProblems } from "./load-balancer.js";
+import { agentSettings, dataPathPortOf, hostnameOf, listenAddressOf } from "./node-settings.js";
 import { onRemovedFromRaft, onRole } from "./role.js";
 import type { ManagerStart, ResumePlan } from "./start-plan.js";
 
@@ -111,7 +108,7 @@ export class ClusterNode {
   }
 
   get hostname(): string {
-    return this.#membership.settings.hostname ?? hostname();
+    return hostnameOf(this.#membership);
   }
 
   /**
@@ -226,7 +223,7 @@ export class ClusterNode {
       identity: this.#identity!.tls,
       tlsInfo: () => tlsInfoOfNode(this.#identity!.certificate, this.managerCertificate),
       runDir: openRunFolder(this.#membership.nodeId, log),
-      settings: this.#agentSettings,
+      settings: agentSettings(this.#context, this.#membership),
       underlay: this.#addresses!.underlay,
       managers: this.#managers,
       onNode: (node) => this.#onNode(node),
@@ -239,7 +236,8 @@ export class ClusterNode {
         this.#onRegistered();
       },
       onBroken: (reason) => this.#onSessionError(reason),
-      ...{ clusterId: this.#identity?.clusterId, controlSocket: sockets.control },
+      clusterId: this.#identity?.clusterId,
+      controlSocket: sockets.control,
       writeState: (path, signal) => writeState(state.path, sockets.control, path, signal),
       version: version(),
       log,
@@ -358,28 +356,12 @@ export class ClusterNode {
   }
 
   get #listenAddress(): string {
-    return this.#membership.settings.listenAddress ?? DEFAULT_LISTEN;
+    return listenAddressOf(this.#membership);
   }
 
   /** The UDP port of the overlays. */
   get dataPathPort(): number {
-    return this.#membership.settings.dataPathPort ?? DEFAULT_DATA_PATH_PORT;
-  }
-
-  get #agentSettings(): AgentSettings {
-    const { state, flags, sockets } = this.#context;
-    const { loadBalancer, packetFilter, containers, engineApi } = flags;
-    return {
-      stateDir: state.path,
-      hostname: this.hostname,
-      dataPathPort: this.dataPathPort,
-      noGossip: flags.noGossip,
-      managerPort: parseHostPort(this.#listenAddress)?.port,
-      loadBalancer,
-      clusterLoadBalancer: this.#membership.settings.clusterLoadBalancer,
-      packetFilter,
-      containers: { ...containers, apiSockets: engineApi.isOn ? taskSockets(sockets) : undefined },
-    };
+    return dataPathPortOf(this.#membership);
   }
 
   #onManager(isOpen: boolean): void {

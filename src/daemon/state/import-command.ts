@@ -43,7 +43,8 @@ export async function runImport(stateDir: string, flags: ImportFlags): Promise<s
 
 /** Refuses a state folder whose lock or contents would be written into the source, or over it. */
 function checkApart(stateDir: string, dockerState: string): void {
-  const [state, source] = [realPathOf(stateDir), realPathOf(dockerState)];
+  const state = realPathOf(stateDir);
+  const source = realPathOf(dockerState);
   const isWithin = (path: string, folder: string) => `${path}/`.startsWith(`${folder}/`);
   const replaced = [MANAGER_FOLDER, CERTIFICATES_FOLDER, STAGING_FOLDER].map((name) => join(state, name));
   if (isWithin(state, source) || replaced.some((folder) => isWithin(source, folder))) {

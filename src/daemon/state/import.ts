@@ -61,7 +61,10 @@ export async function writeImport(stateDir: string, imported: Imported): Promise
     await managerCertificates.save(imported.managerCertificate);
     await CertificateStore.at(join(folder, CERTIFICATES_FOLDER)).save(imported.agentCertificate);
     writeMembership(folder, {
-      ...{ nodeId: store.nodeId, role: "manager", isExpelled: false, joinAddresses: [] },
+      nodeId: store.nodeId,
+      role: "manager",
+      isExpelled: false,
+      joinAddresses: [],
       managers: [{ nodeId: store.nodeId, address: addresses.advertise }],
       settings: { ...addressSettings(addresses), dataPathPort: cluster.VXLANUDPPort || DEFAULT_DATA_PATH_PORT },
     });

@@ -54,8 +54,10 @@ export async function makeRehearsal(
     ...(Object.fromEntries(KINDS.map((kind) => [kind, read.all(kind)])) as Objects),
     ...rehearsalObjects(read, membership.nodeId, systemRandom, nowMs),
   }));
-  const [[cluster], [{ id: nodeId }]] = [objects.cluster, objects.node];
-  const [ofManager, ofAgent] = [join(managerDir, CERTIFICATES_FOLDER), join(folder, CERTIFICATES_FOLDER)];
+  const [cluster] = objects.cluster;
+  const [{ id: nodeId }] = objects.node;
+  const ofManager = join(managerDir, CERTIFICATES_FOLDER);
+  const ofAgent = join(folder, CERTIFICATES_FOLDER);
   for (const path of [join(managerDir, LOG_FOLDER), ofManager, ofAgent])
     await rm(path, { recursive: true, force: true });
 

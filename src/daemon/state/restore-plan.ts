@@ -79,7 +79,8 @@ export function checkOneCluster(backups: readonly Backup[]): void {
 
 /** Without the clusters' ids, only a state that has shrunk to a tenth shows it. */
 function isOfOtherCluster(earlier: Backup, later: Backup): boolean {
-  const [one, other] = [earlier.labels.cluster, later.labels.cluster];
+  const one = earlier.labels.cluster;
+  const other = later.labels.cluster;
   return one && other ? one !== other : later.bytes * 10 < earlier.bytes;
 }
 
@@ -102,7 +103,10 @@ export function restoredMembership(
   const former = { listenAddr: listenAddress, advertiseAddr: formerAddress(saved), dataPathAddr: dataPathAddress };
   const chosen = importedAddresses({ ...former, localAddr: "" }, requested, interfaces);
   return {
-    ...{ nodeId: saved.nodeId, role: "manager", isExpelled: false, joinAddresses: [] },
+    nodeId: saved.nodeId,
+    role: "manager",
+    isExpelled: false,
+    joinAddresses: [],
     managers: [{ nodeId: saved.nodeId, address: chosen.advertise }],
     settings: {
       listenAddress: chosen.listen,

@@ -23,7 +23,8 @@ export async function prepareNodeAction(
   if (!node?.spec) throw new NotFoundError(`no such node: ${nodeId}`);
   const { spec } = node;
   const availability = kind === "drain" ? Availability.DRAIN : Availability.ACTIVE;
-  const [before, after] = [formatEnum(Availability, spec.availability), formatEnum(Availability, availability)];
+  const before = formatEnum(Availability, spec.availability);
+  const after = formatEnum(Availability, availability);
   const basis = basisOf(action, spec);
   return {
     basis,

@@ -179,7 +179,8 @@ function rebuiltImages(report: ImageReport | undefined, undone: readonly Revisio
     }));
   }
   const changes = undone.flatMap((revision) => revision.changes.filter((change) => change.field === field));
-  const [before = "", after = ""] = [changes.at(-1)?.after, changes[0]?.before];
+  const before = changes.at(-1)?.after ?? "";
+  const after = changes[0]?.before ?? "";
   return before === after || after === "" ? [] : [{ field, before, after }];
 }
 

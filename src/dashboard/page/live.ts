@@ -22,7 +22,8 @@ export function useStream(route: Route, onSignedOut: (reason: string, hadSession
   const [state, update] = useState(NOTHING_KNOWN);
   const [refusal, setRefusal] = useState<string>();
   const isVisible = useVisibility();
-  const [query, subject] = [hrefOf(route), subjectOf(route)];
+  const query = hrefOf(route);
+  const subject = subjectOf(route);
   useLayoutEffect(() => {
     if (!isVisible) return undefined;
     const closed = new AbortController();

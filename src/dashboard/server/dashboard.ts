@@ -79,7 +79,10 @@ export class Dashboard {
     } catch (error) {
       const isExpected = error instanceof ClientError;
       if (!isExpected) this.#options.log(stackOf(error));
-      if (response.headersSent) return void response.destroy();
+      if (response.headersSent) {
+        response.destroy();
+        return;
+      }
       const status = isExpected ? statusOf(error) : 500;
       if (status === 401) response.setHeader("WWW-Authenticate", "Bearer");
       if (status === 413) response.setHeader("Connection", "close");

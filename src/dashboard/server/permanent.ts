@@ -110,7 +110,10 @@ function limitConnections(server: Server): ReadonlyMap<Socket, string | undefine
   const sockets = new Map<Socket, string | undefined>();
   server.on("connection", (socket: Socket) => {
     const own = [...sockets.values()].filter((address) => address === socket.remoteAddress).length;
-    if (sockets.size >= MAX_CONNECTIONS || own >= MAX_CONNECTIONS_PER_ADDRESS) return void socket.destroy();
+    if (sockets.size >= MAX_CONNECTIONS || own >= MAX_CONNECTIONS_PER_ADDRESS) {
+      socket.destroy();
+      return;
+    }
     sockets.set(socket, socket.remoteAddress);
     socket.once("close", () => sockets.delete(socket));
   });

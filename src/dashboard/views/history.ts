@@ -110,7 +110,8 @@ function followEvents(
         if (hasBegun ? held.length === 0 : !caughtUp) continue;
         const rows = held.slice(hasBegun ? 0 : -size).map((event) => eventRow(snapshot(), event));
         await send([{ events: rows, hasOlder: held.length > size } satisfies EventBatch]);
-        [held, hasBegun] = [[], true];
+        held = [];
+        hasBegun = true;
       }
     },
   };

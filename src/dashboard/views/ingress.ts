@@ -146,7 +146,8 @@ function problemsFirst<Row extends { readonly status: Status }>(rows: readonly R
 
 export function routeRows(snapshot: ClusterSnapshot, query: Route, nowMs: number): Page<RouteRow> {
   const routes = routesOf(snapshot);
-  const [matches, asked] = [searchOf(query), searchedRoutes(routes, query)];
+  const matches = searchOf(query);
+  const asked = searchedRoutes(routes, query);
   const found = routes.all
     .map((route) => ({ route, status: routeStatus(snapshot, route, nowMs) }))
     .filter(
@@ -177,7 +178,8 @@ function detailsOf({ name, rules }: HttpRoute["shares"][number]): Pick<ShareRow,
 
 export function certificateRows(snapshot: ClusterSnapshot, query: Route, nowMs: number): Page<CertificateRow> {
   const routes = routesOf(snapshot);
-  const [matches, asked] = [searchOf(query), searchedRoutes(routes, query)];
+  const matches = searchOf(query);
+  const asked = searchedRoutes(routes, query);
   const rows = [...routes.certificates.values()]
     .map((certificate) => certificateRow(snapshot, certificate, nowMs))
     .filter(

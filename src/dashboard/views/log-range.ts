@@ -47,11 +47,13 @@ async function readRange(request: RangeRequest, maxLines: number, maxLength?: nu
   const [sinceMs = 0, untilMs = Number.POSITIVE_INFINITY] = [route.since, route.until].map(parseTime);
   if (sinceMs > untilMs) throw new ClientError("the time range ends before it begins");
   const matches = searchOf(route);
-  const [enough, timeout] = [new AbortController(), AbortSignal.timeout(TIMEOUT_MS)];
+  const enough = new AbortController();
+  const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const signal = AbortSignal.any([request.signal, enough.signal, timeout]);
   const lines: NewLine[] = [];
   const warnings: string[] = [];
-  let [characters, isCut] = [0, false];
+  let characters = 0;
+  let isCut = false;
   const show = async (messages: readonly LogMessage[]) => {
     let dropped = 0;
     for (const message of signal.aborted ? [] : messages) {

@@ -33,7 +33,8 @@ export class PendingLines {
   take(): readonly LogLine[] {
     const text = `${this.#dropped} lines are left out: "tsctl service logs" shows all`;
     const lines = this.#dropped > 0 ? [notice(text, this.#lines[0]!.timeMs), ...this.#lines] : this.#lines;
-    [this.#lines, this.#dropped] = [[], 0];
+    this.#lines = [];
+    this.#dropped = 0;
     return lines.map((line) => ({ ...line, number: ++this.#count }));
   }
 }

@@ -26,7 +26,8 @@ export interface Assessment {
 const assessments = new WeakMap<ClusterSnapshot, Assessment & { readonly atMs: number }>();
 
 export function assess({ snapshot: take, now }: ViewContext): Assessment {
-  const [snapshot, atMs] = [take(), now()];
+  const snapshot = take();
+  const atMs = now();
   const known = assessments.get(snapshot);
   if (known && Math.abs(atMs - known.atMs) < KEPT_MS) return known;
   const assessment = { ...assessmentOf(snapshot, findProblems(snapshot, atMs)), atMs };
@@ -58,7 +59,14 @@ export function problemRow(problem: Problem): ProblemRow {
   const { kind, key, severity, subject, summary, command, sinceMs, taskId } = problem;
   const affected = (problem.affected ?? []).filter(({ id }) => id !== subject.id);
   return {
-    ...{ kind, key, severity, subject, summary, command, sinceMs, taskId },
+    kind,
+    key,
+    severity,
+    subject,
+    summary,
+    command,
+    sinceMs,
+    taskId,
     ...(problem.silence && { silence: problem.silence }),
     area: rulesOf(problem).area,
     cause: cut(causeWithOutput(problem)),

@@ -53,14 +53,17 @@ export function askForVolumes(
   // An earlier answer would show a volume that was just made or moved as missing.
   if (isNews && question.answers) question.answers = { ...question.answers, nodeIds: new Set() };
   if (!question.isOpen && (isNews || now() - question.askedMs > FRESH_MS[isNewView ? "new" : "open"])) {
-    [question.askedMs, question.pins, question.isOpen] = [now(), pins, true];
+    question.askedMs = now();
+    question.pins = pins;
+    question.isOpen = true;
     void findVolumes(connection, nodes, "", true)
       .then(
         (listing): Answers => ({ ...listing, nodeIds: new Set(nodeIds) }),
         (error: Error): Answers => ({ ...NO_ANSWERS, problems: [error.message] }),
       )
       .then((answers) => {
-        [question.answers, question.isOpen] = [answers, false];
+        question.answers = answers;
+        question.isOpen = false;
       });
   }
   return question.answers;

@@ -143,7 +143,8 @@ function volumesPart(): ComputedPart {
   return {
     intervalMs: JOIN_INTERVAL_MS,
     compute(context) {
-      const [snapshot, { route }] = [context.snapshot(), context];
+      const snapshot = context.snapshot();
+      const { route } = context;
       const chosen = chosenNodes(snapshot, route);
       const answers = askForVolumes(context, chosen.length > MAX_ASKED_NODES ? [] : chosen, isNew);
       isNew = false;

@@ -24,8 +24,11 @@ const ENGINE_TIMEOUT_MS = 10_000;
 export function networkRoutes(backends: Backends, node: NodeNetworks): readonly ServerRoute[] {
   const { engine, facts } = backends;
   const route = (method: Route["method"], path: string) => routeOf(backends, method, `/networks${path}`)!;
-  const [list, inspect, remove] = [route("GET", ""), route("GET", "/{id}"), route("DELETE", "/{id}")];
-  const [create, prune] = [route("POST", "/create"), route("POST", "/prune")];
+  const list = route("GET", "");
+  const inspect = route("GET", "/{id}");
+  const remove = route("DELETE", "/{id}");
+  const create = route("POST", "/create");
+  const prune = route("POST", "/prune");
 
   return [
     {

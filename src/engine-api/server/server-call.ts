@@ -28,7 +28,14 @@ export function serverCall(
   author?: ApiCall["author"],
 ): ServerCall {
   return {
-    ...{ method, url, version, params, query, headers, connection: socket, author },
+    method,
+    url,
+    version,
+    params,
+    query,
+    headers,
+    connection: socket,
+    author,
     json: () => body.json(),
     text: () => body.text(),
     get signal() {

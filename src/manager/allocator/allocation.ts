@@ -36,7 +36,8 @@ export function releasedAddresses(before: Allocation, now: Allocation): readonly
 /** Whether both hold the same addresses, in the same order. */
 export function sameAddresses(a: Allocation, b: Allocation): boolean {
   if (a === b) return true;
-  const [some, others] = [addressesOf(a), addressesOf(b)];
+  const some = addressesOf(a);
+  const others = addressesOf(b);
   return some.length === others.length && some.every((one, i) => keyOf(one) === keyOf(others[i]!));
 }
 

@@ -16,7 +16,10 @@ import { subjectText } from "./records.js";
 export function targetEvent(before: BackupTarget | undefined, target: BackupTarget | undefined): NewEvent {
   const { name } = (target ?? before)!;
   const event = (action: string, done: string): NewEvent => ({
-    ...{ type: "backup-target", id: name, action, attributes: { name } },
+    type: "backup-target",
+    id: name,
+    action,
+    attributes: { name },
     message: `backup target ${name} ${done}`,
   });
   if (!target) return event("remove", "removed");
@@ -46,9 +49,14 @@ function fieldsOf(target: BackupTarget): Fields {
 export function runEvent(before: BackupRun | undefined, run: BackupRun, serviceId: string): NewEvent | undefined {
   const { volume, target, phase, nodeId, error } = run;
   const event = (state: string, text: string, warning = false): NewEvent => ({
-    ...{ type: volume === "" ? "backup-target" : "volume", id: volume || target, action: "backup" },
+    type: volume === "" ? "backup-target" : "volume",
+    id: volume || target,
+    action: "backup",
     attributes: { name: volume || target, "state.new": state, target, ...(error && { error }) },
-    ...{ message: `${subjectText(run)} ${text}`, serviceId, nodeId, warning },
+    message: `${subjectText(run)} ${text}`,
+    serviceId,
+    nodeId,
+    warning,
   });
   if (phase === before?.phase) return undefined;
   if (phase === Phase.FAILED) return event("failed", `was not backed up to ${target}: ${error}`, !run.isCanceled);
@@ -64,7 +72,10 @@ export function damageEvent(before: BackupRecord | undefined, record: BackupReco
   const { volume, target, checks } = record;
   if (!checks?.damage || before?.checks?.damage) return undefined;
   return {
-    ...{ type: volume === "" ? "backup-target" : "volume", id: volume || target, action: "backup", warning: true },
+    type: volume === "" ? "backup-target" : "volume",
+    id: volume || target,
+    action: "backup",
+    warning: true,
     attributes: { name: volume || target, "state.new": "damaged", target },
     message: `backups of ${subjectText(record)} on ${target} are damaged: ${clipped(damageText(checks.damage))}`,
   };

@@ -48,7 +48,8 @@ export class BackupRunner implements Operation {
     if (run !== this.#seen) {
       this.#seen = run;
       this.#progress = undefined;
-      this.#progressMs = this.#heardMs = store.clock.now();
+      this.#heardMs = store.clock.now();
+      this.#progressMs = this.#heardMs;
     }
     if (!isRunning(run)) return this.#close(run);
     const action = store.view((read) => this.#plan(run, read));

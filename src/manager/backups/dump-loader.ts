@@ -62,7 +62,9 @@ export function loadOf(read: StoreReader, { loader, source: volume, nodeId }: Vo
   const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
   const { secrets, configs } = readWorkload(task.spec).settings;
   return {
-    ...{ task, volume, command: [...command] },
+    task,
+    volume,
+    command: [...command],
     secrets: secrets.flatMap(({ secretId }) => read.get("secret", secretId) ?? []).filter(({ spec }) => !spec?.driver),
     configs: configs.flatMap(({ configId }) => read.get("config", configId) ?? []),
   };

@@ -73,7 +73,8 @@ export const BACKUPS: Feature<Leader> = {
   secretUsers: checkSecretRemoval,
   leader(context) {
     const catalog = new VolumeCatalog(context);
-    const [backups, restores] = [new LeaderBackups({ ...context, catalog }), new LeaderRestores(context)];
+    const backups = new LeaderBackups({ ...context, catalog });
+    const restores = new LeaderRestores(context);
     const parts = [backups, restores, catalog];
     const start = (): void => {
       for (const part of parts) part.start();

@@ -114,7 +114,8 @@ export function backupWarnings(read: StoreReader, service: Service, survey: Surv
   const names = new Set(slotsOf(service, read).flatMap(({ uses }) => uses.map(({ name }) => name)));
   if (names.size === 0) return [];
   const services = [...read.all("service").filter(({ id }) => id !== service.id), service];
-  const [before, policies] = [volumePolicies(read), volumePolicies(read, services)];
+  const before = volumePolicies(read);
+  const policies = volumePolicies(read, services);
   const subjects = new Map(wantedSubjects(read, services).map((subject) => [subject.volume, subject]));
   const warnings = [...names].flatMap((name) => {
     const policy = policies.get(name)?.policy;

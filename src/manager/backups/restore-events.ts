@@ -12,8 +12,14 @@ export function restoreEvents(before: VolumeRestore | undefined, restore: Volume
   const origin = `on ${nodeName} from backup ${backup} of ${source === name ? "" : `${source} of `}${utcText(timestampMs(snapshot?.time))}`;
   const events = (state: string, text: string): readonly NewEvent[] => [
     {
-      ...{ type: "volume", id: name, action: "restore", attributes: { name, "state.new": state, target, backup } },
-      ...{ message: `volume ${name} ${text}`, serviceId: serviceIds[0] ?? "", nodeId, warning: state === "failed" },
+      type: "volume",
+      id: name,
+      action: "restore",
+      attributes: { name, "state.new": state, target, backup },
+      message: `volume ${name} ${text}`,
+      serviceId: serviceIds[0] ?? "",
+      nodeId,
+      warning: state === "failed",
     },
   ];
   if (!before) return events("started", `is being restored ${origin}`);

@@ -81,7 +81,14 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   if (problem !== undefined) throw failedPrecondition(problem);
   const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
   const restore = VolumeRestore.fromPartial({
-    ...{ volume, source, target, snapshot, fromNodeId, lostNodeIds, nodeId: node.id, nodeName: hostnameOf(node) },
+    volume,
+    source,
+    target,
+    snapshot,
+    fromNodeId,
+    lostNodeIds,
+    nodeId: node.id,
+    nodeName: hostnameOf(node),
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
     loader,
     oldCopyName: oldCopyNameOf(volume, BEFORE_RESTORE, nowMs),

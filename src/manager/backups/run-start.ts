@@ -85,7 +85,16 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
   const retention = pin ? labels?.policy?.retention : parseKeep(stored.clusterKeep || DEFAULT_KEEP);
   const mayPrune = !pin || hasFeature(node?.description, "backup-makers") || isUnchangedSinceUpgrade(read, stored);
   const run = BackupRun.fromPartial({
-    ...{ id, groupId, attempt, volume, target, nodeId, nodeName, acceptsSize, createsRepository, command: dump ?? [] },
+    id,
+    groupId,
+    attempt,
+    volume,
+    target,
+    nodeId,
+    nodeName,
+    acceptsSize,
+    createsRepository,
+    command: dump ?? [],
     consistency: dump || !pin ? CONSISTENCY_DUMP : isLive ? CONSISTENCY_LIVE : CONSISTENCY_STOPPED,
     retention: mayPrune ? retention : undefined,
     warnings:

@@ -68,8 +68,11 @@ export function withDueTime(timetable: Timetable, record: BackupRecord, nowMs: n
 export function retimed(timetable: Timetable, record: BackupRecord, nowMs: number): BackupRecord {
   const schedule = scheduleKey(timetable);
   const beginning = (coveredMs: number): BackupRecord => ({
-    ...{ ...record, schedule, spans: changedAt(record.spans, nowMs) },
-    ...{ handled: timestampOf(nowMs), covered: timestampOf(Math.min(coveredMs, nowMs)) },
+    ...record,
+    schedule,
+    spans: changedAt(record.spans, nowMs),
+    handled: timestampOf(nowMs),
+    covered: timestampOf(Math.min(coveredMs, nowMs)),
   });
   if (record.schedule !== schedule) return beginning(nowMs);
   if (schedule === "") return record;

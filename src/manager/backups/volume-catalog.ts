@@ -115,7 +115,8 @@ export class VolumeCatalog implements Reconciler {
         await this.#ask(target, { $case: "noteVolumes", value: { names } });
         await this.#keep(target, [...listing.noted!, ...names]);
       }
-      listing.failures = listing.retryAtMs = 0;
+      listing.failures = 0;
+      listing.retryAtMs = 0;
       return "";
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;

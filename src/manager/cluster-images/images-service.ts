@@ -91,7 +91,8 @@ async function commit(
   cause: Cause | undefined,
 ): Promise<ClusterImage> {
   store.view((read) => checkPush(push, IMAGES.all(read)));
-  const [name, digest] = [storedName(push.name), manifestDigest(push.parts!)];
+  const name = storedName(push.name);
+  const digest = manifestDigest(push.parts!);
   await keeper.listHolders(true);
   await store.update((tx) => {
     const image = IMAGES.get(tx, digest);
@@ -173,7 +174,10 @@ function describe(keeper: Keeper, read: StoreReader, images: readonly StoredImag
     const { digest, platform, pushedAt } = image;
     const names = allNames.filter((one) => one.digest === digest);
     return {
-      ...{ digest, platform, pushedAt, ...keeper.copiesOf(image, where) },
+      digest,
+      platform,
+      pushedAt,
+      ...keeper.copiesOf(image, where),
       names: names.map(({ name }) => name),
       limitedNames: names.filter(({ isLimited }) => isLimited).map(({ name }) => name),
       sizeBytes: bytesOf(blobsOf(image)),

@@ -33,7 +33,8 @@ export function clusterUpdate(before: Cluster, cluster: Cluster): NewEvent | und
 
 function rootText({ rootCa: before }: Cluster, { rootCa: now }: Cluster): string | undefined {
   if (before?.caCertHash !== now?.caCertHash) return "root CA rotation completed";
-  const [old, next] = [before?.rootRotation?.caCert, now?.rootRotation?.caCert];
+  const old = before?.rootRotation?.caCert;
+  const next = now?.rootRotation?.caCert;
   if (next) return old?.equals(next) ? undefined : "root CA rotation started";
   return old && "root CA rotation canceled";
 }
@@ -48,7 +49,8 @@ function rotations(before: Cluster, cluster: Cluster): readonly FieldChange[] {
     "network keys": ({ networkBootstrapKeys }) => keysText(networkBootstrapKeys),
   };
   return Object.entries(secrets).flatMap(([field, read]) => {
-    const [old, now] = [read(before), read(cluster)];
+    const old = read(before);
+    const now = read(cluster);
     return old && now && old !== now ? [{ field, before: "", after: "", hidden: true }] : [];
   });
 }

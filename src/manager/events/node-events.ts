@@ -20,7 +20,8 @@ export function nodeRemoval(node: Node): NewEvent {
 
 /** @returns undefined for a change that only the cluster itself needs to know */
 export function nodeUpdate(before: Node, node: Node): NewEvent | undefined {
-  const [old, now] = [nodeFacts(before), nodeFacts(node)];
+  const old = nodeFacts(before);
+  const now = nodeFacts(node);
   // The leader records its own election, at once and also when no status is stored.
   const facts = changedFacts(now.leader === "true" ? { ...old, leader: "true" } : old, now);
   const changes = node.spec === before.spec ? [] : clippedChanges(fieldsOf(node).since(fieldsOf(before)));

@@ -125,7 +125,12 @@ function taskEvent({ task, previous }: Update, { action, reason }: Happening, re
   const phrase = action === "stop" && neverStarted ? "is cancelled before its start" : PHRASES[action];
   const remark = slotRemark(task, previous, action, read);
   return {
-    ...{ type: "task", id, action, serviceId, nodeId, warning: WARNINGS.has(action) },
+    type: "task",
+    id,
+    action,
+    serviceId,
+    nodeId,
+    warning: WARNINGS.has(action),
     attributes: { ...taskAttributes(task, taskLabel(task), error), ...(reason && { reason }) },
     message: `${isSpare ? "replacement " : ""}task ${taskText(task, read)} ${phrase}${why ? `: ${why}` : ""}${remark}`,
   };

@@ -62,7 +62,8 @@ export class ImageFinder {
     return new Promise((resolve, reject) => {
       const problems: AskRegistryResponse[] = [];
       const timers: (() => void)[] = [];
-      let [asked, open] = [0, 0];
+      let asked = 0;
+      let open = 0;
       const end = (answer: AskRegistryResponse) => {
         waiting.length = 0;
         for (const cancel of timers) cancel();
@@ -93,7 +94,8 @@ export class ImageFinder {
     const found: LocalFinding[] = [];
     const silent = nodes.filter((node) => !looksImagesUp(node)).map(hostnameOf);
     await forEachNode(nodes.filter(looksImagesUp), async (node) => {
-      const [nodeId, hostname] = [node.id, hostnameOf(node)];
+      const nodeId = node.id;
+      const hostname = hostnameOf(node);
       try {
         const answer = await this.#caller.ask(
           ImageLookUpService.findLocal,
@@ -104,7 +106,9 @@ export class ImageFinder {
         const { tagged, pinned } = answer;
         const isOfTag = pinned?.reference.startsWith(`${image}@`) && parseImage(pinned.reference) !== undefined;
         found.push({
-          ...{ nodeId, hostname, outdatedServiceIds: answer.outdatedServiceIds },
+          nodeId,
+          hostname,
+          outdatedServiceIds: answer.outdatedServiceIds,
           tagged: tagged && isImageId(tagged.id) ? tagged : undefined,
           pinned: isOfTag ? pinned : undefined,
         });

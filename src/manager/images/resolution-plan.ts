@@ -81,7 +81,11 @@ export function planResolution(
     const tag = familiarText(withDefaultTag(image));
     const isOwnRegistry = image.domain === parseImage(container.image)?.domain;
     lookUps.push({
-      ...{ written: text, tag, policy, isRefresh, record },
+      written: text,
+      tag,
+      policy,
+      isRefresh,
+      record,
       isLocalOnly: !isDue || policy === "never",
       registryAuth: isOwnRegistry ? (container.pullOptions?.registryAuth ?? "") : "",
       pinned: pinnedImage(tag, stored?.spec),

@@ -90,7 +90,12 @@ export class FeedMachine {
   serve({ trustedProxies, routes, passwordFiles = [], certificates, challenges, accessLog }: ProxyContent): void {
     const hosts = [...certificates.keys()].sort().map((host) => ({ host, certificateId: certificates.get(host)!.id }));
     const edition = {
-      ...{ isEnabled: true, trustedProxies, routes, hosts, challenges: [...challenges], passwordFiles },
+      isEnabled: true,
+      trustedProxies,
+      routes,
+      hosts,
+      challenges: [...challenges],
+      passwordFiles,
       ...(accessLog && { accessLog }),
     };
     if (isDeepStrictEqual(edition, this.#edition)) return;
@@ -102,8 +107,14 @@ export class FeedMachine {
 
   linkUp(nodeId: string): void {
     this.#links.set(nodeId, {
-      ...{ sent: undefined, revision: 0, confirmed: 0, owesSinceMs: undefined },
-      ...{ certificateIds: new Set(), challenges: new Map(), problem: "", version: "" },
+      sent: undefined,
+      revision: 0,
+      confirmed: 0,
+      owesSinceMs: undefined,
+      certificateIds: new Set(),
+      challenges: new Map(),
+      problem: "",
+      version: "",
     });
   }
 
@@ -205,7 +216,9 @@ export class FeedMachine {
       .slice(0, MAX_REFUSAL_COUNTS)
       .filter(({ cause, count }) => isRefusal(cause) && Number.isSafeInteger(count) && count > 0)
       .map(({ cause, host, serviceId, count }) => ({
-        ...{ cause, host: oneLine(host, MAX_HOST_LENGTH), count },
+        cause,
+        host: oneLine(host, MAX_HOST_LENGTH),
+        count,
         serviceId: this.#serviceIds.has(serviceId) ? serviceId : "",
       }));
     return { nodeId, refusals: kept, logProblem: oneLine(logProblem, MAX_PROBLEM_LENGTH) };

@@ -11,8 +11,12 @@ import type { Opening } from "./route-openings.js";
 export function ingressEvent(before: IngressSettings | undefined, settings: IngressSettings): NewEvent | undefined {
   const changes = clippedChanges(fieldsOf(settings).since(before && fieldsOf(before)));
   const event = (action: string, done: string): NewEvent => ({
-    ...{ type: "ingress", id: "ingress", action, attributes: { name: "ingress" } },
-    ...{ message: `ingress ${done}${changesText(changes)}`, changes },
+    type: "ingress",
+    id: "ingress",
+    action,
+    attributes: { name: "ingress" },
+    message: `ingress ${done}${changesText(changes)}`,
+    changes,
   });
   if (settings.isEnabled !== (before?.isEnabled ?? false)) {
     return settings.isEnabled ? event("enable", "enabled") : event("disable", "disabled");

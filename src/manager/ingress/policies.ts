@@ -101,7 +101,8 @@ function keepingRoutesOpen(tx: RecordWriter, name: string, change: () => void): 
     routedServices(tx).flatMap(({ service, routing }) =>
       resolveRoutes(tx, service, routing).map(({ rules }) => ({ service, cause: rules?.closedBecause })),
     );
-  const [before, hadConditions] = [closed(), hasBindingPolicy(tx)];
+  const before = closed();
+  const hadConditions = hasBindingPolicy(tx);
   change();
   const newly = closed().find(({ cause }, at) => cause && !before[at]!.cause);
   if (newly)

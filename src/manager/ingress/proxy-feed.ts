@@ -228,7 +228,8 @@ export class ProxyFeed implements Proxies {
     const { isEnabled, trustedProxies } = this.#store.view(ingressSettings);
     if (!isEnabled) return;
     this.#isStale = false;
-    const [certificates, challenges] = [this.#certificates.served(), this.#certificates.challenges()];
+    const certificates = this.#certificates.served();
+    const challenges = this.#certificates.challenges();
     const { routes, passwordFiles } = this.table();
     const accessLog = this.#store.view((read) => accessLogConfig(read, routes));
     this.#machine.serve({

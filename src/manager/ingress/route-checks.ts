@@ -110,7 +110,8 @@ function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec
 }
 
 function checkClaims(routing: HttpRouting, before: HttpRouting | undefined, rivals: readonly RoutedService[]): void {
-  const [wanted, known] = [routesByName(routing), routesByName(before)];
+  const wanted = routesByName(routing);
+  const known = routesByName(before);
   for (const { service, routing: rival } of rivals) {
     const clashes = (own: HttpRoute | undefined, other: HttpRoute) => own !== undefined && !canShare(own, other);
     // A rollback may have stored the conflict, which must not block every other change.

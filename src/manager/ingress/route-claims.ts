@@ -74,7 +74,8 @@ export function queueClaims(
   service: Pick<Service, "id" | "spec">,
   before: Service | undefined,
 ): void {
-  const [routing, earlier] = [serviceRouting(service.spec), serviceRouting(before?.spec)];
+  const routing = serviceRouting(service.spec);
+  const earlier = serviceRouting(before?.spec);
   if (hasSameHttpLabels(service.spec?.annotations?.labels, before?.spec?.annotations?.labels)) return;
   const kept = new Set(routeNames(earlier));
   for (const host of earlier?.hosts ?? []) {

@@ -37,14 +37,17 @@ const LOSSES: readonly (readonly [text: string, isLost: (before: RouteRules, aft
 
 /** Finds the requests that both tables route, and that pass fewer access rules afterwards. */
 export function openings(before: readonly ProxyRoute[], after: readonly ProxyRoute[]): readonly Opening[] {
-  const [known, wanted] = [groupBy(before, ({ host }) => host), groupBy(after, ({ host }) => host)];
+  const known = groupBy(before, ({ host }) => host);
+  const wanted = groupBy(after, ({ host }) => host);
   const found = new Map<string, Opening>();
   for (const host of new Set([...known.keys(), ...wanted.keys()])) {
-    const [old, next] = [routesOfHost(known, host), routesOfHost(wanted, host)];
+    const old = routesOfHost(known, host);
+    const next = routesOfHost(wanted, host);
     if (!old.some(({ shares }) => shares.some(({ rules }) => isProtected(rules))) || isDeepStrictEqual(old, next))
       continue;
     for (const path of new Set([...old, ...next].flatMap((route) => sampleRequests(route.path)))) {
-      const [was, is] = [routeOfRequest(old, host, path), routeOfRequest(next, host, path)];
+      const was = routeOfRequest(old, host, path);
+      const is = routeOfRequest(next, host, path);
       const loss = lossOf(was, is);
       if (!loss) continue;
       // The narrower of the two routes tells which requests are meant.

@@ -142,7 +142,8 @@ function rulesOf(
   const needsTrustedProxy = settingOf(settings, "trusted-proxies-only") || undefined;
   if (needsTrustedProxy && ingressSettings(read).trustedProxies.length === 0) throw new Closed(NONE_TRUSTED);
   const stackOf = (key: string) => layers.findLast((layer) => key in layer.settings)?.stack;
-  const [secret, login] = [settingOf(settings, "basic-auth"), settingOf(settings, "forward-auth")];
+  const secret = settingOf(settings, "basic-auth");
+  const login = settingOf(settings, "forward-auth");
   const passwordFile = secret === undefined ? undefined : passwordFileOf(read, secret, stackOf("basic-auth"));
   const copied = login ? [...IDENTITY_HEADERS, ...(settingOf(settings, "forward-auth-headers") ?? [])] : [];
   const rules = RouteRules.fromPartial({

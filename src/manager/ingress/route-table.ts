@@ -104,7 +104,8 @@ function claimantsOf(read: StoreReader, unmet: UnmetClaim[]): readonly Claimant[
   const claimants: Claimant[] = [];
   const hosts = new Set<string>();
   const secretIds = new Set<string>();
-  let [routeCount, bytes] = [0, 0];
+  let routeCount = 0;
+  let bytes = 0;
   for (const one of routedServices(read)) {
     const { service, routing } = one;
     const count = routeNames(routing).length;

@@ -32,7 +32,9 @@ export function checkedSettings(settings: IngressSettings): IngressSettings {
     throw invalidArgument(`email ${quoted(email)} is not an address such as admin@example.com`);
   }
   return {
-    ...{ isEnabled, email, skipsUrlTest },
+    isEnabled,
+    email,
+    skipsUrlTest,
     ...checkedLogSettings(settings),
     constraints: listOf("constraints", constraints, MAX_CONSTRAINTS, checkedConstraint),
     acmeDirectory: acmeDirectory && checkedDirectory(acmeDirectory),

@@ -82,12 +82,10 @@ function withinLimit(report: TrafficReport, limit: number): TrafficReport {
   const { services, flows, broken, drift } = report;
   return {
     ...report,
-    ...{
-      services: services.slice(0, limit),
-      flows: flows.slice(0, limit),
-      broken: broken.slice(0, limit),
-      problem: "",
-    },
+    services: services.slice(0, limit),
+    flows: flows.slice(0, limit),
+    broken: broken.slice(0, limit),
+    problem: "",
     drift: drift.slice(0, Math.ceil(limit / 4)).map((one) => ({ ...one, text: one.text.slice(0, MAX_DRIFT_TEXT) })),
   };
 }

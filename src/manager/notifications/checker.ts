@@ -47,7 +47,8 @@ export class Checker implements Reconciler {
   async reconcile(): Promise<number | undefined> {
     const { store } = this.#context;
     if (store.view((read) => TARGETS.all(read)).length === 0) {
-      [this.#changes, this.#checkedMs] = [new Map(), undefined];
+      this.#changes = new Map();
+      this.#checkedMs = undefined;
       return undefined;
     }
     const nowMs = store.clock.now();
@@ -57,7 +58,8 @@ export class Checker implements Reconciler {
     const nodes = await this.#check(nowMs, Math.min(nowMs - this.#checkedMs, MAX_ELAPSED_MS));
     const isChanging = [...this.#changes.values()].some(({ isSilenced, lastedMs }) => !isSilenced && lastedMs >= 0);
     const intervalMs = isChanging ? INTERVAL_MS.changing : INTERVAL_MS.calm;
-    [this.#checkedMs, this.#nextMs] = [nowMs, nowMs + Math.max(intervalMs, nodes * INTERVAL_MS.perNode)];
+    this.#checkedMs = nowMs;
+    this.#nextMs = nowMs + Math.max(intervalMs, nodes * INTERVAL_MS.perNode);
     return this.#nextMs;
   }
 

@@ -39,7 +39,8 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
   // A pause is over when it is reported, and during a long one the node was down. It is sent if it happens again.
   if (problem.kind === "node-paused" && reportOf(snapshot, problem.subject.id)?.host?.pause?.count === 1) return [];
   const { state = problem.severity, isEvent = false, leastAgeMs = 0 } = rulesOf(problem);
-  const [service, task] = [snapshot.services.get(problem.subject.id), snapshot.tasks.get(problem.taskId ?? "")];
+  const service = snapshot.services.get(problem.subject.id);
+  const task = snapshot.tasks.get(problem.taskId ?? "");
   // In a rollout of a program that starts slowly, one task after another has the same problem.
   const attempt = service && isUpdating(service) && task && !hasEnded(task) ? task.id : undefined;
   const ageMs = attempt ? 0 : Math.max(leastAgeMs, Math.min(nowMs - (problem.sinceMs ?? nowMs), MAX_AGE_MS));
@@ -49,7 +50,11 @@ function conditionsOf(snapshot: ClusterSnapshot, problem: Problem, nowMs: number
     subject: named(part.subject),
     unchecked: reportOf(snapshot, part.subject.id)?.unchecked.length ?? 0,
     isSilenced: part.silence !== undefined,
-    ...{ state, attempt, ageMs, isEvent, problem },
+    state,
+    attempt,
+    ageMs,
+    isEvent,
+    problem,
   }));
 }
 

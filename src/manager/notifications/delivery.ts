@@ -59,7 +59,10 @@ export class Delivery {
       const { status, headers, body } = await httpRequest({
         ...requestOf(target, url, message, nowMs),
         ...(url.protocol === "https:" && { agent: this.#agent! }),
-        ...{ lookUp, timeoutMs: TIMEOUT_MS, maxBytes, signal: this.#stopped.signal },
+        lookUp,
+        timeoutMs: TIMEOUT_MS,
+        maxBytes,
+        signal: this.#stopped.signal,
       });
       if (status >= 200 && status < 300) {
         const error = REFUSED_HEARTBEATS.find(([refusal]) => refusal.test(body))?.[1];

@@ -41,7 +41,8 @@ export const NOTIFICATIONS: Feature<Leader> = {
   },
   leader(context) {
     const { store, log } = context;
-    const [checker, delivery] = [new Checker(context), new Delivery(store)];
+    const checker = new Checker(context);
+    const delivery = new Delivery(store);
     const sender = new Sender(context, delivery, (read) => checker.whyUnwell(read));
     // Each has a loop of its own, because one waits for nodes and the other for servers.
     const loops = [checker, sender].map((one) => new ControlLoop(store, store.clock, [one], log));

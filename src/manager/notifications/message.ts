@@ -69,7 +69,9 @@ export function messageOf(
     ...firing(repeated).map((one) => ({ ...one, repeated: true })),
     ...ended.filter(isWanted).map((alert) => ({
       ...entry("resolved", [alert.id], { ...alert, cause: "", command: "" }),
-      ...{ now: alert.now, removed: alert.isRemoved, until: new Date(alert.untilMs).toISOString() },
+      now: alert.now,
+      removed: alert.isRemoved,
+      until: new Date(alert.untilMs).toISOString(),
     })),
   ];
   if (entries.length === 0) return undefined;

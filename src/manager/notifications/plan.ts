@@ -92,7 +92,8 @@ export function planAlerts(stored: AlertState, observation: Observation, nowMs: 
   const changes = new Map<string, Change>();
   let count = alerts.size;
   for (const id of new Set([...seen.keys(), ...alerts.keys(), ...before.changes.keys()])) {
-    const [alert, condition] = [alerts.get(id), seen.get(id)];
+    const alert = alerts.get(id);
+    const condition = seen.get(id);
     if (alert && (condition ? isAsSent(condition, alert) : observation.isHidden(alert))) continue;
     if (!alert && condition && count++ >= MAX_ALERTS[condition.problem.severity]) continue;
     const change = nextChange(before.changes.get(id), alert, condition, elapsedMs);

@@ -323,7 +323,8 @@ export class Scheduler implements Reconciler {
    */
   #claim(tx: Transaction, task: Task, nodeId: string): Task["annotations"] | "refused" {
     const { annotations } = task;
-    const [hasCompanions, hasVolumes] = [this.#companions?.concerns(tx, task), this.#binding?.concerns(task)];
+    const hasCompanions = this.#companions?.concerns(tx, task);
+    const hasVolumes = this.#binding?.concerns(task);
     if (!hasCompanions && !hasVolumes) return annotations;
     const beside = hasCompanions ? this.#companions!.claim(tx, task, nodeId) : {};
     const labels = beside && (hasVolumes ? this.#binding!.claim(tx, task, nodeId, this.#awaitsSurveys) : {});

@@ -28,7 +28,11 @@ function runEvents(
 ): readonly NewEvent[] {
   const name = read.get("service", serviceId)?.spec?.annotations?.name ?? "";
   const event = (action: string, text: string, reason: string): NewEvent => ({
-    ...{ type: "service", id: serviceId, serviceId, action, warning: reason !== "" },
+    type: "service",
+    id: serviceId,
+    serviceId,
+    action,
+    warning: reason !== "",
     attributes: { name, ...(reason && { reason }) },
     message: `job ${name} ${text}${reason && `: ${reason}`}`,
   });

@@ -39,7 +39,11 @@ export function scheduleStatus(read: StoreReader, service: Service, nowMs: numbe
   const restorePause = (schedule && !schedule.isPaused && restorePauseOf(read, record)) || undefined;
   const nextMs = schedule && record && !record.isPaused ? nextTime(schedule.cron, record.spans, nowMs) : undefined;
   return {
-    ...{ serviceId: service.id, serviceName: serviceName(service), expression, isCronjob, active },
+    serviceId: service.id,
+    serviceName: serviceName(service),
+    expression,
+    isCronjob,
+    active,
     timeZone: schedule?.cron.timeZone ?? "",
     overlap: schedule?.overlap ?? "",
     timeoutMs: schedule?.timeoutMs,

@@ -122,8 +122,12 @@ export class RemoteServer {
       return { server, injector };
     };
     this.#servers = {
-      ...{ anonymous: serverFor("anonymous"), worker: serverFor("worker"), manager: serverFor("manager") },
-      ...{ client: serverFor("client"), reader: serverFor("reader"), limited: serverFor("limited") },
+      anonymous: serverFor("anonymous"),
+      worker: serverFor("worker"),
+      manager: serverFor("manager"),
+      client: serverFor("client"),
+      reader: serverFor("reader"),
+      limited: serverFor("limited"),
     };
     this.#listener = new TlsListener({
       ...options,

@@ -53,7 +53,8 @@ export function withSwarmctlCalls(control: RawService, store: () => Store | unde
     },
   };
   const adapted = Object.entries(adapters).map(([name, adapt]): [string, Handler] => {
-    const [forOthers, forSwarmctl] = [plain[name]!, adapt(plain[name]!)];
+    const forOthers = plain[name]!;
+    const forSwarmctl = adapt(plain[name]!);
     return [name, (call, answer) => (isSwarmctl(call) ? forSwarmctl : forOthers)(call, answer)];
   });
   const implementation = { ...plain, ...Object.fromEntries(adapted) } as unknown as UntypedServiceImplementation;

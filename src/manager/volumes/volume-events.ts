@@ -18,8 +18,13 @@ export function pinEvent(
 ): NewEvent | undefined {
   const { name, serviceIds } = (pin ?? before)!;
   const event = (action: string, text: string, nodeId = ""): NewEvent => ({
-    ...{ type: "volume", id: name, action, attributes: { name } },
-    ...{ message: `volume ${name} ${text}`, serviceId: serviceIds[0] ?? "", nodeId },
+    type: "volume",
+    id: name,
+    action,
+    attributes: { name },
+    message: `volume ${name} ${text}`,
+    serviceId: serviceIds[0] ?? "",
+    nodeId,
   });
   if (pin?.nodeId && pin.nodeId !== before?.nodeId) return event("pin", `pinned to ${pin.nodeName}`, pin.nodeId);
   if (pin?.isReleased && !before?.isReleased) return event("release", "released", before?.nodeId);
@@ -32,8 +37,13 @@ export function moveEvents(before: VolumeMove | undefined, move: VolumeMove): re
   const { phase, fromNodeName: from, toNodeName: to } = move;
   const events = (state: string, text: string) =>
     move.volumes.map(({ name }) => ({
-      ...{ type: "volume", id: name, action: "move", attributes: { name, "state.new": state, from, to } },
-      ...{ message: `volume ${name} ${text}`, serviceId: move.serviceIds[0] ?? "", nodeId: move.toNodeId },
+      type: "volume",
+      id: name,
+      action: "move",
+      attributes: { name, "state.new": state, from, to },
+      message: `volume ${name} ${text}`,
+      serviceId: move.serviceIds[0] ?? "",
+      nodeId: move.toNodeId,
       warning: state === "failed",
     }));
   if (!before) return events("started", `is moving from ${from} to ${to}`);

@@ -63,7 +63,8 @@ export function readSegment(bytes: Buffer): Segment {
     const isSeed = record?.type === RecordType.Seed && record.data.length === 0;
     if (seed === undefined) {
       if (!isSeed) throw new SegmentError("it does not begin like a Raft log");
-      seed = crc = record.crc;
+      seed = record.crc;
+      crc = record.crc;
     } else if (record && record.type !== RecordType.Seed && record.crc === crc32c(record.data, crc)) {
       crc = record.crc;
       records.push({ type: record.type, offset, data: record.data });

@@ -70,7 +70,10 @@ export async function readDockerStore(swarmFolder: string, unlockKey?: string): 
   if (snapshot) open(snapshot.path, "the snapshot", snapshot.data, (plain) => state.restore(plain));
   for (const entry of entries) open(path, `entry ${entry.Index}`, entry.Data, (plain) => state.apply(entry, plain));
   return {
-    ...{ nodeId: self.nodeId, raftId: self.raftId, kek, isTorn },
+    nodeId: self.nodeId,
+    raftId: self.raftId,
+    kek,
+    isTorn,
     index: start.index + entries.length,
     term: Math.max(start.term, hardState.term, entries.at(-1)?.Term ?? 0),
     members: state.roster.raftMembers(),

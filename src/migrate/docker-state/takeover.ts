@@ -101,7 +101,11 @@ function certify(
   try {
     readPrivateKey(ca.keyPem);
     const certificatePem = issueCertificate({
-      ...{ ca, csr: csrPem, nodeId, role, clusterId },
+      ca,
+      csr: csrPem,
+      nodeId,
+      role,
+      clusterId,
       notBeforeMs: nowMs - BACKDATE_MS,
       notAfterMs: nowMs + nodeCertificateExpiryMs(spec?.caConfig),
     });

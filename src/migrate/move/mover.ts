@@ -144,7 +144,8 @@ export class HostMigrator {
       host.side === "docker"
         ? { manages: dockerManages(host), isConnected: host.engineInfo.Swarm.LocalNodeState === "active" }
         : { manages: await tswarmManages(daemon, host.daemon!), isConnected: host.daemon!.knowsPeers === true };
-    const [node, standIn] = [this.#nodeIn(nodes), nodes.find(({ id }) => id === record.standIn?.id)];
+    const node = this.#nodeIn(nodes);
+    const standIn = nodes.find(({ id }) => id === record.standIn?.id);
     const replaying = await this.#replaying(isLeaving ? standIn : node);
     return [
       { ...own, side: host.side!, containers: containers.length },

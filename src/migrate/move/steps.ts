@@ -56,7 +56,8 @@ export function stepsOf({ isOnlyHost, wasManager, standIn }: MigrationOutline): 
 }
 
 export function describeStep(step: Step, { goal, isOnlyHost, standIn }: MigrationOutline): string {
-  const [from, to] = [SIDE_NAMES[otherSide(goal)], SIDE_NAMES[goal]];
+  const from = SIDE_NAMES[otherSide(goal)];
+  const to = SIDE_NAMES[goal];
   switch (step) {
     case "hold":
       return "Hold services at their volumes";

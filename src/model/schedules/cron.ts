@@ -121,18 +121,21 @@ function nextPassing(nextLocal: Cron["next"], offsetAt: OffsetAt, afterMs: numbe
     const atMs = nextLocal(fromMs + offset) - offset;
     if (!Number.isFinite(atMs) || offsetAt(atMs) === offset) return atMs;
     const changeMs = offsetChangeMs(offsetAt, fromMs, atMs);
-    [fromMs, offset] = [changeMs, offsetAt(changeMs)];
+    fromMs = changeMs;
+    offset = offsetAt(changeMs);
     if (nextLocal(changeMs - 1 + offset) === changeMs + offset) return changeMs;
   }
 }
 
 /** Finds the next moment at which the zone's clocks reach or pass a matching time for the first time. */
 function nextOnce(nextLocal: Cron["next"], offsetAt: OffsetAt, afterMs: number): number {
-  const [earlier, offset] = [offsetAt(afterMs - DAY_MS), offsetAt(afterMs)];
+  const earlier = offsetAt(afterMs - DAY_MS);
+  const offset = offsetAt(afterMs);
   const shownBeforeMs = earlier > offset ? offsetChangeMs(offsetAt, afterMs - DAY_MS, afterMs) - 1 + earlier : 0;
   const localMs = nextLocal(Math.max(afterMs + offset, shownBeforeMs));
   if (!Number.isFinite(localMs)) return localMs;
-  const [before, after] = [offsetAt(localMs - DAY_MS), offsetAt(localMs + DAY_MS)];
+  const before = offsetAt(localMs - DAY_MS);
+  const after = offsetAt(localMs + DAY_MS);
   if (before === after) return localMs - before;
   const changeMs = offsetChangeMs(offsetAt, localMs - DAY_MS, localMs + DAY_MS);
   return localMs - before < changeMs ? localMs - before : Math.max(changeMs, localMs - after);

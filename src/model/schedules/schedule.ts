@@ -68,7 +68,8 @@ export function scheduleLabelProblem(labels: Labels): string | undefined {
 
 /** @param labels with an expression, and without a {@link scheduleLabelProblem} */
 export function readSchedule(labels: Labels): Schedule {
-  const [deadline, timeout] = [labels[DEADLINE_LABEL], labels[TIMEOUT_LABEL]];
+  const deadline = labels[DEADLINE_LABEL];
+  const timeout = labels[TIMEOUT_LABEL];
   return {
     cron: parseCron(labels[SCHEDULE_LABEL]!, labels[TIME_ZONE_LABEL]),
     overlap: (labels[OVERLAP_LABEL] as Overlap | undefined) ?? DEFAULT_OVERLAP,

@@ -34,7 +34,8 @@ export function zoneOffsets(name: string): OffsetAt | undefined {
 /** Finds the first moment with another offset, between two moments whose offsets differ. */
 export function offsetChangeMs(offsetAt: OffsetAt, fromMs: number, toMs: number): number {
   const offset = offsetAt(fromMs);
-  let [low, high] = [Math.floor(fromMs / 1000), Math.ceil(toMs / 1000)];
+  let low = Math.floor(fromMs / 1000);
+  let high = Math.ceil(toMs / 1000);
   while (high - low > 1) {
     const middle = Math.floor((low + high) / 2);
     if (offsetAt(middle * 1000) === offset) low = middle;

@@ -153,7 +153,8 @@ export class Evaluation {
   /** In a check, evaluates code that these data do not reach. Its effects are undone, and only errors that would occur with any data are kept. */
   #checkUnreached(run: () => void): void {
     if (!this.#isCheck) return;
-    const [variables, written] = [this.#variables, this.#written];
+    const variables = this.#variables;
+    const written = this.#written;
     this.#variables = variables.map((variable) => ({ ...variable }));
     this.#unreachedDepth++;
     try {
@@ -162,7 +163,8 @@ export class Evaluation {
       if ((error as TemplateError).isCertain) throw error;
     }
     this.#unreachedDepth--;
-    [this.#variables, this.#written] = [variables, written];
+    this.#variables = variables;
+    this.#written = written;
   }
 
   /** Runs a block; variables that are declared in it are removed afterwards. */

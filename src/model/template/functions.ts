@@ -126,7 +126,8 @@ function entryOf(value: Value, key: Value): Value {
 function slice(value: Value, from: Value = 0, to?: Value): Value {
   if (typeof value !== "string" && !isList(value)) throw new Error(`${kindOf(value)} cannot be sliced`);
   const length = lengthOf(value);
-  const [start, end] = [whole(from), to === undefined ? length : whole(to)];
+  const start = whole(from);
+  const end = to === undefined ? length : whole(to);
   if (start > end || end > length) throw new Error(`slice ${start} to ${end} out of range: the length is ${length}`);
   return isList(value) ? value.slice(start, end) : Buffer.from(value).subarray(start, end).toString();
 }

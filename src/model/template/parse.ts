@@ -123,10 +123,13 @@ class Parser {
   /** Parses a definition. A defined template sees no variables except its own `$`. */
   #define(name: string, token: Token): void {
     this.#endAction();
-    const [variables, ranges] = [this.#variables, this.#ranges];
-    [this.#variables, this.#ranges] = [["$"], 0];
+    const variables = this.#variables;
+    const ranges = this.#ranges;
+    this.#variables = ["$"];
+    this.#ranges = 0;
     this.definitions.set(name, this.#toEnd(token));
-    [this.#variables, this.#ranges] = [variables, ranges];
+    this.#variables = variables;
+    this.#ranges = ranges;
   }
 
   #name(keyword: Token): string {

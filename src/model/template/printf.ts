@@ -16,7 +16,8 @@ export function printf(format: string, ...args: readonly Value[]): string {
   const written = format.replace(VERB, (_, flags: string, width, precision, verb: string) => {
     if (verb === "%") return "%";
     if (verb === "") return "%!(NOVERB)";
-    const [room, digits] = [number(width) ?? 0, number(precision)];
+    const room = number(width) ?? 0;
+    const digits = number(precision);
     if (next >= args.length) return `%!${verb}(MISSING)`;
     const text = oneText(verb, args[next++], flags, digits);
     length += Math.max(text.length, Math.abs(room));

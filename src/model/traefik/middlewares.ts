@@ -134,7 +134,8 @@ const TYPES: Readonly<Record<string, (options: Taker, one: Middleware) => void>>
   ipallowlist: allowList,
   ipwhitelist: allowList,
   ratelimit(options, { settings, remarks }) {
-    const [average = "0", period = "1"] = [options.text("average"), options.text("period")];
+    const average = options.text("average") ?? "0";
+    const period = options.text("period") ?? "1";
     const seconds = /^\d+$/.test(period) ? Number(period) : Number(readDuration(period)?.seconds);
     const [unit, length] = seconds <= 1 ? ["s", 1] : seconds <= 60 ? ["m", 60] : ["h", 3600];
     const requests = seconds === length ? average : Math.ceil((Number(average) * length) / seconds);
@@ -164,7 +165,8 @@ const TYPES: Readonly<Record<string, (options: Taker, one: Middleware) => void>>
     stripsLiteral(keepsRest ? prefix : undefined, one);
   },
   redirectregex(options, one) {
-    const [pattern = "", replacement = ""] = [options.text("regex"), options.text("replacement")];
+    const pattern = options.text("regex") ?? "";
+    const replacement = options.text("replacement") ?? "";
     one.redirect = { pattern, replacement, isPermanent: options.isOn("permanent") };
   },
   redirectscheme(options, one) {

@@ -150,7 +150,9 @@ function both(a: Match, b: Match): Match {
   // An exact path says more than a prefix, and any prefix more than "/".
   const [{ path, isExact }] = [b, a].sort((one, other) => pathRank(other) - pathRank(one)) as [Match, Match];
   return {
-    ...{ ...a, ...b, ...(path !== undefined && { path, isExact: isExact === true }) },
+    ...a,
+    ...b,
+    ...(path !== undefined && { path, isExact: isExact === true }),
     excluded: [...(a.excluded ?? []), ...(b.excluded ?? [])],
     others: [...new Set(others)],
   };

@@ -49,7 +49,8 @@ export async function* readLogFolder({ disk, keyRing }: LogFolder): AsyncGenerat
 function* checkOrder(file: string, before: SegmentBounds, { sequence, previous }: SegmentBounds): Generator<LogItem> {
   const damage = (reason: string) => ({ kind: "damage", file, offset: 0, reason }) as const;
   if (sequence !== before.sequence + 1) {
-    const [first, last] = [before.sequence + 1, sequence - 1];
+    const first = before.sequence + 1;
+    const last = sequence - 1;
     yield damage(first === last ? `segment ${first} before it is missing` : `segments ${first} to ${last} are missing`);
     return;
   }

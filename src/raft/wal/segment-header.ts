@@ -163,7 +163,9 @@ function encodeState(state: SegmentState): Buffer {
 
 function decodeState(bytes: Buffer): SegmentState {
   const reader = new ByteReader(bytes);
-  const [sequence, records, endOffset] = [reader.varint(), reader.varint(), reader.varint()];
+  const sequence = reader.varint();
+  const records = reader.varint();
+  const endOffset = reader.varint();
   const lastIndex = reader.varint();
   const snapshot = { index: reader.varint(), term: reader.varint() };
   const firstSequence = reader.varint();

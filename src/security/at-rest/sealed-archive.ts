@@ -99,7 +99,8 @@ export async function* readArchive(
   let files = 0;
   for (let number = 0; ; number++) {
     const head = await take(HEAD_BYTES);
-    const [kind, length] = [head.readUInt8(0), head.readUInt32BE(1)];
+    const kind = head.readUInt8(0);
+    const length = head.readUInt32BE(1);
     if (length > MAX_FRAME_BYTES) throw new ArchiveError("it was modified");
     const deflated = unseal(key, counterNonce(number, kind), Buffer.of(kind), await take(length));
     if (!deflated) throw new ArchiveError(number === 0 ? "the key is wrong, or it was modified" : "it was modified");

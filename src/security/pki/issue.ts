@@ -53,7 +53,8 @@ export function issueCertificate({ ca, csr, nodeId, role, clusterId, notBeforeMs
   const unit = ORGANIZATIONAL_UNIT[role];
   return sign(ca, csr, {
     subject: { organization: clusterId, organizationalUnit: unit, commonName: nodeId },
-    ...{ notBeforeMs, notAfterMs },
+    notBeforeMs,
+    notAfterMs,
     extensions: [serverAndClient(), subjectAltNames([unit, nodeId, ...(role === NodeRole.MANAGER ? [CA_NAME] : [])])],
   });
 }
@@ -80,7 +81,8 @@ export function issueClientCertificate({
       organizationalUnit: isLimited ? LIMITED_UNIT : isReadOnly ? CLIENT_UNIT.readOnly : CLIENT_UNIT.full,
       commonName: clientId,
     },
-    ...{ notBeforeMs: issue.notBeforeMs, notAfterMs: issue.notAfterMs },
+    notBeforeMs: issue.notBeforeMs,
+    notAfterMs: issue.notAfterMs,
     extensions: [clientOnly()],
   });
 }

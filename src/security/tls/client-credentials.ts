@@ -76,7 +76,10 @@ function secure(socket: Socket, settings: ClientTlsSettings, target: string): Pr
       clearTimeout(timer);
       // The negotiated protocol is not checked: only HTTP/2 is offered, and dockerd names none once its certificate or its root has changed.
       const rejection = rejectionOf(secured, settings);
-      if (rejection) return void secured.destroy(rejection);
+      if (rejection) {
+        secured.destroy(rejection);
+        return;
+      }
       // A resumed session repeats OpenSSL's verdict, and has no chain to verify in another way.
       if (secured.authorized) secured.on("session", (ticket) => tickets.keep(target, ticket));
       resolve(secured);

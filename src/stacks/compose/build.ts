@@ -31,7 +31,8 @@ export function readBuild(field: Field, service: string, secrets: Field | undefi
   if (field.isMapping) checkKeys(field, BUILD, notes, service, "build.");
   const given = field.isMapping ? get("context") : field;
   const context = located(given?.text() || ".", given ?? field);
-  const [file, inline] = [get("dockerfile")?.text(), get("dockerfile_inline")];
+  const file = get("dockerfile")?.text();
+  const inline = get("dockerfile_inline");
   if (file && inline) throw inline.error("cannot be combined with dockerfile: remove one of the two");
   const dockerfile = inline ? "-" : file && (REMOTE.test(context) ? file : absolutePath(file, context));
   const contexts = [...(get("additional_contexts")?.pairs() ?? [])].map(([name, pair]) => {
@@ -116,7 +117,8 @@ function readHosts(field: Field | undefined): readonly string[] | undefined {
 
 function readLimit(field: Field): string {
   if (!field.isMapping) return String(field.whole(-1));
-  const [soft, hard] = [field.get("soft"), field.get("hard")];
+  const soft = field.get("soft");
+  const hard = field.get("hard");
   if (!soft || !hard) throw field.error("the limit needs both soft: and hard:");
   return `${soft.whole(-1)}:${hard.whole(-1)}`;
 }
@@ -146,7 +148,8 @@ function readSecret(
   const secret = section?.child(source);
   if (!secret) throw reference.error(`secret ${source} is not defined: add ${source}: under the top-level secrets:`);
   const id = `id=${(reference.isMapping && reference.textOf("target")) || source}`;
-  const [file, variable] = [secret.get("file"), secret.get("environment")];
+  const file = secret.get("file");
+  const variable = secret.get("environment");
   if (file) return csv([id, `src=${located(file.text(), file)}`]);
   if (!variable)
     throw reference.error(`a build cannot read secret ${source} from the cluster: give it file: or environment:`);

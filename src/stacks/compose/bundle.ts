@@ -59,7 +59,8 @@ function serviceOf(service: Field): Mapping {
 }
 
 function portOf(port: Field): Node {
-  const [target, protocol] = [port.get("Port"), port.get("Protocol")];
+  const target = port.get("Port");
+  const protocol = port.get("Protocol");
   const entries = new Map<string, Node>();
   if (target) entries.set("target", target.node);
   if (protocol) entries.set("protocol", protocol.node);

@@ -97,7 +97,8 @@ export function readRestart(service: Field, name: string, notes: ComposeWarnings
 /** Reads `deploy.resources`, and the older keys of a service for the same. */
 export function readResources(service: Field, name: string, notes: ComposeWarnings): TaskSpec["resources"] {
   const resources = service.get("deploy")?.get("resources");
-  const [limits, reservations] = [resources?.get("limits"), resources?.get("reservations")];
+  const limits = resources?.get("limits");
+  const reservations = resources?.get("reservations");
   if (resources) checkKeys(resources, RESOURCES, notes, name, "deploy.resources.");
   if (limits) checkKeys(limits, LIMITS, notes, name, "deploy.resources.limits.");
   if (reservations) checkKeys(reservations, RESERVATIONS, notes, name, "deploy.resources.reservations.");
@@ -132,7 +133,8 @@ function amounts(own: Field | undefined, cpus: Field | undefined, memory: Field 
 
 function readGeneric(field: Field): GenericResource {
   const discrete = field.get("discrete_resource_spec");
-  const [kind, value] = [discrete?.get("kind"), discrete?.get("value")];
+  const kind = discrete?.get("kind");
+  const value = discrete?.get("value");
   if (!kind || !value) throw field.error("discrete_resource_spec with kind and value is required");
   return { resource: { $case: "discreteResourceSpec", value: { kind: kind.text(), value: value.whole() } } };
 }

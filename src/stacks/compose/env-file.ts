@@ -50,7 +50,8 @@ export function readServiceEnv(
   warn: (text: string) => void,
 ): Map<string, string> {
   const found = new Map<string, string>();
-  const [quotedNames, commented]: [string[], string[]] = [[], []];
+  const quotedNames: string[] = [];
+  const commented: string[] = [];
   for (const { name, value = variables.ofBareName(name) } of linesOf(bytes, file, isRaw)) {
     if (value === undefined) continue;
     const quoted = isRaw ? null : QUOTED.exec(value);

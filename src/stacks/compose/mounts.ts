@@ -134,7 +134,8 @@ function readLong(field: Field, context: MountContext): Mount {
     if (source !== "") throw field.error("a tmpfs mount takes no source: remove it");
     const options = field.get("tmpfs");
     if (options) checkKeys(options, TMPFS_OPTIONS, notes, service, "volumes.tmpfs.");
-    const [size, mode] = [options?.get("size")?.bytes() ?? 0, options?.get("mode")];
+    const size = options?.get("size")?.bytes() ?? 0;
+    const mode = options?.get("mode");
     return MountCodec.fromPartial({
       ...common,
       type,
@@ -180,7 +181,8 @@ function readBind(field: Field | undefined, { notes, service }: MountContext): M
 
 /** Reads a mount of an image, for which SwarmKit has no type of its own. */
 function readImage(field: Field): Mount {
-  const [source, target] = [field.get("source")?.text(), field.get("target")?.text()];
+  const source = field.get("source")?.text();
+  const target = field.get("target")?.text();
   if (source === undefined || target === undefined) throw field.error("an image mount requires source and target");
   const subpath = field.get("image")?.get("subpath")?.text() ?? "";
   return MountCodec.fromPartial({

@@ -49,7 +49,8 @@ export class Payloads {
       if (name.length > MAX_NAME || !/^[a-zA-Z0-9]+(?:[a-zA-Z0-9-_.]*[a-zA-Z0-9])?$/.test(name)) {
         throw field.error(`invalid ${this.#kind} name ${name}: use up to ${MAX_NAME} letters, digits, -, _ and .`);
       }
-      const [templating, driver] = [field.get("template_driver")?.text(), field.get("driver")?.text()];
+      const templating = field.get("template_driver")?.text();
+      const driver = field.get("driver")?.text();
       return [
         SecretSpecCodec.fromPartial({
           annotations: { name, labels: this.#names.labels(field.get("labels")?.labels()) },
@@ -120,7 +121,9 @@ export class Payloads {
   }
 
   #read(field: Field, reader: ProjectReader): Buffer {
-    const [file, variable, content] = [field.get("file"), field.get("environment"), field.child("content")];
+    const file = field.get("file");
+    const variable = field.get("environment");
+    const content = field.child("content");
     if (file) return Buffer.from(reader.readNamed(file));
     if (variable) {
       const value = variable.node.source.variables.get(variable.text());

@@ -23,7 +23,8 @@ export function withSidecars(services: readonly StackService[], section: Field):
     const joined = group.length > 1 ? withConstraintsOf(group, service) : service;
     if (ownerName(service.spec.task) === undefined) return joined;
     const written = section.child(service.name)!;
-    const [key, field] = [ownerKey(written), written.get("network_mode")!];
+    const key = ownerKey(written);
+    const field = written.get("network_mode")!;
     // A label that is written out is checked by the managers.
     if (key === undefined) return joined;
     const owner = services.find(({ name }) => name === key);

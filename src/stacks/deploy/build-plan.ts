@@ -59,7 +59,10 @@ export function planBuilds(stack: Stack, nodes: readonly Node[], live: readonly 
         `services ${rival.services[0]} and ${name} build different images named ${tag}: give each its own image:`,
       );
     }
-    if (!same) return void builds.push({ services: [name], tags: [tag], platform, build });
+    if (!same) {
+      builds.push({ services: [name], tags: [tag], platform, build });
+      return;
+    }
     same.services.push(name);
     if (!same.tags.includes(tag)) same.tags.push(tag);
   };

@@ -80,7 +80,8 @@ function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckCh
         return { id: newId(kind, name), meta: undefined, internal: false, spec: { ...(spec as SecretSpec), data } };
       }),
   );
-  const [references, naming] = [referencesOf(plan.payloads, live, made), namingOf(live)];
+  const references = referencesOf(plan.payloads, live, made);
+  const naming = namingOf(live);
   const services = (ignoreOrder ? plan.services : inWriteOrder(plan.services))
     .filter(({ action }) => action !== "keep")
     .map(({ name, wanted, live: present }): Service => {

@@ -77,7 +77,8 @@ function unitText(key: string, value: Json): Json {
   if (typeof value !== "number") return value;
   if (key === "nanoCpus") return String(value / 1e9);
   if (!/bytes$/i.test(key)) return value;
-  let [size, unit] = [value, 0];
+  let size = value;
+  let unit = 0;
   while (size > 0 && size % 1024 === 0 && unit < UNITS.length - 1) {
     size /= 1024;
     unit++;

@@ -83,7 +83,8 @@ export async function resolveImages(
   const services = new Map(live.map((service) => [nameOf(service), service]));
   const drafts = await Promise.all(
     stack.services.map(async ({ name, spec }): Promise<Draft> => {
-      const [present, decided] = [services.get(spec.annotations?.name ?? ""), options.decided?.get(name)];
+      const present = services.get(spec.annotations?.name ?? "");
+      const decided = options.decided?.get(name);
       if (!decided) return draftOf(name, spec, present, resolve, lookUps);
       return { name, spec: withImage(spec, decided, undefined), present, isDue: resolve === "always" };
     }),

@@ -22,7 +22,8 @@ const CHOSEN = new Set(["subnets", "gateways", "address ranges"]);
 /** Compares a network of the cluster with what the file says of it. */
 export function networkDrift(live: NetworkSpec, wanted: NetworkSpec): readonly NetworkDrift[] {
   const chosen = live.annotations?.labels[BY_DEFAULT_LABEL] ? encryptionOf(live.driverConfig?.options) : undefined;
-  const [inCluster, inFile] = [optionsOf(live), optionsOf(withDefaultEncryption(wanted, chosen ?? "none"))];
+  const inCluster = optionsOf(live);
+  const inFile = optionsOf(withDefaultEncryption(wanted, chosen ?? "none"));
   const isFree = (option: string) => CHOSEN.has(option) && !inFile.has(option);
   return [...new Set([...inCluster.keys(), ...inFile.keys()])]
     .filter((option) => inCluster.get(option) !== inFile.get(option) && !isFree(option))

@@ -26,7 +26,8 @@ export function changesBetween(before: ServiceSpec, after: ServiceSpec, naming: 
   const mark = (field: string) =>
     lacksPort && field.startsWith(`label ${HTTP_LABEL_PREFIX}`) && { needsPort: lacksPort };
   return PARTS.flatMap((part) => {
-    const [old, wanted] = [fieldsOf(part, before, naming), fieldsOf(part, after, naming)];
+    const old = fieldsOf(part, before, naming);
+    const wanted = fieldsOf(part, after, naming);
     return [...new Set([...old.keys(), ...wanted.keys()])]
       .filter((field) => old.get(field) !== wanted.get(field))
       .map((field) => ({ part, field, before: old.get(field), after: wanted.get(field), ...mark(field) }));

@@ -24,7 +24,8 @@ export async function readStackView(connection: Connection, stack: string): Prom
   const upToDate = new Set(current.map(({ id }) => id));
   const inState = (state: NodeState) =>
     new Set(nodes.filter(({ status }) => status?.state === state).map(({ id }) => id));
-  const [readyNodes, downNodes] = [inState(NodeState.READY), inState(NodeState.DOWN)];
+  const readyNodes = inState(NodeState.READY);
+  const downNodes = inState(NodeState.DOWN);
   const known = new Set(services.map(({ id }) => id));
   const byService = new Map<string, Task[]>();
   for (const task of tasks) byService.set(task.serviceId, [...(byService.get(task.serviceId) ?? []), task]);

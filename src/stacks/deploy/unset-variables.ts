@@ -58,7 +58,8 @@ export function unsetText(changes: readonly UnsetChange[]): string | undefined {
 type ServiceField = Omit<UnsetChange, "variable">;
 
 function changedFields(plan: Plan, live: LiveObjects): readonly ServiceField[] {
-  const [naming, references] = [namingOf(live), referencesOf(plan.payloads, live)];
+  const naming = namingOf(live);
+  const references = referencesOf(plan.payloads, live);
   const replaced = plan.payloads.filter(({ action, earlier }) => action === "create" && earlier.length > 0);
   return plan.services.flatMap(({ name, wanted: { spec }, live: present }) => {
     if (!present?.spec || stackOf(present) !== plan.stack) return [];

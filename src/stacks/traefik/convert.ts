@@ -41,7 +41,10 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
   const admissions = admissionsOf(input.sources, variables);
   const config = readConfig(input.sources.map((one) => (admissions.get(one)!.skippedBy ? { ...one, pairs: [] } : one)));
   const context = {
-    ...{ config, variables, admissions, clashing: clashingRouters(config) },
+    config,
+    variables,
+    admissions,
+    clashing: clashingRouters(config),
     policies: new Policies(config, input),
     destinations: new Destinations(config, input),
     entryPoints: new EntryPoints(input.sources, config, assumptions),

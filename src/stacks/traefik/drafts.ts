@@ -152,8 +152,16 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
         closures.push(closure("no port was found for it, and 80 is a guess"));
       }
       return {
-        ...{ router, owner: destination.owner, keys, policies, missing: destination.missing, listener },
-        ...{ host: site.host, path: variables.sample("path", path), isExact, closures: isDenied ? [] : closures },
+        router,
+        owner: destination.owner,
+        keys,
+        policies,
+        missing: destination.missing,
+        listener,
+        host: site.host,
+        path: variables.sample("path", path),
+        isExact,
+        closures: isDenied ? [] : closures,
         hostPattern: hostPattern && variables.filled(hostPattern),
         excluded: excluded.map((one) => ({ ...one, path: variables.sample("path", one.path), written: one.path })),
         condition: others.length > 0 ? "other" : clients && "clients",
@@ -207,7 +215,9 @@ function sitesOf(matches: readonly Match[], variables: KeptVariables): readonly 
     const match: Match = {
       ...(isHost && { host }),
       ...(pattern !== undefined && { hostPattern: pattern }),
-      ...{ path, isExact: isExact && path === written, excluded: excluded.filter((one) => isPath(one.path)) },
+      path,
+      isExact: isExact && path === written,
+      excluded: excluded.filter((one) => isPath(one.path)),
       others: [...others, ...odd.map((one) => `the path ${one}`)],
     };
     const id = JSON.stringify([match, clients === undefined]);

@@ -91,7 +91,8 @@ export class EntryPoints {
 
   /** Lists the listeners of a router. It has one with a fault only if it has no other. */
   of(router: Part): readonly Listener[] {
-    const [names, isTls] = [namesOf(router), hasTls(router.options, "tls")];
+    const names = namesOf(router);
+    const isTls = hasTls(router.options, "tls");
     return getOrAdd(this.#listeners, `${isTls} ${names}`, () => {
       const all =
         this.#instances.length === 0
@@ -162,7 +163,8 @@ function chosen(all: readonly EntryPoint[], names: readonly string[]): readonly 
 /** A router in front of the node may send the internet's port 443 to another port, and leave the node's own to the private network. */
 function rivalsOf(all: readonly EntryPoint[], named: ReadonlySet<string>): readonly string[] {
   const on = (port: number) => all.filter(({ sockets }) => sockets.some((one) => one.port === port && !one.address));
-  const [plain, secure] = [on(80), on(443)];
+  const plain = on(80);
+  const secure = on(443);
   const others = all.filter(({ name, options, sockets }) => {
     const isForWeb = named.has(name) || PUBLIC_NAME.test(name) || hasTls(options, "http.tls");
     const isElsewhere = !sockets.some(({ port }) => port === 80 || port === 443);
@@ -189,7 +191,9 @@ function publishedBy({ proxy, labels }: Source): { address: string; port: number
     .filter(({ protocol }) => protocol === PROTOCOLS.tcp)
     .flatMap((one) =>
       (one.address && !isEveryAddress(one.address) ? [one.address] : (addressesOf(one) ?? [""])).map((address) => ({
-        ...{ address, port: one.publishedPort, target: one.targetPort },
+        address,
+        port: one.publishedPort,
+        target: one.targetPort,
       })),
     );
 }

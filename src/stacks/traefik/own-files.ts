@@ -53,7 +53,8 @@ export function frontNotes(startup: readonly Pair[]): readonly { kind: "missing"
   });
   const command = (addresses: readonly string[]) =>
     `tsctl ingress enable ${(addresses.length > 0 ? addresses : ["ADDRESS"]).map((one) => `--trusted-proxy ${one}`).join(" ")}`;
-  const [headers, protocol] = [trusted("forwardedheaders"), trusted("proxyprotocol")];
+  const headers = trusted("forwardedheaders");
+  const protocol = trusted("proxyprotocol");
   const notes: { kind: "missing" | "remark"; text: string }[] = [];
   if (headers.isAll || headers.addresses.length > 0) {
     const option = `forwardedHeaders.${headers.isAll ? "insecure" : "trustedIPs"}`;

@@ -34,7 +34,8 @@ function alternativesOf(pattern: string): readonly string[] | undefined {
   for (let text = open.pop(); text !== undefined; text = open.pop()) {
     const group = INNER_GROUP.exec(text);
     if (group) {
-      const [before, after] = [text.slice(0, group.index), text.slice(group.index + group[0].length)];
+      const before = text.slice(0, group.index);
+      const after = text.slice(group.index + group[0].length);
       open.push(...[...group[1]!.split("|"), ...(group[2] ? [""] : [])].map((one) => before + one + after));
     } else done.push(...text.split("|"));
     if (open.length + done.length > MAX_ALTERNATIVES) return undefined;
@@ -72,7 +73,8 @@ export function withRedirectPaths(
       (test) => isBelow(test, whole) && redirectOf(members, { ...match, ...test }, isPlain)?.size !== 0,
     );
     return [whole, ...own].map((test) => ({
-      ...{ ...match, ...test },
+      ...match,
+      ...test,
       excluded: [...(match.excluded ?? []), ...own.filter((other) => isBelow(other, test))],
     }));
   });

@@ -85,7 +85,8 @@ export function readClusterInput(
   const ofConfigs = cluster.configs.flatMap(({ id, spec }) => {
     const { target } = mounted.find(({ configId }) => configId === id) ?? {};
     if (target?.$case !== "file") return [];
-    const [name, path] = [spec?.annotations?.name ?? "", target.value.name];
+    const name = spec?.annotations?.name ?? "";
+    const path = target.value.name;
     try {
       refuseToml(path, name);
       return files.own(name, spec!.data) ?? [];

@@ -28,15 +28,24 @@ function attachment(id: string, ...names: readonly string[]): Task {
 
 function plan(targets: readonly string[], more: Partial<SandboxState> = {}): SandboxPlan | undefined {
   const container: AttachedContainer = {
-    ...{ id: "a".repeat(64), name: "desk", hostname: "counter", mode: "shop", ports: [PORT] },
-    ...{ hosts: [], nameServers: [], searchDomains: [], resolverOptions: [] },
+    id: "a".repeat(64),
+    name: "desk",
+    hostname: "counter",
+    mode: "shop",
+    ports: [PORT],
+    hosts: [],
+    nameServers: [],
+    searchDomains: [],
+    resolverOptions: [],
     networks: targets.map((target) => ({ target, aliases: [], addresses: [] })),
   };
   return planSandbox({
     container,
     attachments: Object.keys(SUBNETS).map((name) => attachment(`task-${name}`, name)),
     shared: { ...NAMESPACE, hasLinks: false, hasGateway: false },
-    ...{ isEngineConnecting: false, before: undefined, hostResolver: { search: [], options: [] } },
+    isEngineConnecting: false,
+    before: undefined,
+    hostResolver: { search: [], options: [] },
     ...more,
   });
 }

@@ -13,7 +13,9 @@ const DATA = { type: Type.VOLUME, source: "data{{.Task.Slot}}", target: "/data" 
 function serviceTask(...mounts: readonly Partial<Mount>[]): Task {
   const labels = { "traefik.enable": "true", "com.tswarm.secret-env.PASSWORD": "password" };
   return Task.fromPartial({
-    ...{ serviceId: "id", slot: 2, serviceAnnotations: { name: "db", labels: { "tswarm.volume.pin": "/pinned" } } },
+    serviceId: "id",
+    slot: 2,
+    serviceAnnotations: { name: "db", labels: { "tswarm.volume.pin": "/pinned" } },
     spec: { runtime: { $case: "container", value: { image: "db", labels, mounts: [...mounts] } } },
     networks: [{ network: { id: "back" }, addresses: ["10.0.0.2/24"] }],
     endpoint: { ports: [{ targetPort: 5432, publishedPort: 5432, publishMode: 1 }] },

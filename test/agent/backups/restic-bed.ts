@@ -51,7 +51,12 @@ export class ResticBed {
   private constructor(t: BedOwner) {
     const { nodeId, stateDir, volumes } = this;
     this.#node = {
-      ...{ nodeId, nodeName: "node, one", stateDir, runDir: stateDir, isUnit: false, volumes },
+      nodeId,
+      nodeName: "node, one",
+      stateDir,
+      runDir: stateDir,
+      isUnit: false,
+      volumes,
       tasks: () => this.tasks,
       controller: () => undefined,
       log: (line) => t.log(line),

@@ -13,8 +13,15 @@ const repository = Repository.fromPartial({ location, password });
 const isUnit = isUnitProcess();
 const runDir = isUnit ? "/run/tswarm" : stateDir;
 const steps = new ResticSteps({
-  ...{ nodeId, nodeName: "child", stateDir, runDir, isUnit, volumes: new NodeVolumes({ stateDir, nodeId }) },
-  ...{ tasks: () => [], controller: () => undefined, log: console.error },
+  nodeId,
+  nodeName: "child",
+  stateDir,
+  runDir,
+  isUnit,
+  volumes: new NodeVolumes({ stateDir, nodeId }),
+  tasks: () => [],
+  controller: () => undefined,
+  log: console.error,
 });
 for (const step of [CREATE, PREPARE, COPY, PRUNE, END]) {
   const request = ResticStepRequest.fromPartial({ runId: "run", volume, repository, step });

@@ -118,7 +118,8 @@ kernelTest.serial("a server that stops passes on the answers that it waits for",
 
 kernelTest.serial("nothing is kept of a sandbox that is removed, or of a node that leaves", { needs }, async (t) => {
   const { host, folder, box, untilKept, keepers } = await start(t);
-  const [removed, forgotten] = [await host.sandbox("t2"), await host.sandbox("t3")];
+  const removed = await host.sandbox("t2");
+  const forgotten = await host.sandbox("t3");
   await untilKept(3);
   await host.order({ do: "remove", taskId: "t2" });
   t.true(await isPortFree(removed));

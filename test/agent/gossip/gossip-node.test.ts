@@ -111,7 +111,8 @@ test("a burst of streams to one host arrives whole", async (t) => {
 
 test("every delivery to a closed port is reported as failed, also those that had to wait", async (t) => {
   const host = group(t);
-  const [a, closed] = [await host(1).start(), host(2)];
+  const a = await host(1).start();
+  const closed = host(2);
   const failed: number[] = [];
   const numbers = Array.from({ length: 10 }, (_, number) => number);
   for (const number of numbers) a.node.deliver(closed.address, Buffer.from("hello"), () => failed.push(number));
@@ -167,7 +168,8 @@ test("a node with a damaged key file says so, and waits for keys", async (t) => 
 for (const protocol of ["TCP", "UDP"]) {
   test(`a ${protocol} port in use is one warning, and the node joins once it is free`, async (t) => {
     const host = group(t);
-    const [a, b] = [host(1), await host(2).start()];
+    const a = host(1);
+    const b = await host(2).start();
     const other =
       protocol === "TCP"
         ? createServer((socket) => socket.destroy()).listen(PORT, a.address)

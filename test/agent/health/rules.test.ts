@@ -69,8 +69,15 @@ const stories = [
     "xx.xx.xxx",
     {},
     [
-      ...["starting 1", "starting 2", "healthy 0", "healthy 1", "healthy 2", "healthy 0"],
-      ...["healthy 1", "healthy 2", "unhealthy 3"],
+      "starting 1",
+      "starting 2",
+      "healthy 0",
+      "healthy 1",
+      "healthy 2",
+      "healthy 0",
+      "healthy 1",
+      "healthy 2",
+      "unhealthy 3",
     ],
   ],
   [

@@ -17,7 +17,8 @@ import { IMAGE_IDS_LABEL } from "../../../src/model/service-images.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 
 const sha = (digit: string) => `sha256:${digit.repeat(64)}`;
-const [ID, DIGEST] = [sha("1"), sha("d")];
+const ID = sha("1");
+const DIGEST = sha("d");
 const APP: EngineImage = { id: ID, names: [`app@${DIGEST}`], sizeBytes: 1, parentId: "" };
 const RECORD = { reference: `app:1@${DIGEST}`, names: APP.names, usedMs: 5 };
 const TAG_NAMED = { key: "docker.io/library/app:1", current: ["web"], previous: [] };
@@ -95,7 +96,8 @@ test("a damaged record of pulls counts as empty, with a warning", async (t) => {
 
 test("the containerd image store is measured in containerd's folder", (t) => {
   const root = temporaryDirectory(t);
-  const [config, own] = [join(root, "config.toml"), join(root, "containerd", "daemon")];
+  const config = join(root, "config.toml");
+  const own = join(root, "containerd", "daemon");
   const classic = { ServerVersion: "", DockerRootDir: root, DriverStatus: [["Backing Filesystem", "extfs"]] };
   const store = { ...classic, DriverStatus: [["driver-type", "io.containerd.snapshotter.v1"]] };
   const withAddress = { ...store, Containerd: { Address: join(root, "containerd.sock") } };

@@ -14,7 +14,8 @@ test("connections end once for each outage, when it has lasted and the host does
   };
   const hosts = new DeadHosts({ paths: () => paths, endConnections, log: () => {} });
   const look = (state: PathStatus["state"], ageMs: number, unreachable = rows): readonly string[] => {
-    [paths, ended] = [[{ nodeId: "far", state, ageMs }], []];
+    paths = [{ nodeId: "far", state, ageMs }];
+    ended = [];
     hosts.look(unreachable);
     return ended;
   };

@@ -41,7 +41,10 @@ test.serial("it is confined, follows drains, is adopted without a leader, and en
   t.regex(node.reports.at(-1)!.version, /^\d+\.\d+/);
 
   const ports = new PortsInUse({
-    ...{ view: () => new RowTable(), tasks: () => [], proxied: () => ({ tcp: [], udp: [] }), dataPathPort: 4789 },
+    view: () => new RowTable(),
+    tasks: () => [],
+    proxied: () => ({ tcp: [], udp: [] }),
+    dataPathPort: 4789,
     ingress: () => node.proxy.state,
   });
   t.is(ports.hostListeners, "", "its ports are not another program's");

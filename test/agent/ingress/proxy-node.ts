@@ -20,8 +20,13 @@ import { endpoint, serviceRow, update } from "../network/rows.js";
 export const HOST = "shop.test";
 const TASKS = { a: "10.0.1.4", b: "10.0.1.5" } as const;
 const INGRESS = {
-  ...{ id: "n1", name: "ingress", vni: 4096, subnet: "10.0.1.0/24", gatewayPrefix: "10.0.1.1/24" },
-  ...{ internal: false, ingress: true },
+  id: "n1",
+  name: "ingress",
+  vni: 4096,
+  subnet: "10.0.1.0/24",
+  gatewayPrefix: "10.0.1.1/24",
+  internal: false,
+  ingress: true,
 };
 
 export class ProxyNode {
@@ -81,7 +86,10 @@ export class ProxyNode {
     const log = (line: string) => void this.lines.push(line);
     this.#relay = relay;
     this.proxy = new NodeProxy({
-      ...{ node, directory: relay, log, stallMs: this.stallMs },
+      node,
+      directory: relay,
+      log,
+      stallMs: this.stallMs,
       runner: new ProxyRunner({ runDir: this.runDir, namespacePath: namespacePath(this.#sandbox), path, log }),
       ingress: () => INGRESS,
       flushed: async () => {},

@@ -11,13 +11,27 @@ import { plain, withRules } from "./haproxy/wanted.js";
 
 const denied = (address: string) => withRules(plain(address, "web"), { denies: true });
 const ROUTES = [
-  ...[plain("a.test", "web"), denied("a.test/admin"), denied("a.test/keys$"), denied("a.test/api/private*")],
-  ...[denied("b.test/admin*"), plain("b.test", "web"), plain("*.wild.test", "web"), denied("c.wild.test/admin$")],
+  plain("a.test", "web"),
+  denied("a.test/admin"),
+  denied("a.test/keys$"),
+  denied("a.test/api/private*"),
+  denied("b.test/admin*"),
+  plain("b.test", "web"),
+  plain("*.wild.test", "web"),
+  denied("c.wild.test/admin$"),
 ];
 const ANSWERS = {
-  ...{ "a.test/": "web", "a.test/admin": 503, "a.test/ADMIN": 400, "a.test/keys": 503, "a.test/x/../keys": 400 },
-  ...{ "a.test/api/private.php": 503, "a.test/API/private": 400, "b.test/admin.php": 503 },
-  ...{ "c.wild.test/admin": 503, "c.wild.test/Admin": 400, "d.wild.test/admin": "web" },
+  "a.test/": "web",
+  "a.test/admin": 503,
+  "a.test/ADMIN": 400,
+  "a.test/keys": 503,
+  "a.test/x/../keys": 400,
+  "a.test/api/private.php": 503,
+  "a.test/API/private": 400,
+  "b.test/admin.php": 503,
+  "c.wild.test/admin": 503,
+  "c.wild.test/Admin": 400,
+  "d.wild.test/admin": "web",
 };
 
 test("a proxy of 0.3.0 passes no request of such a route to a shorter one", async (t) => {

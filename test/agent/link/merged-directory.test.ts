@@ -10,7 +10,8 @@ import { EndpointState, ObserveResult, RowUpdate } from "../../../src/api/genera
 import { DockerNodeList } from "../../../src/manager/link/docker-nodes.js";
 import { taskRow, WEB } from "../gossip/networkdb/rows.js";
 
-const [A, B] = [taskRow("a", 11), taskRow("b", 12)];
+const A = taskRow("a", 11);
+const B = taskRow("b", 12);
 const DOCKER = taskRow("d", 13, { isDocker: true });
 const IDLE = { ...WEB, serviceId: "idle-id", name: "idle" };
 const DOCKER_NODE = Node.create({

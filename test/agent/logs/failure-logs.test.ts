@@ -27,7 +27,9 @@ async function bed(t: ExecutionContext, state: TaskState, output: string) {
     rmSync(stateDir, { recursive: true });
   });
   const task = Task.fromPartial({
-    ...{ id: "t1", serviceId: "web", spec: { restart: { condition: Restart.ON_FAILURE } } },
+    id: "t1",
+    serviceId: "web",
+    spec: { restart: { condition: Restart.ON_FAILURE } },
     status: { state, timestamp: timestampOf(Date.now()) },
   });
   const startAgent = async () => {
@@ -65,8 +67,12 @@ for (const state of [TaskState.COMPLETE, TaskState.SHUTDOWN]) {
 }
 
 const failure = (second: number, slot: number, firstTaskId: string): KeptFailure => ({
-  ...{ taskId: `t${second}`, serviceId: "web", slot, firstTaskId },
-  ...{ time: timestampOf(second * 1000), exitCode: 1 },
+  taskId: `t${second}`,
+  serviceId: "web",
+  slot,
+  firstTaskId,
+  time: timestampOf(second * 1000),
+  exitCode: 1,
 });
 const surplus = (all: readonly KeptFailure[], second: number) =>
   surplusFailures(all, second * 1000).map(({ taskId }) => taskId);

@@ -66,7 +66,8 @@ test("compaction drops the marks of trimmed output and only lowers the precision
     const thin = compactMarks(marks, from, most);
     t.deepEqual(thin.at(-1), marks.at(-1));
     for (let end = from + 1; end < count * 2; end++) {
-      const [exact, coarse] = [timeOf(marks, end), timeOf(thin, end)];
+      const exact = timeOf(marks, end);
+      const coarse = timeOf(thin, end);
       t.true(coarse >= exact && coarse <= exact + 1n, `${end}: ${coarse} for ${exact}`);
     }
   });

@@ -16,7 +16,8 @@ import { SOURCE, startWeb } from "./web-mesh.js";
 const FILTERS = ["nftables", "iptables-nft"] as const;
 const CLIENT_PORT = 9000;
 /** The ports of the engine's container. The first is published at 9090; the second is not published. */
-const [OPEN_PORT, SHUT_PORT] = [80, 81];
+const OPEN_PORT = 80;
+const SHUT_PORT = 81;
 
 const docker = (engine: Engine, ...args: string[]) =>
   execFileSync("docker", ["--host", `unix://${engine.socket}`, ...args], { encoding: "utf8" }).trim();

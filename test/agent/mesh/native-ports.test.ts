@@ -63,7 +63,8 @@ async function echoesDatagram(from: string, address: string, bytes: number): Pro
 async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> {
   const [first, second] = hosts.hosts as Pair;
   const client = hosts.client.namespace;
-  const [own, entrance] = [address6(hosts.client), address6(first.host)];
+  const own = address6(hosts.client);
+  const entrance = address6(first.host);
   await startWeb(hosts);
   t.is(hosts.run(first.host.namespace, ["ip", "-6", "address", "show", "tswarm0", "scope", "global"]), "");
   const overIpv4 = await openEcho(client, first.host.address);
@@ -136,7 +137,8 @@ kernelTest(
     withMeshHosts(t, "p", 2, async (hosts) => {
       const [first, second] = hosts.hosts as Pair;
       const client = hosts.client.namespace;
-      const [own, entrance] = [address6(hosts.client), address6(first.host)];
+      const own = address6(hosts.client);
+      const entrance = address6(first.host);
       await startWeb(hosts);
       hosts.run(first.host.namespace, ["sysctl", "--ignore", "net.bridge.bridge-nf-call-ip6tables=0"]);
       await makeNative(hosts);

@@ -22,7 +22,12 @@ function task(id: string, address: string, addresses: readonly string[] | undefi
   const ports = (publishedPort: number, targetPort: number) =>
     id === "db" ? PROTOCOLS.map((protocol) => ({ protocol, publishedPort, targetPort, addresses })) : [];
   return {
-    ...{ id, name: id, slot: 1, serviceId: id, serviceName: id, hostname: id },
+    id,
+    name: id,
+    slot: 1,
+    serviceId: id,
+    serviceName: id,
+    hostname: id,
     attachments: [{ networkId: "ingress", addressPrefix: `${address}/24` }],
     ingressPorts: ports(MESH_PORT, 80),
     hostPorts: ports(HOST_PORT, 90),
@@ -31,8 +36,12 @@ function task(id: string, address: string, addresses: readonly string[] | undefi
 
 function publish(host: MeshHost, addresses: readonly string[] | undefined): Promise<void> {
   const own = (id: string, address: string) => ({
-    ...{ id: `${id}/ingress`, nodeId: host.nodeId, networkId: "ingress", tunnelAddress: host.host.address },
-    ...{ address, mac: macFromAddress(address) },
+    id: `${id}/ingress`,
+    nodeId: host.nodeId,
+    networkId: "ingress",
+    tunnelAddress: host.host.address,
+    address,
+    mac: macFromAddress(address),
   });
   const gateway = { kind: EndpointKind.ENDPOINT_INGRESS_GATEWAY, state: EndpointState.ENDPOINT_CONNECTED };
   const ports = PROTOCOLS.map((protocol) => ({ protocol, targetPort: 80, publishedPort: MESH_PORT, name: "" }));
@@ -70,7 +79,8 @@ async function prepare(hosts: MeshHosts) {
   const onBridge = (namespace: string, link = "eth1") =>
     /inet ([\d.]+)/.exec(hosts.run(namespace, ["ip", "-4", "address", "show", link]))![1]!;
   const bridge = onBridge(host.namespace, "tswarm0");
-  const [ingress, db] = [onBridge(node.sandbox("ingress")), onBridge(node.sandbox("db"))];
+  const ingress = onBridge(node.sandbox("ingress"));
+  const db = onBridge(node.sandbox("db"));
   const routeLoopback = (via: string, link: string) => [
     `echo 1 >/proc/sys/net/ipv4/conf/${link}/route_localnet`,
     `ip route add 127.0.0.0/29 via ${via} dev ${link} table local`,

@@ -17,7 +17,10 @@ import { ask } from "./ask.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
 import { SOURCE, startWeb, WEB } from "./web-mesh.js";
 
-const [SHOP, BLOG, BOTH, PUBLISHED] = ["10.0.0.21", "10.0.0.22", "10.0.0.12", "10.0.0.11"];
+const SHOP = "10.0.0.21";
+const BLOG = "10.0.0.22";
+const BOTH = "10.0.0.12";
+const PUBLISHED = "10.0.0.11";
 const VAULT = { id: "vault", name: "vault", vni: 4098, subnet: "10.0.2.0/24", gatewayPrefix: "10.0.2.1/24" };
 const http = (port: number) => ({ networkId: "ingress", port, isH2c: false });
 
@@ -64,8 +67,13 @@ const AF_PACKET = 17;
 function askByArp(hosts: MeshHosts, namespaceName: string, frameSource: string, sender: string): void {
   const macOf = (address: string) => macToBytes(macFromAddress(address));
   const frame = Buffer.concat([
-    ...[Buffer.alloc(6, 0xff), macOf(frameSource), Buffer.from("08060001080006040001", "hex")],
-    ...[macOf(SHOP), ipToBytes(sender), Buffer.alloc(6), ipToBytes(PUBLISHED)],
+    Buffer.alloc(6, 0xff),
+    macOf(frameSource),
+    Buffer.from("08060001080006040001", "hex"),
+    macOf(SHOP),
+    ipToBytes(sender),
+    Buffer.alloc(6),
+    ipToBytes(PUBLISHED),
   ]);
   const link = Buffer.alloc(20);
   link.writeUInt16LE(AF_PACKET);

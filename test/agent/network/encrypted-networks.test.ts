@@ -8,11 +8,18 @@ import type { IpsecPort } from "../../../src/agent/network/kernel/kernel-port.js
 const WANTED: IpsecWanted = { localAddress: "192.0.2.1", vxlanPort: 4789, vnis: [4097], peers: [] };
 
 const network = (id: string, vni: number) => ({
-  ...{ id, vni, gatewayPrefix: "10.0.1.1/24", mtu: 1416, vxlanPort: 4789, remotes: [] },
+  id,
+  vni,
+  gatewayPrefix: "10.0.1.1/24",
+  mtu: 1416,
+  vxlanPort: 4789,
+  remotes: [],
 });
 
 const sandbox = (id: string, networkId: string) => ({
-  ...{ id, returnRoutes: [], sysctls: {} },
+  id,
+  returnRoutes: [],
+  sysctls: {},
   interfaces: [{ networkId, name: "eth0", addressPrefix: "10.0.1.2/24", mac: "02:42:0a:00:01:02" }],
 });
 

@@ -36,7 +36,8 @@ kernelTest(
       update: update({ endpoints: hosts.map((one) => remoteTask(1, one)) }),
     });
     t.deepEqual(apply(...START, localTask("one", 1, 10), localTask("two", 1, 11), rows(20, 21)), []);
-    const [one, net] = [sandboxNamespace(host.nodeId, "one"), networkNamespace(host.nodeId, "n1")];
+    const one = sandboxNamespace(host.nodeId, "one");
+    const net = networkNamespace(host.nodeId, "n1");
     const ip = (namespace: string, words: string) => () => run("ip", "-n", namespace, ...words.split(" "));
     const bridge = (words: string) => () => run("bridge", "-n", net, ...words.split(" "));
     const nft = (namespace: string, words: string) => () => runIn(namespace, "nft", words);

@@ -19,7 +19,11 @@ export function realPlane(t: ExecutionContext) {
   const host = HostBed.of(t, { hosts: 1 }).hosts[0]!;
   const stateDir = temporaryDirectory(t);
   const options = {
-    ...{ nodeId: host.nodeId, stateDir, vxlanPort: 4789, underlayMtu: 1500, tunnelAddress: host.address },
+    nodeId: host.nodeId,
+    stateDir,
+    vxlanPort: 4789,
+    underlayMtu: 1500,
+    tunnelAddress: host.address,
     bridgeName: GATEWAY_BRIDGE,
     loadBalancer: "nftables",
     packetFilter: "nftables",
@@ -61,7 +65,8 @@ export function realPlane(t: ExecutionContext) {
 /** Returns the network `n1`, `n2` and so on. */
 export function network(number: number): NetworkFacts {
   const id = `n${number}`;
-  const [subnet, gatewayPrefix] = [`10.0.${number}.0/24`, `10.0.${number}.1/24`];
+  const subnet = `10.0.${number}.0/24`;
+  const gatewayPrefix = `10.0.${number}.1/24`;
   return { id, name: id, vni: 4096 + number, subnet, gatewayPrefix, internal: false, ingress: false };
 }
 

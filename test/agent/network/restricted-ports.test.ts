@@ -53,7 +53,8 @@ test("a port is translated only where it is published", (t) => {
 });
 
 test("narrowing removes the open rules first, and ends UDP flows", (t) => {
-  const [open, narrow] = [rulesFor(undefined), rulesFor(["127.0.0.1"])];
+  const open = rulesFor(undefined);
+  const narrow = rulesFor(["127.0.0.1"]);
   t.false(stillWanted(open, narrow).some(({ action }) => action.kind === "dnat"));
   t.deepEqual([...changedUdpPorts(open, narrow)], [53]);
   t.deepEqual([...changedUdpPorts(rulesFor(["127.0.0.1", "wg0"]), narrow)], [53]);

@@ -64,10 +64,8 @@ test("a row has the ports of further routes as far as the task listens on them",
     (silentRoutes) =>
       taskEndpoints({ ...readTask(task).task, silentRoutes }, EndpointState.ENDPOINT_ACTIVE, 1, owner)[0]!,
   );
-  const [main, api] = [
-    { port: 8000, isH2c: true },
-    { port: 8443, isH2c: false, isTls: true },
-  ];
+  const main = { port: 8000, isH2c: true };
+  const api = { port: 8443, isH2c: false, isTls: true };
   const others = { routes: { api } };
   t.deepEqual(
     rows.map(({ http }) => http),

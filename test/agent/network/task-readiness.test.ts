@@ -13,8 +13,15 @@ const { ENDPOINT_CONNECTED: CONNECTED, ENDPOINT_ACTIVE: ACTIVE, ENDPOINT_DRAININ
 const NEVER = Number.POSITIVE_INFINITY;
 const PUBLISHED = { ingressPorts: [{ protocol: "tcp", targetPort: 80, publishedPort: 8080 }] } as const;
 const TASK: LocalTask = {
-  ...{ id: "own", name: "web.1.own", slot: 1, serviceId: "s1", serviceName: "web", hostname: "own" },
-  ...{ attachments: [{ networkId: "n1", addressPrefix: "10.0.1.9/24" }], ingressPorts: [], hostPorts: [] },
+  id: "own",
+  name: "web.1.own",
+  slot: 1,
+  serviceId: "s1",
+  serviceName: "web",
+  hostname: "own",
+  attachments: [{ networkId: "n1", addressPrefix: "10.0.1.9/24" }],
+  ingressPorts: [],
+  hostPorts: [],
 };
 
 const peer = (over: Partial<Endpoint> = {}) => endpoint({ id: "peer/n1", taskId: "peer", state: ACTIVE, ...over });

@@ -6,7 +6,8 @@ import { threadCpuMs } from "../../../src/agent/network/data-plane/thread-cpu.js
 const TICK_MS = 10;
 
 test("thread CPU time counts only this thread's work and never exceeds the elapsed time", async (t) => {
-  const [wall, cpu] = [performance.now(), threadCpuMs()];
+  const wall = performance.now();
+  const cpu = threadCpuMs();
   while (threadCpuMs() - cpu < 50);
   // The kernel accounts CPU time in whole ticks.
   t.true(threadCpuMs() - cpu <= performance.now() - wall + TICK_MS);

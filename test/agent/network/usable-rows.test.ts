@@ -35,7 +35,14 @@ const CONTEXT = { ...NODE, network: NETWORK };
 
 function task(id: string, ...attachments: readonly (readonly [string, string])[]): LocalTask {
   return {
-    ...{ id, name: id, slot: 1, serviceId: "s1", serviceName: "web", hostname: id, ingressPorts: [], hostPorts: [] },
+    id,
+    name: id,
+    slot: 1,
+    serviceId: "s1",
+    serviceName: "web",
+    hostname: id,
+    ingressPorts: [],
+    hostPorts: [],
     attachments: attachments.map(([networkId, addressPrefix]) => ({ networkId, addressPrefix })),
   };
 }
@@ -104,7 +111,8 @@ test("of two services with one virtual address or port, the one that serves has 
 });
 
 test("a row that was left out counts once its rival is gone", (t) => {
-  const [filter, table] = [new RowFilter(NODE), new RowTable()];
+  const filter = new RowFilter(NODE);
+  const table = new RowTable();
   const after = (...change: Parameters<typeof update>) => {
     filter.take(update(...change));
     table.apply(filter.settle(table, new Map([["n1", NETWORK]])));
@@ -154,7 +162,8 @@ const ANY_UPDATE = fc.record({
 test("whatever rows arrive, the overlay and the load balancers accept what follows from them", (t) => {
   const state = stateOf([task("local", ["n1", "10.0.1.6/24"])]);
   forAll(t, [fc.array(ANY_UPDATE, { maxLength: 4 })], (updates) => {
-    const [filter, rows] = [new RowFilter(NODE), new RowTable()];
+    const filter = new RowFilter(NODE);
+    const rows = new RowTable();
     for (const one of updates) {
       filter.take(update(one));
       rows.apply(filter.settle(rows, state.networks));

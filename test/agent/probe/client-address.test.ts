@@ -53,7 +53,11 @@ async function findings(t: ExecutionContext, rounds: readonly (readonly Seen[])[
     tasks: taskIds.map((id) => Task.fromPartial({ id, nodeId, serviceId: "s", status: { state: TaskState.RUNNING } })),
   };
   const connection = {
-    ...{ nodeId: "client", toNodeId: nodeId, from: "one", to: "two", result: connect() },
+    nodeId: "client",
+    toNodeId: nodeId,
+    from: "one",
+    to: "two",
+    result: connect(),
     probe: Probe.fromPartial({ kind: ProbeKind.PROBE_CONNECT, address: "192.0.2.2", port: 8080 }),
     subject: { kind: "port", service: "web", port: "8080/tcp", target: 80, isInternal: false },
   } as const;

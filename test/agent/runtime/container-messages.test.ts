@@ -132,7 +132,9 @@ test("the termination cause is derived from the engine's events", (t) => {
 
 test("the termination cause is inferred when the engine has no event for it", (t) => {
   const ended = (StartedAt: string, FinishedAt: string) => ({ State: { StartedAt, FinishedAt } }) as ContainerDetails;
-  const [nine, ten, eleven] = ["2026-01-01T09:00:00Z", "2026-01-01T10:00:00Z", "2026-01-01T11:00:00Z"] as const;
+  const nine = "2026-01-01T09:00:00Z";
+  const ten = "2026-01-01T10:00:00Z";
+  const eleven = "2026-01-01T11:00:00Z";
   const many = Array.from({ length: 256 }, () => event("exec_die", Date.parse(eleven)));
   t.is(
     causeWithoutEvents(ended(nine, eleven), [], true, Date.parse(ten)),

@@ -111,7 +111,11 @@ export class EngineBed {
   get agentOptions() {
     const { nodeId, folder, engine } = this;
     return {
-      ...{ nodeId, stateDir: folder, runDir: join(folder, "run"), socketPath: engine.socket, allowed: [] },
+      nodeId,
+      stateDir: folder,
+      runDir: join(folder, "run"),
+      socketPath: engine.socket,
+      allowed: [],
       volumes: this.volumes(),
       random: seededRandom(),
     };

@@ -32,7 +32,8 @@ function begin(t: ExecutionContext, sizes: readonly number[]) {
     const shell = spawn("unshare", ["--mount", "--propagation", "private", "sh", "-c", script.join("\n")], {
       cwd: folder,
     });
-    let [out, errors] = ["", ""];
+    let out = "";
+    let errors = "";
     shell.stdout.on("data", (data) => {
       out += data;
     });

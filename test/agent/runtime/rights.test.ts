@@ -64,7 +64,8 @@ test("a process has the capabilities and limits that it was given, and no others
 
 function hostFolders(t: ExecutionContext) {
   const folder = temporaryDirectory(t);
-  const [source, target] = [join(folder, "source"), join(folder, "target")];
+  const source = join(folder, "source");
+  const target = join(folder, "target");
   mkdirSync(source);
   mkdirSync(target);
   writeFileSync(join(source, "file"), "from the source\n");
@@ -108,7 +109,8 @@ test("a command and its folder may come from a mount", async (t) => {
   t.is(pathOnHost([{ type: "bind", source: "/a", target: "/b", options: "" }], "/b/d"), "/a/d");
 });
 
-const { source, target } = { source: "/etc", target: "/mnt" };
+const source = "/etc";
+const target = "/mnt";
 const volume = { type: 1, source: "data", target };
 const refused: readonly (readonly [string, object, RegExp])[] = [
   ["a volume of the cluster", { type: 4, source: "data", target }, /only bind mounts, volumes and tmpfs/],

@@ -6,7 +6,8 @@ import { endpoint, serviceRow, update } from "../network/rows.js";
 
 const PORT = { protocol: "tcp", targetPort: 80, publishedPort: 8080, name: "" };
 const ALL = { serviceIds: [], history: true, flows: true };
-const [ROWS, NO_ROWS] = [new RowTable(), new RowTable()];
+const ROWS = new RowTable();
+const NO_ROWS = new RowTable();
 ROWS.apply(
   update({
     services: [serviceRow(), serviceRow({ networkId: "n2" }), serviceRow({ networkId: "ingress", ports: [PORT] })],
@@ -15,8 +16,11 @@ ROWS.apply(
 );
 
 const seen = (serviceId: string, connections: number, address = "10.0.1.4") => ({
-  ...{ serviceId, address, connections },
-  ...{ requestBytes: 10 * connections, responseBytes: 100 * connections },
+  serviceId,
+  address,
+  connections,
+  requestBytes: 10 * connections,
+  responseBytes: 100 * connections,
 });
 
 test("a service has one total for its published ports, and one for all its networks and address families", (t) => {

@@ -60,7 +60,8 @@ test("a series keeps one hour, and has gaps where the node took no samples", (t)
 });
 
 test("tasks add up, and count only for the time in which they ran", (t) => {
-  const [host, service] = [new Series(), new Series()];
+  const host = new Series();
+  const service = new Series();
   for (let tick = 0; tick < 450; tick++) host.add(tick, 0);
   for (let tick = 0; tick < 180; tick++) for (const value of [3, 5]) service.add(tick, value);
   t.deepEqual(service.averages(2, host), [4, Number.NaN]);

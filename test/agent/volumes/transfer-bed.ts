@@ -62,7 +62,12 @@ export class BedNode {
     const { id: nodeId, stateDir } = this;
     this.volumes = new NodeVolumes({ stateDir, nodeId, engineSocket: engine?.socket });
     this.#options = {
-      ...{ nodeId, stateDir, runDir: stateDir, isUnit: false, identity: workerIdentity(nodeId), volumes: this.volumes },
+      nodeId,
+      stateDir,
+      runDir: stateDir,
+      isUnit: false,
+      identity: workerIdentity(nodeId),
+      volumes: this.volumes,
       network: () => ({ hostAddress: "127.0.0.1", publishedPorts: [] }),
       tasks: () => this.tasks,
       fetchImages: engine?.fetchImages ?? (async () => {}),

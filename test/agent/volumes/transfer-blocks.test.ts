@@ -106,14 +106,16 @@ const OUTSIDE: Readonly<Record<string, (outside: string) => Partial<Request>>> =
 for (const [what, requestOf] of Object.entries(OUTSIDE)) {
   test(`the receiver changes nothing outside of the volume through ${what}`, (t) => {
     const folder = temporaryDirectory(t);
-    const [outside, requests] = [join(folder, "outside"), join(folder, "requests")];
+    const outside = join(folder, "outside");
+    const requests = join(folder, "requests");
     shell(
       folder,
       "mkdir volume outside; cd volume; echo x >../outside/file; ln -s ../outside to-folder; ln -s ../outside/file to-file; ln ../outside/file hard",
     );
     const before = describeTree(outside);
     writeFileSync(requests, "");
-    const [input, output] = [openSync(requests, "r"), openSync(requests, "w")];
+    const input = openSync(requests, "r");
+    const output = openSync(requests, "w");
     new BlockChannel(input, output).send({ kind: "open", size: 0, ...requestOf(outside) } as Request);
     const program = [bundlePath("volume-blocks"), "receive", join(folder, "volume")];
     const ended = spawnSync(process.execPath, program, { stdio: ["ignore", "ignore", "pipe", input, "pipe"] });

@@ -52,7 +52,8 @@ test("the innermost mount decides whether a path is on a local disk", (t) => {
 test("files, devices and links to other file systems are no directories with data", async (t) => {
   const link = join(temporaryDirectory(t), "link");
   symlinkSync("/proc", link);
-  const [folder, missing] = [import.meta.dirname, join(import.meta.dirname, "missing")];
+  const folder = import.meta.dirname;
+  const missing = join(import.meta.dirname, "missing");
   t.deepEqual(await findDirectories([folder, import.meta.filename, "/dev/null", link, missing]), {
     local: [folder],
     missing: [missing],

@@ -13,7 +13,8 @@ test("each local volume is measured by itself, and others are left out", async (
   const folder = temporaryDirectory(t);
   const store = new FolderVolumes(join(folder, "volumes"), join(folder, "tasks"));
   const make = (name: string) => store.create(draft(name));
-  const [one, other] = [await make("one"), await make("other")];
+  const one = await make("one");
+  const other = await make("other");
   const file = join(one.mountpoint, "file");
   writeFileSync(file, Buffer.alloc(MIB, 1));
   truncateSync(file, 100 * MIB);

@@ -270,7 +270,8 @@ for (const [known, expected] of [
   test(`a restarted agent starts an exclusive task only on the managers' word: ${TaskState[known]} leads to ${expected}`, async (t) => {
     const first = await makeBed(t);
     first.network.faults.connect = [new Error("not yet"), new Error("not yet")];
-    const [task, plain] = [exclusiveTask("one"), assignedTask("plain")];
+    const task = exclusiveTask("one");
+    const plain = assignedTask("plain");
     first.worker.apply(complete([task, plain]));
     await until("both wait", () => first.clock.pauses.length === 2);
     const { worker, journal, executor } = await first.again();

@@ -9,9 +9,21 @@ export function host(name: string, links: readonly string[], routes: readonly st
   const parts = links.map((link) => link.split(" ") as [string, string]);
   const family = (address: string) => (address.includes(":") ? 6 : 4);
   const lines = [
-    ...["system Debian GNU/Linux 12 (bookworm)", "id debian", "machine x86_64", "glibc 2.36", "systemd", "format deb"],
-    ...[`hostname ${name}`, `boot ${name}`, "free 9000000", "version ", "node ", "time 1000"],
-    ...["memory 980000", "memory-cgroup", "wireguard"],
+    "system Debian GNU/Linux 12 (bookworm)",
+    "id debian",
+    "machine x86_64",
+    "glibc 2.36",
+    "systemd",
+    "format deb",
+    `hostname ${name}`,
+    `boot ${name}`,
+    "free 9000000",
+    "version ",
+    "node ",
+    "time 1000",
+    "memory 980000",
+    "memory-cgroup",
+    "wireguard",
     ...parts.map(
       ([device, address]) => `address 2: ${device}    inet ${address} scope global ${device}\\  valid_lft forever`,
     ),

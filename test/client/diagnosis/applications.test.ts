@@ -59,7 +59,8 @@ function exited(of: Service, facts: TaskFacts = {}, change = (one: Task) => one)
 }
 
 function lookedUp(secondsAgo: number): ClusterObjects {
-  const [db, web] = [service("db", { ...ON_FAILURE, ...NETWORK }), service("web", NETWORK)];
+  const db = service("db", { ...ON_FAILURE, ...NETWORK });
+  const web = service("web", NETWORK);
   const missedNames = [{ serviceId: web.id, name: "db", count: 1, lastAgeMs: secondsAgo * 1000 }];
   const reports = new Map([
     [H1.id, { report: HealthReport.fromPartial({ network: { missedNames } }), askedMs: NOW_MS, answeredMs: NOW_MS }],

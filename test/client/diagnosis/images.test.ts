@@ -42,7 +42,8 @@ for (const [title, [images, ...summaries]] of Object.entries(CASES)) {
 }
 
 test("no rollback is advised to an image without copies, and no docker pull of one of the cluster", (t) => {
-  const [before, now] = [`sha256:${"1".repeat(64)}`, `sha256:${"2".repeat(64)}`];
+  const before = `sha256:${"1".repeat(64)}`;
+  const now = `sha256:${"2".repeat(64)}`;
   const running = (digest: string) =>
     ({ runtime: { $case: "container", value: { image: `tswarm.internal/web:1@${digest}` } } }) as const;
   const web = service("web", running(now), {

@@ -38,7 +38,8 @@ test("no pattern is applied to the key, the cause or the summary of a problem", 
 });
 
 test("a rule that throws is a problem, and hides no other", (t) => {
-  const [web, db] = [service("web"), service("db")];
+  const web = service("web");
+  const db = service("db");
   const fail = (): never => {
     throw new TypeError("no such field");
   };
@@ -99,7 +100,10 @@ test("a source and a kind are added by one file and one row each", async (t) => 
   await build({
     stdin: { contents: USER, resolveDir: PROJECT },
     outfile: join(folder, "extended.js"),
-    ...{ bundle: true, format: "esm", platform: "node", packages: "external" },
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    packages: "external",
     plugins: [
       {
         name: "extension",

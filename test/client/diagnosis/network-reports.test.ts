@@ -45,11 +45,9 @@ function on(name: string, targets: readonly string[], replicas = 1): Service {
   );
 }
 
-const [DB, BLOG, STOPPED] = [
-  on("shop_db", ["shared", "shop_back"]),
-  on("blog_db", ["blog_back"]),
-  on("shop_db", ["shop_front"], 0),
-];
+const DB = on("shop_db", ["shared", "shop_back"]);
+const BLOG = on("blog_db", ["blog_back"]);
+const STOPPED = on("shop_db", ["shop_front"], 0);
 const join = (network: string) => `tsctl service update --network-add ${network} shop_web`;
 const ONCE = { count: 1, firstAgeMs: 3000 };
 

@@ -8,7 +8,9 @@ import { clusterRecords } from "../../../src/client/diagnosis/refusal-findings.j
 import { NOW_MS } from "./sample-cluster.js";
 import { H1, routed, SHOP, serving } from "./sample-ingress.js";
 
-const [WEB, API, BLOG] = [routed("web"), routed("api", { path: "/api" }), routed("blog", { host: "blog.test" })];
+const WEB = routed("web");
+const API = routed("api", { path: "/api" });
+const BLOG = routed("blog", { host: "blog.test" });
 const refusals = [
   { cause: "ambiguous-path", host: SHOP, count: 3 },
   { cause: "unauthorized", host: SHOP, serviceId: WEB.id, count: 40 },

@@ -10,7 +10,8 @@ import { overviewData } from "../../../src/dashboard/views/overview.js";
 import { assessmentOf } from "../../../src/dashboard/views/problems.js";
 import { idOf, manager, NOW_MS, node, service, task } from "./sample-cluster.js";
 
-const [H1, H2] = [idOf("h1"), idOf("h2")];
+const H1 = idOf("h1");
+const H2 = idOf("h2");
 const NODES = [
   manager("h1"),
   node("h2", { managerStatus: { ...manager("h2").managerStatus, leader: true } }),
@@ -78,7 +79,8 @@ for (const [title, snapshot, services, good] of [
   test(`the dashboard counts only what is known from ${title}`, (t) => {
     const seen = viewerSnapshot(snapshot);
     const assessment = assessmentOf(seen, findProblems(seen, NOW_MS));
-    const [overview, share] = [overviewData(assessment, {}), { good, all: 3 }];
+    const overview = overviewData(assessment, {});
+    const share = { good, all: 3 };
     t.like(overview, { services: share, tasks: share, nodes: share, managers: share });
     t.deepEqual(
       overview.stacks[0]!.shown.map(({ status }) => status.text),

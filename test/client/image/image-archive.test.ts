@@ -15,7 +15,8 @@ const blob = (content: Buffer) => ({
   digest: `sha256:${createHash("sha256").update(content).digest("hex")}`,
   sizeBytes: content.length,
 });
-const [A, B] = [nextContent(3_000_001), Buffer.alloc(1024)];
+const A = nextContent(3_000_001);
+const B = Buffer.alloc(1024);
 const layers = [A, B, A].map(blob);
 const CONFIG = Buffer.from(
   JSON.stringify({

@@ -10,8 +10,16 @@ const CHANGES = [
 ] as const;
 const MOVES = ["move", "drain with move"] as const;
 const FAULTS = [
-  ...["kill agent", "freeze agent", "kill manager", "freeze manager", "kill database", "freeze database"],
-  ...["partition", "drop outgoing", "drop incoming", "power loss"],
+  "kill agent",
+  "freeze agent",
+  "kill manager",
+  "freeze manager",
+  "kill database",
+  "freeze database",
+  "partition",
+  "drop outgoing",
+  "drop incoming",
+  "power loss",
 ] as const;
 const ENGINE_FAULTS = ["kill engine", "freeze engine", "stop engine"] as const;
 const PHASES = ["CHECKING", "COPYING", "STOPPING", "FINISHING", "SWITCHED"] as const;

@@ -62,7 +62,11 @@ export class Trial {
   /** Starts the cluster and the client; {@link begin} creates the database. */
   static async prepare(tag: string, setting: Setting): Promise<Trial> {
     const cluster = await Cluster.start({
-      ...{ tag, hosts: HOSTS, managers: MANAGERS, clients: [DATABASE_CLIENT], timeoutMs: LIMIT_MS },
+      tag,
+      hosts: HOSTS,
+      managers: MANAGERS,
+      clients: [DATABASE_CLIENT],
+      timeoutMs: LIMIT_MS,
       daemonArguments: ["--heartbeat-period", String(heartbeatSeconds())],
       ...(setting.hasEngines ? { engines: {} } : {}),
     });
@@ -159,7 +163,8 @@ export class Trial {
 
   async #move({ move, fault, phase, other }: MoveStep): Promise<void> {
     await this.#untilBack();
-    const [source, target] = [this.database.host, this.#otherHost(other)];
+    const source = this.database.host;
+    const target = this.#otherHost(other);
     const host = fault && (await this.#placeOf(fault, target));
     const isDrain = move === "drain with move";
     // A drain chooses its target among the active nodes.

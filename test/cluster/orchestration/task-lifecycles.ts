@@ -62,8 +62,14 @@ export class TaskLifecycles {
     { release, lingerSeconds = 0, failWith, endAfterSeconds }: TaskLifecycleOptions,
   ): readonly string[] {
     return [
-      ...[`LIVES=${this.#file}`, `SERVICE=${service}`, `RELEASE=${release}`, `LINGER=${lingerSeconds}`],
-      ...["SLOT={{.Task.Slot}}", "TASK={{.Task.ID}}", "NODE={{.Node.Hostname}}", `FAIL=${failWith ?? ""}`],
+      `LIVES=${this.#file}`,
+      `SERVICE=${service}`,
+      `RELEASE=${release}`,
+      `LINGER=${lingerSeconds}`,
+      "SLOT={{.Task.Slot}}",
+      "TASK={{.Task.ID}}",
+      "NODE={{.Node.Hostname}}",
+      `FAIL=${failWith ?? ""}`,
       `LENGTH=${endAfterSeconds ?? ""}`,
     ];
   }
@@ -95,7 +101,10 @@ export class TaskLifecycles {
     );
     if (env.get("LIVES") !== this.#file) return [];
     const of = (name: string) => env.get(name) ?? "";
-    const [service, release, taskId, node] = [of("SERVICE"), of("RELEASE"), of("TASK"), of("NODE")];
+    const service = of("SERVICE");
+    const release = of("RELEASE");
+    const taskId = of("TASK");
+    const node = of("NODE");
     return [{ pid, service, slot: Number(of("SLOT")), release, taskId, node }];
   }
 

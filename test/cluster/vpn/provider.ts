@@ -69,13 +69,13 @@ export class Provider {
       const { privateKey, publicKey } = keyPair();
       const address = `100.64.0.${client + 2}/32`;
       const lines = [
-        ...["[Interface]", `PrivateKey=${privateKey}`, `Address=${address}`],
-        ...[
-          "[Peer]",
-          `PublicKey=${own.publicKey}`,
-          "AllowedIPs=0.0.0.0/0",
-          `Endpoint=${this.address}:${WIREGUARD_PORT}`,
-        ],
+        "[Interface]",
+        `PrivateKey=${privateKey}`,
+        `Address=${address}`,
+        "[Peer]",
+        `PublicKey=${own.publicKey}`,
+        "AllowedIPs=0.0.0.0/0",
+        `Endpoint=${this.address}:${WIREGUARD_PORT}`,
       ];
       writeFileSync(this.wireguardFile(client), `${lines.join("\n")}\n`, { mode: 0o600 });
       return `[Peer]\nPublicKey=${publicKey}\nAllowedIPs=${address}\n`;

@@ -123,7 +123,10 @@ const inits: readonly Row[] = [
 
 for (const [title, wishes, interfaces, outcome] of inits) {
   test(`init: ${title}`, (t) => {
-    if (typeof outcome !== "string") return void t.like(addressesToInit(wishes, interfaces), outcome);
+    if (typeof outcome !== "string") {
+      t.like(addressesToInit(wishes, interfaces), outcome);
+      return;
+    }
     const error = t.throws(() => addressesToInit(wishes, interfaces), { name: "AddressError" });
     t.true(error?.message.startsWith(outcome), error?.message);
   });
@@ -138,7 +141,10 @@ const joins: readonly Row[] = [
 
 for (const [title, wishes, interfaces, outcome] of joins) {
   test(`join: ${title}`, (t) => {
-    if (typeof outcome !== "string") return void t.like(addressesToJoin(wishes, interfaces), outcome);
+    if (typeof outcome !== "string") {
+      t.like(addressesToJoin(wishes, interfaces), outcome);
+      return;
+    }
     t.throws(() => addressesToJoin(wishes, interfaces), { name: "AddressError", message: outcome });
   });
 }

@@ -110,7 +110,8 @@ test("a node that has a token gets an id, a certificate of its own key, roots an
 });
 
 test("the token is not sent to a manager with a different root", async (t) => {
-  const [authority, fake] = [new Authority(), new Authority()];
+  const authority = new Authority();
+  const fake = new Authority();
   const token = joinToken(authority.root.certificatePem);
   const { address, tokens } = await manager(t, honest(fake));
   await t.throwsAsync(joinCluster(options(t, token, address)), {
@@ -122,7 +123,8 @@ test("the token is not sent to a manager with a different root", async (t) => {
 });
 
 test("the token is not sent to a server that presents the right root without a key certified by it", async (t) => {
-  const [authority, fake] = [new Authority(), new Authority()];
+  const authority = new Authority();
+  const fake = new Authority();
   const { certificatePem: rootPem } = authority.root;
   const token = joinToken(rootPem);
   const imposter = await manager(t, { ...honest(fake), rootPem });

@@ -41,14 +41,28 @@ test("frozen sources are named and not asked again, and the rest is answered", a
     return never();
   };
   const dnsStats = {
-    ...{ sandboxes: 1, tcpConnections: 0, queries: 5, answered: 2, refused: 0, ignored: 0 },
-    ...{ forwarded: 3, outstanding: 1, overLimit: 0, noUpstream: 0, failedTries: 2, failed: 1, waitedMs: 1500 },
+    sandboxes: 1,
+    tcpConnections: 0,
+    queries: 5,
+    answered: 2,
+    refused: 0,
+    ignored: 0,
+    forwarded: 3,
+    outstanding: 1,
+    overLimit: 0,
+    noUpstream: 0,
+    failedTries: 2,
+    failed: 1,
+    waitedMs: 1500,
   };
   const traffic = new NodeTraffic({
     dataPlane: { count: frozen, followResyncs: () => undefined },
     relay: { followTraffic: () => undefined, reportDrift: () => undefined },
     view: () => ({ revision: 0, endpoints: new Map(), services: new Map() }),
-    ...{ tasks: () => [], paths: () => [], loadBalancer: () => "nftables", log: t.log },
+    tasks: () => [],
+    paths: () => [],
+    loadBalancer: () => "nftables",
+    log: t.log,
   });
   const collector = new MetricsCollector({
     info: async () => ({ ...INFO, engineSocket }),

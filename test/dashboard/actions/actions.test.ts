@@ -37,7 +37,8 @@ test("each action makes of a service what the command of its plan makes of a twi
   // A service without tasks is not written by the orchestrator between the steps.
   const create = (name: string) =>
     tsctl("service", "create", "-d", "--name", name, "--image", `${registry.address}/app:1`, "--replicas", "0");
-  const [serviceId, twinId] = [await create("web"), await create("twin")];
+  const serviceId = await create("web");
+  const twinId = await create("twin");
   const steps: readonly (readonly [Action, fields: readonly string[]])[] = [
     [{ kind: "update-image", serviceId, image: `${registry.address}/app:2` }, ["image"]],
     [{ kind: "restart", serviceId }, ["force"]],
@@ -55,7 +56,8 @@ test("each action makes of a service what the command of its plan makes of a twi
         .slice(1),
       "-d",
     );
-    const [{ spec }, twin] = [cluster.service(serviceId)!, cluster.service(twinId)!];
+    const { spec } = cluster.service(serviceId)!;
+    const twin = cluster.service(twinId)!;
     t.deepEqual(specChanges(twin.spec, { ...spec!, annotations: twin.spec!.annotations }), [], command);
     t.deepEqual(
       changes.map(({ field }) => field),

@@ -128,7 +128,8 @@ export async function serve(
   socket: string,
   options: Partial<LoopbackOptions> = {},
 ): Promise<Served> {
-  const [links, logged]: [string[], string[]] = [[], []];
+  const links: string[] = [];
+  const logged: string[] = [];
   const server = await serveOnLoopback({
     connection: connect(t, socket),
     session: { name: "ann", role: "operator" },

@@ -44,7 +44,8 @@ test("tokens open the dashboard in their roles, until they are revoked or expire
   const token = (...args: readonly string[]) => tsctlAt(cluster.socket)("dashboard", "token", ...args);
   const { listener, logged, browser } = await start(t, cluster.socket, { names: ["swarm.test"] });
   t.false(listener.isServed);
-  const [viewer, operator] = [browser(), browser()];
+  const viewer = browser();
+  const operator = browser();
   t.like(await viewer.logIn("SWMDSH-1-wrong"), { status: 401 });
   t.like((await viewer.logIn(await outputOf(token("create", "eve")))).body, { name: "eve", role: "viewer" });
   await operator.logIn(await outputOf(token("create", "--role", "operator", "--expiry", "1d", "ann")));
@@ -67,7 +68,8 @@ test("tokens open the dashboard in their roles, until they are revoked or expire
   t.is((await operator.post("apply", { action, basis })).status, 200);
   t.like((await listRevisions(connection, serviceId)).at(-1)?.author, { kind: "token", name: "ann" });
 
-  const [revoked, expired] = [await operator.open(), await viewer.open()];
+  const revoked = await operator.open();
+  const expired = await viewer.open();
   t.is(await outputOf(token("rm", "ann")), "ann");
   await until("the revoked token's stream ends", () => revoked.hasEnded);
   t.regex((await operator.post("plan", action)).body.message, /^this token is wrong or was revoked: /);
@@ -110,7 +112,8 @@ test("a node without a manager says so, with the operator's own certificate, als
   const files = { certificateFile: join(folder, "cert.pem"), keyFile: join(folder, "key.pem") };
   const issue = (name: string) =>
     selfSignedCertificate({ organization: name, dnsNames: ["localhost", name] }, Date.now());
-  const [first, second] = [issue("first.test"), issue("second.test")];
+  const first = issue("first.test");
+  const second = issue("second.test");
   writeFileSync(files.certificateFile, first.certificatePem);
   writeFileSync(files.keyFile, second.keyPem);
   const control = join(folder, "no-manager.sock");

@@ -11,8 +11,11 @@ import { certificate, routed, SHOP, serving } from "../../client/diagnosis/sampl
 
 const WEB = routed("web", { weight: "9" });
 const SERVICES = [
-  ...[WEB, routed("canary", { weight: "1" }), routed("stopped", { path: "/old" }, 0)],
-  ...[routed("new", { host: "new.test" }), routed("moved", { host: "moved.test" })],
+  WEB,
+  routed("canary", { weight: "1" }),
+  routed("stopped", { path: "/old" }, 0),
+  routed("new", { host: "new.test" }),
+  routed("moved", { host: "moved.test" }),
   routed("any", { host: "*.example.com", certificate: "secret:tls" }),
 ];
 const SNAPSHOT = snapshotOf(

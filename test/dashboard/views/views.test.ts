@@ -39,7 +39,13 @@ const snapshot = (service: Service, tasks: readonly Task[], nodes = [HOST1, HOST
 const changed = (more: object) => Service.fromPartial({ ...WEB, ...more });
 const withMode = (mode: object) => changed({ spec: { ...WEB.spec, mode } });
 const problem = (severity: Problem["severity"]): Problem => ({
-  ...{ kind: "node-down", key: "k", severity, summary: "", cause: "", command: "", sinceMs: undefined },
+  kind: "node-down",
+  key: "k",
+  severity,
+  summary: "",
+  cause: "",
+  command: "",
+  sinceMs: undefined,
   subject: { kind: "node", id: HOST2.id, name: "host2" },
   affected: [{ kind: "service", id: WEB.id, name: "web" }],
 });
@@ -161,11 +167,9 @@ test("with 1,000 nodes and 10,000 tasks every list is small, begins with the tro
   });
   const cluster = snapshotOf({ nodes, services, tasks });
   const assessment = assessmentOf(cluster, findProblems(cluster, 1_800_000_000_000));
-  const [overview, serviceList, nodeList] = [
-    overviewData(assessment, {}),
-    servicesData(assessment, {}),
-    nodesData(assessment, {}),
-  ];
+  const overview = overviewData(assessment, {});
+  const serviceList = servicesData(assessment, {});
+  const nodeList = nodesData(assessment, {});
   const slots = slotRows(cluster, services[6]!, {});
   for (const data of [overview, serviceList, nodeList, slots]) t.true(JSON.stringify(data).length < 30_000);
   t.like(overview, { nodes: { good: 999, all: 1000 }, tasks: { good: 9990, all: 10_000 } });

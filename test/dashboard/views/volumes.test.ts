@@ -9,7 +9,8 @@ import { type VolumesData, volumesView } from "../../../src/dashboard/views/volu
 import { NOW_MS, node } from "../../client/diagnosis/sample-cluster.js";
 
 test("searches share the nodes' answers, so that no key makes a node measure its volumes again", async (t) => {
-  let [nowMs, measured] = [NOW_MS, 0];
+  let nowMs = NOW_MS;
+  let measured = 0;
   const call = async () => ({
     volumes: [NodeVolume.fromPartial({ name: "data", usage: { sizeBytes: ++measured } })],
     problem: "",

@@ -91,14 +91,22 @@ export function commandRows({ tag }: Setting): readonly Row[] {
       ],
       compose: {
         healthcheck: {
-          ...{ test: "touch /dev/shm/checked", interval: "1h", timeout: "50s" },
-          ...{ retries: 7, start_period: "2h", start_interval: "300ms" },
+          test: "touch /dev/shm/checked",
+          interval: "1h",
+          timeout: "50s",
+          retries: 7,
+          start_period: "2h",
+          start_interval: "300ms",
         },
       },
       api: inContainer({
         Healthcheck: {
-          ...{ Test: ["CMD-SHELL", "touch /dev/shm/checked"], Interval: 3600 * SECOND, Timeout: 50 * SECOND },
-          ...{ Retries: 7, StartPeriod: 7200 * SECOND, StartInterval: 0.3 * SECOND },
+          Test: ["CMD-SHELL", "touch /dev/shm/checked"],
+          Interval: 3600 * SECOND,
+          Timeout: 50 * SECOND,
+          Retries: 7,
+          StartPeriod: 7200 * SECOND,
+          StartInterval: 0.3 * SECOND,
         },
       }),
       probe: ["ls /dev/shm/checked", /^\/dev\/shm\/checked$/],

@@ -175,7 +175,8 @@ export class FieldBed {
         { socketPath, method, path, headers, agent: false, signal: AbortSignal.timeout(WAIT_MS) },
         (response) => {
           response.toArray().then((chunks) => {
-            const [text, isAccepted] = [Buffer.concat(chunks).toString(), response.statusCode! < 400];
+            const text = Buffer.concat(chunks).toString();
+            const isAccepted = response.statusCode! < 400;
             resolve({ isAccepted, message: isAccepted ? text : JSON.parse(text).message });
           }, reject);
         },

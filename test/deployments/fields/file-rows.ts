@@ -98,7 +98,9 @@ export function mountRows({ folder, tag, engine }: Setting): readonly Row[] {
       api: inContainer({
         Mounts: [
           {
-            ...{ Type: "volume", Source: volume, Target: "/filled" },
+            Type: "volume",
+            Source: volume,
+            Target: "/filled",
             VolumeOptions: {
               NoCopy: true,
               Labels: { kind: "data" },

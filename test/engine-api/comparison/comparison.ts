@@ -87,7 +87,8 @@ export class Comparison {
   /** Starts the engines and the daemons, which are in no swarm yet. The caller removes {@link cluster}. */
   static async start(tag: string, { nodes = 1, differs }: { nodes?: number; differs?: RegExp }): Promise<Comparison> {
     const named = (name: string) => Array.from({ length: nodes }, (_, at) => `${name}${at + 1}`);
-    const [ours, dockers] = [named("ours"), named("theirs")];
+    const ours = named("ours");
+    const dockers = named("theirs");
     const cluster = Cluster.prepare({ tag, hosts: [...ours, ...dockers], engines: {} });
     try {
       await cluster.engines.start(cluster.hosts);

@@ -106,7 +106,8 @@ test("a response may begin before the request's body does", async (t) => {
 test("a client that has stopped sending gets its response, and one that has gone has it cancelled", async (t) => {
   const waiting: ServerResponse[] = [];
   const { open } = await serve(t, [], (_request, response) => void waiting.push(response));
-  const [patient, gone] = [await open(), await open()];
+  const patient = await open();
+  const gone = await open();
   patient.end("GET /containers/json HTTP/1.0\r\n\r\n");
   await until("the first request is at the engine", () => waiting.length === 1);
   gone.write("GET /containers/json HTTP/1.0\r\n\r\n");

@@ -418,7 +418,9 @@ slowTest(
       await until(`${name} runs`, () => id() !== "", { intervalMs: 100 });
       return `/proc/${docker("inspect", "--format", "{{.State.Pid}}", id())}/root/socket`;
     };
-    const [full, reader, plain] = [await socketIn("full"), await socketIn("reader"), await socketIn("plain")];
+    const full = await socketIn("full");
+    const reader = await socketIn("reader");
+    const plain = await socketIn("plain");
     const ask = (path: string, request: string) =>
       spawnSync("curl", ["--silent", "--unix-socket", path, `http://docker${request}`], { encoding: "utf8" }).stdout;
     const checkAccess = async () => {

@@ -16,8 +16,14 @@ test("no path lets a read-only client exceed its access", (t) => {
     t.false(mayRead("POST", path), path);
   }
   const shut = [
-    ...["/swarm", "/swarm/unlockkey", "/containers/a/archive", "/containers/a/export", "/containers/a/attach/ws"],
-    ...["/images/a/get", "/networks/../containers/a/archive", "/networks/..%2Fcontainers%2Fa%2Farchive"],
+    "/swarm",
+    "/swarm/unlockkey",
+    "/containers/a/archive",
+    "/containers/a/export",
+    "/containers/a/attach/ws",
+    "/images/a/get",
+    "/networks/../containers/a/archive",
+    "/networks/..%2Fcontainers%2Fa%2Farchive",
     "/distribution/%2e%2e/containers/a/archive",
   ];
   for (const path of shut) t.false(mayRead("GET", path), path);

@@ -102,7 +102,8 @@ test("a body that does not come in time is refused, and so are many large ones a
   const slow = body(20);
   slow.request.write("{");
   t.like(await t.throwsAsync(slow.body.json()), { status: 408 });
-  const [first, second] = [body(), body()];
+  const first = body();
+  const second = body();
   first.request.write("1".repeat(80));
   const text = first.body.text();
   await wait(1);

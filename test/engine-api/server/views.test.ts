@@ -38,7 +38,12 @@ const DESK = AttachedContainer.fromPartial({
 });
 const ENGINE_NETWORKS = { none: {}, app_default: { NetworkID: "abc", IPAddress: "172.19.0.2" } };
 const LISTED = {
-  ...{ Id: "1", Names: ["/desk"], State: "running", Labels: null, Mounts: [], HostConfig: { NetworkMode: "none" } },
+  Id: "1",
+  Names: ["/desk"],
+  State: "running",
+  Labels: null,
+  Mounts: [],
+  HostConfig: { NetworkMode: "none" },
   Ports: [
     { PrivatePort: 80, Type: "tcp" },
     { IP: "::", PrivatePort: 53, PublicPort: 5300, Type: "udp" },
@@ -48,7 +53,10 @@ const LISTED = {
 
 test("a standalone container keeps the engine's networks and ports beside the cluster's", (t) => {
   const engine = {
-    ...{ Id: "0123456789abcdef", Name: "/desk", Mounts: [], HostConfig: { NetworkMode: "app_default" } },
+    Id: "0123456789abcdef",
+    Name: "/desk",
+    Mounts: [],
+    HostConfig: { NetworkMode: "app_default" },
     State: { Running: true, Pid: 1 },
     Config: { Hostname: "counter", Labels: null, ExposedPorts: { "80/tcp": {}, "90/tcp": {} } },
     NetworkSettings: { Networks: ENGINE_NETWORKS, Ports: { "53/udp": [{ HostPort: "5300" }], "80/tcp": null } },
@@ -98,8 +106,14 @@ test("statistics count the container's interfaces, and keep the engine's numbers
   const dev = `Inter-|   Receive\n    lo: 1 1 0 0 0 0 0 0 1 1 0 0 0 0 0 0\n tunl0: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n  eth1:9007199254740993  2 3 4 0 0 0 0  5 6 7 8 0 0 0 0\n`;
   t.deepEqual(interfaceCounters(dev), {
     eth1: {
-      ...{ rx_bytes: 9007199254740993n, rx_packets: 2, rx_errors: 3, rx_dropped: 4 },
-      ...{ tx_bytes: 5, tx_packets: 6, tx_errors: 7, tx_dropped: 8 },
+      rx_bytes: 9007199254740993n,
+      rx_packets: 2,
+      rx_errors: 3,
+      rx_dropped: 4,
+      tx_bytes: 5,
+      tx_packets: 6,
+      tx_errors: 7,
+      tx_dropped: 8,
     },
   });
   const samples =

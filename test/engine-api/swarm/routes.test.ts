@@ -88,7 +88,8 @@ test("a rollback takes the specification before the last update", async (t) => {
 
 test("networks of a service become ids in the order in which they are named", async (t) => {
   const { cluster, user } = await startApi(t);
-  const [front, back] = [await cluster.createNetwork("front"), await cluster.createNetwork("back")];
+  const front = await cluster.createNetwork("front");
+  const back = await cluster.createNetwork("back");
   const Networks = [{ Target: "back", Aliases: ["db"] }, { Target: "front" }];
   await user.ask("POST /services/create", { body: service("web", {}, { Networks }) });
   const { body } = await user.ask("GET /services/web");

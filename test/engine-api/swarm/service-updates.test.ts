@@ -167,7 +167,8 @@ test("integers are 64 bits wide, and each new ForceUpdate replaces the task", as
 test("a client that drops the address of a port does not open it, and a rollback that does says so", async (t) => {
   const { user, create, read } = await start(t);
   const database = (label?: string) => ({
-    ...{ Name: "db", Labels: label ? { "tswarm.publish-on": label } : {} },
+    Name: "db",
+    Labels: label ? { "tswarm.publish-on": label } : {},
     TaskTemplate: { ContainerSpec: { Image: IMAGE } },
     EndpointSpec: { Ports: [{ PublishedPort: 5432, TargetPort: 5432 }] },
     Mode: { Replicated: { Replicas: 0 } },

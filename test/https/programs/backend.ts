@@ -32,9 +32,18 @@ const CLOSE = 8;
 
 const server = createServer((request, response) => {
   const { url = "", headers } = request;
-  if (url === "/page") return void response.setHeader("content-type", "text/html").end(PAGE);
-  if (url.startsWith("/bytes/")) return void response.end(Buffer.alloc(Number(url.slice("/bytes/".length))));
-  if (url === "/close") return void request.socket.end();
+  if (url === "/page") {
+    response.setHeader("content-type", "text/html").end(PAGE);
+    return;
+  }
+  if (url.startsWith("/bytes/")) {
+    response.end(Buffer.alloc(Number(url.slice("/bytes/".length))));
+    return;
+  }
+  if (url === "/close") {
+    request.socket.end();
+    return;
+  }
   const hash = createHash("sha256");
   let bodyBytes = 0;
   request.on("data", (chunk: Buffer) => {
@@ -66,11 +75,15 @@ function echoFrames(socket: Duplex): void {
   socket.on("data", (chunk: Buffer) => {
     received = Buffer.concat([received, chunk]);
     while (received.length >= MASKED_HEAD_BYTES + ((received[1] ?? 0) & 0x7f)) {
-      const [kind, length] = [received[0]!, received[1]! & 0x7f];
+      const kind = received[0]!;
+      const length = received[1]! & 0x7f;
       const mask = received.subarray(2, MASKED_HEAD_BYTES);
       const masked = received.subarray(MASKED_HEAD_BYTES, MASKED_HEAD_BYTES + length);
       socket.write(Buffer.from([kind, length, ...masked.map((byte, at) => byte ^ mask[at % 4]!)]));
-      if ((kind & 0xf) === CLOSE) return void socket.end();
+      if ((kind & 0xf) === CLOSE) {
+        socket.end();
+        return;
+      }
       received = received.subarray(MASKED_HEAD_BYTES + length);
     }
   });

@@ -12,9 +12,13 @@ const deserialize = (bytes: Buffer) => bytes.toString();
 
 function method(name: string, requestStream: boolean, responseStream: boolean): grpc.MethodDefinition<string, string> {
   return {
-    ...{ path: `/test.Words/${name}`, requestStream, responseStream },
-    ...{ requestSerialize: serialize, requestDeserialize: deserialize },
-    ...{ responseSerialize: serialize, responseDeserialize: deserialize },
+    path: `/test.Words/${name}`,
+    requestStream,
+    responseStream,
+    requestSerialize: serialize,
+    requestDeserialize: deserialize,
+    responseSerialize: serialize,
+    responseDeserialize: deserialize,
   };
 }
 

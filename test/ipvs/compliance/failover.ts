@@ -28,7 +28,8 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
       shop.apply(service([WEB[1]]));
       t.is(await outcome(client, VIP, 80), "web-2");
       shop.apply(service([WEB[0]]));
-      const [kept, lost] = [await Conversation.open(client, VIP, 80), await Conversation.open(client, VIP, 80)];
+      const kept = await Conversation.open(client, VIP, 80);
+      const lost = await Conversation.open(client, VIP, 80);
 
       const reconnect = client.cutOff(WEB[0]);
       const pending = outcome(client, VIP, 80);
@@ -62,10 +63,8 @@ export function failoverTests(declare: Declare, driver: DriverUnderTest, cast: F
       const canAbort = await canEndSockets(client, WEB[2]);
       for (const rest of [[WEB[1]], []]) {
         apply([WEB[0]]);
-        const [pooled, member] = [
-          await Conversation.open(client, VIP, 80),
-          await Conversation.open(client, WEB[0], 80),
-        ];
+        const pooled = await Conversation.open(client, VIP, 80);
+        const member = await Conversation.open(client, WEB[0], 80);
         apply([WEB[0], ...rest]);
         t.is(await pooled.say("one"), "web-1: one");
         apply(rest);

@@ -48,7 +48,8 @@ for (const marking of ["ipset", "nftables", "rules"] as const) {
       await using shop = await openTrafficBed(driver, FAMILY_FIXTURES.ip);
       const { client } = shop;
       client.inside(() => writeAsReleased([service([WEB[0]], { published: PUBLISHED })]));
-      const [conversation, udp] = [await Conversation.open(client, VIP, 80), await UdpCaller.open(client, VIP, 80)];
+      const conversation = await Conversation.open(client, VIP, 80);
+      const udp = await UdpCaller.open(client, VIP, 80);
       t.is(await udp.outcome(), "web-1");
       const wanted = service(WEB, { published: PUBLISHED });
       shop.apply(wanted);

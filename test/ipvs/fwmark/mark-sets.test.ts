@@ -40,7 +40,8 @@ for (const cast of Object.values(FAMILY_FIXTURES)) {
           setsRebuilt({ ip: NFTABLES_SETS.read(kernel, "ip"), ip6: NFTABLES_SETS.read(kernel, "ip6") }, wanted),
         );
 
-      const [before, wanted] = [[service(WEB, { mark: 299 })], [service(WEB, { published: cast.PUBLISHED })]];
+      const before = [service(WEB, { mark: 299 })];
+      const wanted = [service(WEB, { published: cast.PUBLISHED })];
       write(repairs(before));
       write(setChanges(serviceChanges(before, wanted), before, wanted));
       t.deepEqual(repairs(wanted), []);

@@ -192,10 +192,8 @@ test("rules in place are left alone, in any order; every damage is seen and mend
 });
 
 test("a change names only the lines that come or go", (t) => {
-  const [before, after] = [
-    wantedFrontends([web(300, { [A]: 1 }), web(301, {})]),
-    wantedFrontends([web(300, { [A]: 0 }), web(301, { [B]: 1 })]),
-  ];
+  const before = wantedFrontends([web(300, { [A]: 1 }), web(301, {})]);
+  const after = wantedFrontends([web(300, { [A]: 0 }), web(301, { [B]: 1 })]);
   t.is(
     changeInput(before, after, "ip"),
     `*mangle
@@ -245,7 +243,9 @@ COMMIT
 -I PREROUTING -m addrtype --dst-type LOCAL -j TSWARM-LB-ARRIVE
 COMMIT
 `;
-const [ONE, SIX, SEVEN] = [web(300, { [A]: 1 }), web6(301, { [A6]: 1 }), web6(302, {})];
+const ONE = web(300, { [A]: 1 });
+const SIX = web6(301, { [A6]: 1 });
+const SEVEN = web6(302, {});
 const families: readonly {
   readonly title: string;
   readonly before: readonly VirtualService[];

@@ -101,7 +101,9 @@ test("a new table starts with its static objects, and replaces an existing one i
 });
 
 const NO_SHARDS = { ip: new Set<number>(), ip6: new Set<number>() };
-const [ONE, SIX, SEVEN] = [web(300, { [A]: 1 }), web6(301, { [A6]: 1 }), web6(302, {})];
+const ONE = web(300, { [A]: 1 });
+const SIX = web6(301, { [A6]: 1 });
+const SEVEN = web6(302, {});
 const families: readonly {
   readonly title: string;
   readonly before: readonly VirtualService[];

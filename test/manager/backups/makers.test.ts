@@ -138,7 +138,8 @@ test("a cluster and its copy are told apart however long they run, and in the sa
   const copy = await target.restoreState(state);
   await passDays(target, 10);
   t.deepEqual(restoredState(target), target.ids("").slice(-2).reverse());
-  const [ofCopy, ofProduction] = [await target.backUp(copy), await target.backUp(production)];
+  const ofCopy = await target.backUp(copy);
+  const ofProduction = await target.backUp(production);
   t.deepEqual(await restored(target, copy), [ofProduction, ofCopy]);
   target.clusters.delete(copy);
   await production.putTarget({ takesOver: true }, true);

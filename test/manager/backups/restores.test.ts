@@ -146,26 +146,32 @@ const PLANS: Readonly<Record<string, PlanCase>> = {
   },
   "leaves a holder that is down, with consent": {
     before: (world) => world.setNode("a", "down"),
-    ...{ node: "b", risk: MAY_WRITE },
+    node: "b",
+    risk: MAY_WRITE,
   },
   "needs no consent after the holder's removal": { before: (world) => world.removeNode("a"), node: "b" },
   "needs none on a holder that has lost the volume": { before: (world) => world.disks.get("a")!.clear(), node: "a" },
   "chooses a node that suits the service": {
     wish: { task: { placement: { constraints: ["node.hostname!=b"] } } },
-    ...{ before: (world) => world.removeNode("a"), node: "c" },
+    before: (world) => world.removeNode("a"),
+    node: "c",
   },
   "warns of the service's other volumes": {
-    ...{ wish: TWO, before: (world) => world.removeNode("a"), node: "b" },
+    wish: TWO,
+    before: (world) => world.removeNode("a"),
+    node: "b",
     warning: /also need volume logs, which is on node a: .*"tsctl backup restore logs --to b"$/,
   },
   "into a new volume needs no consent": { request: { newName: "copy" }, node: "a" },
   "into a volume that exists is refused": { wish: TWO, request: { newName: "logs" }, refusal: /logs already exists/ },
   "is refused on a node that cannot run the service": {
-    ...{ wish: { task: on("a") }, request: { nodeId: "b" } },
+    wish: { task: on("a") },
+    request: { nodeId: "b" },
     refusal: /cannot be restored: node b cannot run service db/,
   },
   "is refused on a node that is down": {
-    ...{ before: (world) => world.setNode("b", "down"), request: { nodeId: "b" } },
+    before: (world) => world.setNode("b", "down"),
+    request: { nodeId: "b" },
     refusal: /node b is not ready$/,
   },
   "is refused for a volume with options": {
@@ -182,7 +188,10 @@ for (const [title, { wish = {}, before, request = {}, node, risk, warning, refus
   test(`a restore ${title}`, async (t) => {
     const restores = await Restores.of(t, wish);
     await before?.(restores.world);
-    if (refusal) return void (await t.throwsAsync(restores.ask(request), { message: refusal }));
+    if (refusal) {
+      await t.throwsAsync(restores.ask(request), { message: refusal });
+      return;
+    }
     const { restore, risks, warnings } = await restores.ask(request);
     t.deepEqual([restore!.nodeId, restore!.id === ""], [node, risk !== undefined]);
     t.regex(risks.join(), risk ?? /^$/);

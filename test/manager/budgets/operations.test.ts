@@ -38,7 +38,8 @@ async function override(world: VolumeWorld, operation: OverrideBudgetRequest["op
 
 test("a second drain waits until the first node's member is back, and why says so", async (t) => {
   const { volumes: world } = await withMembers(t);
-  const [first, second] = [member(world, 1), member(world, 2)];
+  const first = member(world, 1);
+  const second = member(world, 2);
   await world.setNode(first.nodeId, "drained");
   await world.setNode(second.nodeId, "drained");
   await world.pass(HOUR_MS);
@@ -84,7 +85,8 @@ test("a global service leaves drained nodes one at a time", async (t) => {
 
 test("a member on a node that has not reported to a new leader is not relied on", async (t) => {
   const { volumes: world } = await withMembers(t);
-  const [unknown, drained] = [member(world, 1).nodeId, member(world, 2).nodeId];
+  const unknown = member(world, 1).nodeId;
+  const drained = member(world, 2).nodeId;
   await world.changeNode(unknown, (node) => ({ ...node, status: { ...node.status!, state: NodeState.UNKNOWN } }));
   await world.setNode(drained, "drained");
   t.is(slotsOf(world).length, 3);
@@ -95,7 +97,8 @@ test("a member on a node that has not reported to a new leader is not relied on"
 
 test("a host that has rebooted does not free the budget before it reports its lost member", async (t) => {
   const { volumes: world } = await withMembers(t);
-  const [lost, waiting] = [member(world, 1), member(world, 2)];
+  const lost = member(world, 1);
+  const waiting = member(world, 2);
   await world.setNode(lost.nodeId, "down");
   await world.setNode(waiting.nodeId, "drained");
   await world.pass(MINUTE_MS);

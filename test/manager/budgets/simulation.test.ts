@@ -103,7 +103,8 @@ async function simulate(t: ExecutionContext, seed: number): Promise<void> {
     return world.clock.now() < dueMs.get(key)!;
   };
   for (let step = 0; step < STEPS; step++) {
-    const [node, volume] = [random.pick(NODES), random.pick(VOLUMES)];
+    const node = random.pick(NODES);
+    const volume = random.pick(VOLUMES);
     await random.weighted<() => Promise<unknown>>([
       [3, () => deploy(random.pick(BUDGETS).services, `image-${step}`)],
       [2, () => world.setNode(node, "drained")],

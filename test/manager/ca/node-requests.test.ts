@@ -60,7 +60,8 @@ test("with a certificate: another one of the role that the node has by now, what
     const certificatePem = certificate!.certificate.toString();
     return { certificatePem, identity: new TlsIdentity({ certificatePem, keyPem, rootPem: bed.rootPem }) };
   };
-  const { clusterId, rootPem } = { clusterId: bed.cluster.id, rootPem: bed.rootPem };
+  const clusterId = bed.cluster.id;
+  const { rootPem } = bed;
   const first = await renew();
   t.notThrows(() =>
     checkChain({ certificatePem: first.certificatePem, rootPem, expected: { clusterId, nodeId, role: WORKER } }),

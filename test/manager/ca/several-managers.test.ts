@@ -46,7 +46,8 @@ async function ownAgent(host: ManagerHost): Promise<RotatingAgent> {
   const { csrPem, keyPem } = makeCsr();
   const request = { role: WORKER, csr: Buffer.from(csrPem) };
   const { certificate, rootCa } = await host.call(NodeIdentityService.renew, request);
-  const [certificatePem, rootPem] = [certificate.toString(), rootCa.toString()];
+  const certificatePem = certificate.toString();
+  const rootPem = rootCa.toString();
   const agent = new RotatingAgent(host.address, host.nodeId, new TlsIdentity({ certificatePem, keyPem, rootPem }));
   agent.tlsInfo = () => tlsInfoOfNode(agent.identity.current!, shownBy(host));
   await agent.begin();

@@ -184,7 +184,8 @@ interface More {
 
 test("only missing layers travel, they get three copies, and lost ones are made again", async (t) => {
   const bed = await Bed.start(t, 2, 4);
-  const [one, two] = [release("app:1", "v1"), release("app:2", "v2")];
+  const one = release("app:1", "v1");
+  const two = release("app:2", "v2");
   t.deepEqual([await bed.user.push(one), await bed.user.push(two), await bed.user.push(two)], [3, 2, 0]);
   await bed.untilOn(two, 1, 2, 3);
   await bed.untilOn(one, 1, 2, 3);
@@ -231,7 +232,8 @@ test("a push that a holder cannot store goes to another one when it is repeated"
 
 test("a new leader continues a push, and removes nothing that it needs", async (t) => {
   const bed = await Bed.start(t, 2, 2);
-  const [image, abandoned] = [release("app:1", "v1"), release("other:1", "v2")];
+  const image = release("app:1", "v1");
+  const abandoned = release("other:1", "v2");
   await bed.user.send(image);
   await bed.user.send(abandoned);
   t.deepEqual(await bed.user.list(), []);
@@ -274,7 +276,8 @@ test("an image stays while a name or a revision needs it", async (t) => {
 
 test("a node gets only the images of its tasks, also when a copy is damaged", async (t) => {
   const bed = await Bed.start(t, 1, 4);
-  const [mine, other] = [release("mine:1", "v1"), release("other:1", "v2")];
+  const mine = release("mine:1", "v1");
+  const other = release("other:1", "v2");
   for (const image of [mine, other]) await bed.user.push(image);
   await bed.untilOn(mine, 1, 2, 3);
   const worker = bed.nodes.get(4)!.api;
@@ -343,7 +346,9 @@ test("a wrong push is refused, and can be repeated", async (t) => {
 test("a service gets the digests and the platform of its images, and is refused one that the cluster lacks", async (t) => {
   const bed = await Bed.start(t, 1, 1);
   await bed.join(2, ["history"]);
-  const [app, data, arm] = [release("app:1", "v1"), release("data:1", "v2"), release("arm:1", "v3", "arm64")];
+  const app = release("app:1", "v1");
+  const data = release("data:1", "v2");
+  const arm = release("arm:1", "v3", "arm64");
   for (const image of [app, data, arm]) await bed.user.push(image);
   const mounting = (source: string) => ({
     mounts: [{ type: 1, source, target: "/data", volumeOptions: { driverConfig: { name: IMAGE_VOLUME_DRIVER } } }],
@@ -395,9 +400,11 @@ test("a service gets the digests and the platform of its images, and is refused 
 
 test("a limited certificate pushes the images of its own services, and reaches no other", async (t) => {
   const bed = await Bed.start(t, 2, 2);
-  const [web, bank] = [release("web:1", "v1"), release("bank:1", "b1")];
+  const web = release("web:1", "v1");
+  const bank = release("bank:1", "b1");
   for (const image of [web, bank]) await bed.user.push(image);
-  const [webId, bankId] = [await bed.create(spec("web", web.pinned)), await bed.create(spec("bank", bank.pinned))];
+  const webId = await bed.create(spec("web", web.pinned));
+  const bankId = await bed.create(spec("bank", bank.pinned));
   const { csrPem, keyPem } = makeCsr();
   const request = { name: "ci", csr: Buffer.from(csrPem), expiry: undefined, services: ["web"], stack: "" };
   const { certificate, roots } = await bed.user.call(ClientCertificatesService.issueLimited, request);

@@ -22,7 +22,8 @@ function facts(nodes: string, holders: string): Facts {
     const [id = "", blobs = "", ...flags] = text.split(/[:,]/);
     const state = flags.includes("down") ? "down" : flags.includes("silent") ? "silent" : "up";
     const stock = { digests: new Set(blobs), freeBytes: flags.includes("full") ? 5 : 100 };
-    const [isManager, isDrained] = [flags.includes("manager"), flags.includes("drained")];
+    const isManager = flags.includes("manager");
+    const isDrained = flags.includes("drained");
     return { id, name: id, isManager, isDrained, state, stock: state === "up" && blobs !== "?" ? stock : undefined };
   });
   const blobs = [..."xy"].map((digest) => ({ digest, sizeBytes: 10 }));

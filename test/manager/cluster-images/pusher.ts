@@ -36,7 +36,8 @@ export function testImage(tag: string, contents: readonly (Buffer | string)[], a
     }),
   );
   const [config, ...layers] = [...blobs.keys()];
-  const [name, parts] = [`tswarm.internal/${tag}`, { config, layers }];
+  const name = `tswarm.internal/${tag}`;
+  const parts = { config, layers };
   const digest = manifestDigest(parts);
   const platform = { os: "linux", architecture };
   return { name, parts, platform, digest, pinned: `${name}@${digest}`, blobs, top: layers.at(-1)! };

@@ -263,7 +263,7 @@ test("updates: stale versions, names and modes; history of specifications; rollb
 
 test("objects that are not there, and ids that are missing", async (t) => {
   const cluster = await TestCluster.start(t, 0);
-  const { call } = { call: cluster.call.bind(cluster) };
+  const call = cluster.call.bind(cluster);
   await refusedAs(
     t,
     call(ControlService.getService, { serviceId: "x", insertDefaults: false }),
@@ -293,11 +293,9 @@ test("list filters are ORed within a list and ANDed between lists", async (t) =>
   const cluster = await TestCluster.start(t, 2);
   const make = (name: string, labels: Record<string, string>) =>
     cluster.createService(processService(name, 1, { annotations: { name, labels } }));
-  const [web, worker, db] = [
-    await make("web", { tier: "front" }),
-    await make("worker", { tier: "back" }),
-    await make("db", { tier: "back", big: "" }),
-  ];
+  const web = await make("web", { tier: "front" });
+  const worker = await make("worker", { tier: "back" });
+  const db = await make("db", { tier: "back", big: "" });
   const none = { names: [], idPrefixes: [], namePrefixes: [], labels: {}, runtimes: [] };
   const services = async (filters: Partial<typeof none>) => {
     const answer = await cluster.call(ControlService.listServices, { filters: { ...none, ...filters } });

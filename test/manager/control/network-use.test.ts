@@ -16,7 +16,9 @@ const on = (...networks: readonly string[]) => networks.map((target) => ({ targe
 const port = (publishMode: number, publishedPort = 80) => ({ ports: [{ targetPort: 80, publishedPort, publishMode }] });
 const spread = (spreadDescriptor: string) =>
   ({ Preference: { $case: "spread", value: { spreadDescriptor } } }) as const;
-const [INGRESS, HOST, DNSRR] = [0, 1, 1];
+const INGRESS = 0;
+const HOST = 1;
+const DNSRR = 1;
 const IGNORED_PROFILE = {
   ...CONTAINER,
   value: { image: "nginx", privileges: { seccomp: { profile: Buffer.from("{}") } } },

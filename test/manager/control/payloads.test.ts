@@ -177,7 +177,8 @@ test("a secret or config in use cannot be removed, and a service cannot refer to
 
 test("resource references are derived from the process specification, whatever the client sends", async (t) => {
   const cluster = await TestCluster.start(t, 0);
-  const [one, two] = [await makeSecret(cluster, "one"), await makeSecret(cluster, "two")];
+  const one = await makeSecret(cluster, "one");
+  const two = await makeSecret(cluster, "two");
   const spec = withProcess(processService("web", 0), { secrets: [one, { ...one, target: file("again") }] });
   const stray = { resourceId: two.secretId, resourceType: ResourceType.SECRET };
   const made = await cluster.createService({ ...spec, task: { ...spec.task!, resourceReferences: [stray] } });

@@ -101,7 +101,8 @@ test("a task that is given to another node is gone", (t) => {
 
 test("secrets and configs come before the first task that needs them and go after the last", (t) => {
   const feed = new AssignmentFeed("n1");
-  const [a, b] = [needing("a", ["s1"], ["c1"]), needing("b", ["s1", "s2"])];
+  const a = needing("a", ["s1"], ["c1"]);
+  const b = needing("b", ["s1", "s2"]);
   t.is(text(feed.complete([a], read)), "COMPLETE →1 +s1 +c1 +a");
   feed.note("b", b);
   t.is(text(feed.next(read)), "INCREMENTAL 1→2 +s2 +b");
@@ -144,7 +145,8 @@ test("references of other runtimes count; what is gone, or only a driver knows, 
 test("assignments are encoded as the generated code would, both plain and wrapped in a NodeOrder", (t) => {
   const feed = new AssignmentFeed("n1");
   const writer = new AssignmentWriter();
-  const [a, b] = [needing("a", ["s1"], ["c1"]), needing("b", ["s2"])];
+  const a = needing("a", ["s1"], ["c1"]);
+  const b = needing("b", ["s2"]);
   const complete = feed.complete([a, b], read);
   feed.note("a", undefined);
   feed.note("b", { ...b, desiredState: TaskState.SHUTDOWN });

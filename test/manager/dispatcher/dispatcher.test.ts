@@ -85,7 +85,8 @@ test("agents that know no assignments are told all tasks of their node, over aga
       .map(({ id }) => id)
       .sort();
   await cluster.until("it is told of its two", () => told.at(-1)?.length === 2);
-  const [before, ids] = [told.length, own()];
+  const before = told.length;
+  const ids = own();
   t.deepEqual(told.at(-1), ids);
   await cluster.call(ControlService.removeService, { serviceId: web.id });
   await cluster.until("they are to end, and they are told of still", () => told.length > before);

@@ -65,7 +65,8 @@ test("queued requests are sent to a new leader after the existing sessions are c
 
 test("requests in flight are repeated with the next leader, but refused ones are not", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
-  const [first, second] = [new Leader(), new Leader()];
+  const first = new Leader();
+  const second = new Leader();
   way.attach(first, []);
   const report = way.report("n1", []);
   const refused = t.throwsAsync(way.arrive(ARRIVAL));
@@ -81,7 +82,8 @@ test("requests in flight are repeated with the next leader, but refused ones are
 
 test("a node that the previous leader registered is claimed at the next one", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
-  const [first, second] = [new Leader(), new Leader()];
+  const first = new Leader();
+  const second = new Leader();
   way.attach(first, []);
   const done = way.arrive(ARRIVAL);
   way.detach();
@@ -93,7 +95,8 @@ test("a node that the previous leader registered is claimed at the next one", as
 
 test("a late response of the previous leader is not lost", async (t) => {
   const way = new LeaderSwitch(new ManualClock(), () => PATIENCE_MS);
-  const [first, second] = [new Leader(), new Leader()];
+  const first = new Leader();
+  const second = new Leader();
   way.attach(first, []);
   const report = way.report("n1", []);
   way.attach(second, []);

@@ -11,7 +11,8 @@ import { forAll } from "../../for-all.js";
 const PERIOD = 1000;
 const settings = { periodMs: PERIOD, graceFactor: 3, takeoverFactor: 6 };
 const START = 1_000_000;
-const [A, B]: readonly SessionHolder[] = [{ managerId: "a" }, { managerId: "b" }];
+const A: SessionHolder = { managerId: "a" };
+const B: SessionHolder = { managerId: "b" };
 
 const before = (...ids: string[]) => ids.map((id) => ({ id, isDown: false, downSinceMs: 0 }));
 const text = (verdicts: readonly NodeStatusChange[]) =>

@@ -38,7 +38,10 @@ async function bed(t: { teardown(action: () => void): void }, nodes: Readonly<Re
     registrar.open(managerId, (nodeIds) => over.push(...nodeIds.map((id) => `${id} at ${managerId}`)));
   const stateOf = (id: string) => NodeState[store.view((read) => read.get("node", id))?.status?.state ?? 0];
   const arrival = (nodeId: string, address = "10.0.0.1", instance = "a") => ({
-    ...{ nodeId, description: undefined, address, instance },
+    nodeId,
+    description: undefined,
+    address,
+    instance,
   });
   const addTask = (id: string, nodeId: string, state = TaskState.ASSIGNED) =>
     store.update((tx) => tx.create("task", Task.fromPartial({ id, nodeId, status: { state } })));
@@ -99,7 +102,8 @@ test("a stale node state that is written during a registration is corrected", as
 
 test("registrations are rate-limited across managers, and moving to another manager ends the old session", async (t) => {
   const { clock, open, over, arrival } = await bed(t);
-  const [one, two] = [open("m2"), open("m3")];
+  const one = open("m2");
+  const two = open("m3");
   await one.arrive(arrival("n1"));
   await two.arrive(arrival("n1"));
   t.deepEqual(over, ["n1 at m2"]);
@@ -158,7 +162,8 @@ test("when most nodes fall silent only half are declared down, and those that re
   await pass(PERIOD_MS);
   t.is(inState("DISCONNECTED").length, 10);
   await pass(2 * PERIOD_MS + 200);
-  const [down, withheld] = [inState("DOWN"), inState("UNKNOWN")];
+  const down = inState("DOWN");
+  const withheld = inState("UNKNOWN");
   t.deepEqual([down.length, withheld.length], [5, 5]);
   const message = store.view((read) => read.get("node", withheld[0]!))?.status?.message ?? "";
   t.regex(message, /too many nodes stopped responding at once/);
@@ -190,7 +195,8 @@ test("a stopped registrar accepts nothing", async (t) => {
 
 test("a cloned machine is refused while the original is connected; a restarted or readdressed agent is not", async (t) => {
   const { clock, registrar, open, arrival, store, over, logged } = await bed(t);
-  const [one, two] = [open("m2"), open("m3")];
+  const one = open("m2");
+  const two = open("m3");
   const message = () => store.view((read) => read.get("node", "n1"))?.status?.message ?? "";
   await one.arrive(arrival("n1"));
   for (let tries = 0; tries < 5; tries++) {

@@ -29,7 +29,8 @@ test("no messages queue up for a blocked agent: it later gets one with the lates
   store.view((read) => updates.refresh(read));
   const session = { id: "s1", nodeId: "n1", origin: undefined, onEnd: () => {} };
   const agentSession = new AgentSession({ session, store, updates, writer: new AssignmentWriter() });
-  const [toldSession, told] = [new SlowOutlet(), new SlowOutlet()];
+  const toldSession = new SlowOutlet();
+  const told = new SlowOutlet();
   agentSession.tellSession(toldSession);
   agentSession.tellAssignments(told);
   told.blocked = true;

@@ -24,8 +24,12 @@ const GREETINGS = new Records("tswarm.greeting", "tswarm.test.Greeting", TEXT, (
 export const GreetingsService: { readonly list: MethodDefinition<string, string> } = {
   list: {
     path: "/tswarm.v1.Restic/Step",
-    ...{ requestStream: false, requestSerialize: toBytes, requestDeserialize: toText },
-    ...{ responseStream: false, responseSerialize: toBytes, responseDeserialize: toText },
+    requestStream: false,
+    requestSerialize: toBytes,
+    requestDeserialize: toText,
+    responseStream: false,
+    responseSerialize: toBytes,
+    responseDeserialize: toText,
   },
 };
 

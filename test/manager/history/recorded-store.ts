@@ -28,8 +28,14 @@ export function webSpec(container: Parameters<typeof ContainerSpec.fromPartial>[
 
 export function webTask(id: string, slot = 1): Task {
   return Task.fromPartial({
-    ...{ id, slot, serviceId: "s1", nodeId: "n1", serviceAnnotations: { name: "web" }, spec: webSpec().task },
-    ...{ desiredState: TaskState.RUNNING, status: { state: TaskState.RUNNING } },
+    id,
+    slot,
+    serviceId: "s1",
+    nodeId: "n1",
+    serviceAnnotations: { name: "web" },
+    spec: webSpec().task,
+    desiredState: TaskState.RUNNING,
+    status: { state: TaskState.RUNNING },
   });
 }
 

@@ -64,9 +64,18 @@ for (const [title, lane, events, kept, droppedUntil] of CASES) {
 test("the size of an event is never underestimated", (t) => {
   const text = "ü".repeat(400);
   const event = HistoryEvent.fromPartial({
-    ...{ sequence: 2 ** 52, time: { seconds: 2 ** 32, nanos: 999_999_999 }, count: 2 ** 32 - 1, warning: true },
-    ...{ type: text, id: text, action: text, message: text, serviceId: text, nodeId: text },
-    ...{ attributes: { [text]: text }, author: { name: text, kind: text, node: text } },
+    sequence: 2 ** 52,
+    time: { seconds: 2 ** 32, nanos: 999_999_999 },
+    count: 2 ** 32 - 1,
+    warning: true,
+    type: text,
+    id: text,
+    action: text,
+    message: text,
+    serviceId: text,
+    nodeId: text,
+    attributes: { [text]: text },
+    author: { name: text, kind: text, node: text },
     changes: [{ field: text, before: text, after: text, hidden: true }],
   });
   t.true(

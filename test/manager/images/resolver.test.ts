@@ -202,7 +202,8 @@ for (const [what, steps] of Object.entries(STORIES)) {
   test(what, async (t) => {
     const world = await World.of("a", "b", "down");
     for (const [registry, holdings, wish, runs] of steps) {
-      Object.assign(world, { registry, holdings });
+      world.registry = registry;
+      world.holdings = holdings;
       t.is(await world.write(wish), runs);
       if (runs !== "refused") t.deepEqual(asWritten(world.stored!.spec!), specOf(wish), "clients read what they wrote");
     }

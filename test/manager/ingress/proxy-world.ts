@@ -42,7 +42,8 @@ export async function proxyWorld(): Promise<{ readonly store: Store; readonly cl
     tx.create("network", Network.fromPartial({ id: "in", spec: { annotations: { name: "ingress" }, ingress: true } }));
     for (const number of [1, 2, 3]) {
       const node = Node.fromPartial({
-        ...{ id: `n${number}`, spec: { annotations: { labels: { edge: String(number < 3) } } } },
+        id: `n${number}`,
+        spec: { annotations: { labels: { edge: String(number < 3) } } },
         description: { hostname: `h${number}`, engine: THIS_RELEASE },
         status: { state: NodeState.READY, addr: `192.0.2.${number}` },
       });

@@ -71,10 +71,14 @@ test("while any policy has such a key, no older node is promoted, and an older l
 
 test("an older proxy gets a closed prefix for each route that it cannot serve, and is named", async (t) => {
   const { store } = await world({
-    ...{ path: "/,/app,/b,/c", compress: "true" },
-    ...{ "routes.x.path": "/app/", "routes.x.path-match": "exact" },
-    ...{ "routes.y.path": "/b/admin", "routes.y.path-match": "starts-with" },
-    ...{ "routes.z.path": "/z", "routes.z.deny": "true" },
+    path: "/,/app,/b,/c",
+    compress: "true",
+    "routes.x.path": "/app/",
+    "routes.x.path-match": "exact",
+    "routes.y.path": "/b/admin",
+    "routes.y.path-match": "starts-with",
+    "routes.z.path": "/z",
+    "routes.z.deny": "true",
   });
   const { routes } = store.view(routeTable);
   const sent = forReleasedProxy(routes);

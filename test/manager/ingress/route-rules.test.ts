@@ -49,7 +49,8 @@ async function world(services: readonly Service[] = [], secrets: readonly Secret
   });
   const table = () => store.view(routeTable);
   return {
-    ...{ store, table },
+    store,
+    table,
     policy: (name: string, settings: Values, removed: readonly string[] = []) =>
       store.update((tx) => setPolicy(tx, { name, settings, removed }, "n1")),
     rules: (name: string, share = 0) =>
@@ -63,8 +64,12 @@ test("the default policy, named policies and labels override each other in this 
     routed("plain"),
     routed("apart", { policy: "none" }),
     routed("shop", {
-      ...{ policy: "office", hsts: "30d", allow: "none", "header.Server": "" },
-      ...{ "routes.admin.path": "/admin", "routes.admin.policy": "office" },
+      policy: "office",
+      hsts: "30d",
+      allow: "none",
+      "header.Server": "",
+      "routes.admin.path": "/admin",
+      "routes.admin.policy": "office",
     }),
   ]);
   await policy("office", { allow: "10.0.0.5/8, ::1", "header.X-Frame-Options": "DENY", compress: "false" });
@@ -189,14 +194,19 @@ test("a login service that asks for its own check gets no warning, and the advic
 test("listen and request headers are inherited, can be switched off, and are closed for a proxy of 0.3.0", async (t) => {
   const { policy, rules, table } = await world([
     routed("git", {
-      ...{ policy: "vpn", "request-header.Authorization": "", weight: "90" },
-      ...{ "routes.api.path": "/api", "routes.api.request-header.authorization": "none" },
-      ...{ "routes.hooks.path": "/hooks", "routes.hooks.listen": "none" },
+      policy: "vpn",
+      "request-header.Authorization": "",
+      weight: "90",
+      "routes.api.path": "/api",
+      "routes.api.request-header.authorization": "none",
+      "routes.hooks.path": "/hooks",
+      "routes.hooks.listen": "none",
     }),
     routed("canary", { host: "git.test", weight: "10" }),
   ]);
   await policy("vpn", { listen: "10.8.0.1, fd00::/8" });
-  const [vpn, removed] = [["10.8.0.1/32", "fd00::/8"], [{ name: "authorization", value: "" }]];
+  const vpn = ["10.8.0.1/32", "fd00::/8"];
+  const removed = [{ name: "authorization", value: "" }];
   const found = (name: string, share = 0) => [rules(name, share)?.listenAddresses, rules(name, share)?.requestHeaders];
   t.deepEqual([found("git.test/", 0)[0], found("git.test/", 1)[0]], [vpn, vpn]);
   t.deepEqual(found("git.test/api"), [vpn, []]);

@@ -48,7 +48,8 @@ class Bed {
   }
 }
 
-const [A, B] = ["a.test", "b.test"];
+const A = "a.test";
+const B = "b.test";
 const CASES: readonly (readonly [string, readonly Service[], readonly string[]])[] = [
   [
     "each host has each path, in order",
@@ -85,8 +86,10 @@ const CASES: readonly (readonly [string, readonly Service[], readonly string[]])
   [
     "each keeps its own path of a host",
     [
-      ...[routed("web", { host: A }), routed("api", { host: A, path: "/api" })],
-      ...[routed("web", { host: A, path: "/,/api" }), routed("api", { host: A, path: "/,/api" })],
+      routed("web", { host: A }),
+      routed("api", { host: A, path: "/api" }),
+      routed("web", { host: A, path: "/,/api" }),
+      routed("api", { host: A, path: "/,/api" }),
     ],
     ["a.test/ web=100 acme", "a.test/api api=100 acme"],
   ],

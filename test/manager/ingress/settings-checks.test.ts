@@ -73,16 +73,16 @@ test("invalid settings are refused by name", (t) => {
 test("settings are stored in one form, and without a key that came with the roots", (t) => {
   const { certificatePem, keyPem } = selfSignedCertificate({ commonName: "root", dnsNames: ["ca.test"] }, Date.now());
   const asked = enabled({
-    ...{
-      constraints: [` ${EDGE}`, EDGE],
-      acmeDirectory: "HTTPS://CA.test:443/dir",
-      acmeRoots: keyPem + certificatePem,
-    },
+    constraints: [` ${EDGE}`, EDGE],
+    acmeDirectory: "HTTPS://CA.test:443/dir",
+    acmeRoots: keyPem + certificatePem,
     trustedProxies: ["10.0.0.1/32", "10.0.0.1", "FD00:0::/64"],
     ...dns({ endpoint: "https://DNS.test/", domains: ["*.Shop.test", "shop.test."], resolvers: ["::1", "[::1]:54"] }),
   });
   const stored = enabled({
-    ...{ constraints: [EDGE], acmeDirectory: "https://ca.test/dir", acmeRoots: certificatePem },
+    constraints: [EDGE],
+    acmeDirectory: "https://ca.test/dir",
+    acmeRoots: certificatePem,
     trustedProxies: ["10.0.0.1", "fd00::/64"],
     ...dns({ resolvers: ["::1", "[::1]:54"] }),
   });
@@ -108,14 +108,16 @@ function traefik(spec: ServiceSpec, nodeId = "n1", state = TaskState.RUNNING): S
 function withEngine(engineVersion: string, role: NodeRole): Setup {
   return (tx) =>
     change(tx, "node", "n3", (node) => ({
-      ...{ ...node, role },
+      ...node,
+      role,
       description: { ...node.description!, engine: { engineVersion, labels: {}, plugins: [] } },
     }));
 }
 
 const withoutRouteRules: Setup = (tx) =>
   change(tx, "node", "n3", (node) => ({
-    ...{ ...node, role: NodeRole.MANAGER },
+    ...node,
+    role: NodeRole.MANAGER,
     description: {
       ...node.description!,
       engine: { engineVersion: "", labels: { [FEATURES_LABEL]: "http-routes" }, plugins: [] },
@@ -170,7 +172,8 @@ for (const [what, setups, settings, message] of CHANGES) {
 }
 
 test("the proxy's ports cannot be newly published in the mesh while the ingress is enabled", async (t) => {
-  const [off, running] = [await storeWith(), await storeWith(on)];
+  const off = await storeWith();
+  const running = await storeWith(on);
   const check = (store: Store, spec: ServiceSpec, before?: ServiceSpec) => () =>
     store.view((read) =>
       checkProxyPorts(serviceWrite(store, spec, before && { ...Service.create(), spec: before }), read),

@@ -145,7 +145,8 @@ test("rows and services over the wire, acknowledgements, and a node that goes aw
     }),
   );
   const ingressId = cluster.agents[0]!.node!.attachments[0]!.network!.id;
-  const [one, two] = [new TestLink(t, cluster, 1), new TestLink(t, cluster, 2)];
+  const one = new TestLink(t, cluster, 1);
+  const two = new TestLink(t, cluster, 2);
   one.subscribe(shop.id, ingressId);
   two.subscribe(shop.id, ingressId);
   await cluster.until("both know the service, though it has no task", () =>
@@ -171,7 +172,8 @@ test("rows and services over the wire, acknowledgements, and a node that goes aw
 
 test("a link that says that it is another node's is refused, a second link of a node ends the first", async (t) => {
   const cluster = await TestCluster.start(t, 2);
-  const [first, second] = [new TestLink(t, cluster, 2), new TestLink(t, cluster, 2)];
+  const first = new TestLink(t, cluster, 2);
+  const second = new TestLink(t, cluster, 2);
   await cluster.until("one link is left", () => (first.ended === undefined) !== (second.ended === undefined));
   const left = first.ended ? second : first;
   t.regex((first.ended ?? second.ended)!.message, /a new link/);
@@ -267,7 +269,8 @@ test("the rows of a node that returns to Docker are removed, and no row waits fo
   const cluster = await TestCluster.start(t, 2);
   const net = await cluster.createNetwork("net");
   const tasks = await everywhere(cluster, "all", net.id);
-  const [staying, returning] = [new TestLink(t, cluster, 1), new TestLink(t, cluster, 2)];
+  const staying = new TestLink(t, cluster, 1);
+  const returning = new TestLink(t, cluster, 2);
   const [kept, dropped] = [1, 2].map((number) => rowOf(tasks.get(nodeId(number))!, net.id));
   for (const link of [staying, returning]) link.subscribe(net.id);
   returning.publish(dropped!);

@@ -128,7 +128,8 @@ test("a broken path is written once, outlasts a new session and a clone, and is 
 });
 
 test("a new leader keeps a note that is still true, and removes a stale one", async (t) => {
-  const [still, stale] = [await term(t, NOTE), await term(t, NOTE)];
+  const still = await term(t, NOTE);
+  const stale = await term(t, NOTE);
   const before = still.store.version;
   await still.pass(4, {});
   await still.pass(10, H3_CUT_OFF);

@@ -69,7 +69,8 @@ test("lines of all nodes come in the order of their times, and the stream ends w
   await bothAsked(world);
   const [asked] = agents[0].open;
   t.like(asked, { options: { follow: false, tail: -6, streams: [LogStream.LOG_STREAM_STDERR] } });
-  const [one, two] = [agents[0].publish(), agents[1].publish()];
+  const one = agents[0].publish();
+  const two = agents[1].publish();
   one.send(line(world[2]!, 1, "a"), line(world[2]!, 4, "d"));
   one.send(line(world[2]!, 5, "e"));
   one.close();
@@ -252,7 +253,8 @@ test("nodes that never signal idleness, such as Docker's, delay the others only 
   const { agents, cluster } = world;
   const reading = read(t, world, { follow: true });
   await bothAsked(world);
-  const [one, two] = [agents[0].publish(), agents[1].publish()];
+  const one = agents[0].publish();
+  const two = agents[1].publish();
   one.send(line(world[2]!, 5, "a"));
   two.send(line(world[3]!, 6, "b"));
   await cluster.until("the first", () => reading.lines.length === 1);

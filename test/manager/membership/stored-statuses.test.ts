@@ -6,7 +6,8 @@ import { newNode } from "../../../src/manager/new-node.js";
 import type { Raft } from "../../../src/raft/node/raft.js";
 import { newReplica } from "../../store/replicas.js";
 
-const [SELF, OTHER] = ["self".padEnd(25, "0"), "other".padEnd(25, "0")] as const;
+const SELF = "self".padEnd(25, "0");
+const OTHER = "other".padEnd(25, "0");
 const MEMBER = { raftId: "1", nodeId: SELF, address: "10.0.0.1:2377", isLeader: true, isSelf: true };
 const ALONE = { id: "1", members: () => [MEMBER], peers: () => [], status: () => ({ members: [MEMBER] }) };
 const DOCKER = NodeDescription.fromPartial({ engine: { engineVersion: "29.7.2" } });

@@ -4,9 +4,14 @@ import { kindOf, requestOf } from "../../../src/manager/notifications/formats.js
 import type { Entry } from "../../../src/manager/notifications/message.js";
 
 const ENTRY: Entry = {
-  ...{ status: "firing", ids: ["a"], severity: "error", since: "2026-01-01T00:00:00.000Z" },
+  status: "firing",
+  ids: ["a"],
+  severity: "error",
+  since: "2026-01-01T00:00:00.000Z",
   subject: { kind: "node", id: "n", name: "h1" },
-  ...{ summary: "the node is down", cause: "it is off", command: "docker pull a@sha256:1" },
+  summary: "the node is down",
+  cause: "it is off",
+  command: "docker pull a@sha256:1",
 };
 
 function request(kind: string, entries: readonly Entry[], nowMs = 0, query = "") {

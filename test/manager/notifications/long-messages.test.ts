@@ -41,7 +41,9 @@ function play(stretches: readonly Stretch[], errorsOnly = false, alerts: readonl
     for (const end = second + 60 * minutes; second < end; second += STEP_S) {
       const timeMs = NOW_MS + second * 1000;
       const snapshot = snapshotOf({
-        ...{ nodes: [node("h1")], pins: NO_PINS, backups: BackupOverview.fromPartial({}) },
+        nodes: [node("h1")],
+        pins: NO_PINS,
+        backups: BackupOverview.fromPartial({}),
         ...(typeof objects === "function" ? objects(second) : objects),
       });
       const plan = planAlerts(state, observe(snapshot, findProblems(snapshot, timeMs), timeMs), timeMs, STEP_S * 1000);

@@ -105,7 +105,8 @@ test.serial("a failing delivery is a problem, goes to the other targets, and is 
   t.is(to("a").length, 2, "Retry-After is followed");
   t.regex((await tsctl("why")).stdout, /notifications do not reach a.*429 Too Many.*tsctl notify test a/s);
   const connection = openConnection({ kind: "unix", path: cluster.socket }, { timeoutMs: 60_000 });
-  const [mirror, stop] = [new ClusterMirror(connection), new AbortController()];
+  const mirror = new ClusterMirror(connection);
+  const stop = new AbortController();
   const mirroring = mirror.run(stop.signal).finally(() => connection.close());
   await cluster
     .until("the dashboard knows", () => !!mirror.snapshot?.notifications?.some(({ error }) => error))
@@ -160,7 +161,8 @@ test.serial("heartbeats write nothing, and stop while nobody else can be told", 
 test.serial("bad input gets one line without the URL, and stores nothing", async (t) => {
   const { host, statuses, tsctl, add, to, list } = await start(t);
   const url = `http://${host}/${PRIVATE}`;
-  Object.assign(statuses, { moved: 302, gone: 404 });
+  statuses.moved = 302;
+  statuses.gone = 404;
   for (const [{ status, stderr }, expected] of [
     [await add("moved"), /302 Found, and redirects are not followed/],
     [await add("gone"), /the test of gone failed: the server answered 404 Not Found; check the URL/],
@@ -205,7 +207,8 @@ test.serial("a heartbeat that the server does not count has failed, despite the 
     bodies[name] = body;
     t.regex((await add(name, "--kind heartbeat")).stderr, expected);
   }
-  Object.assign(bodies, { checks: "OK", kuma2: '{"ok":true}' });
+  bodies.checks = "OK";
+  bodies.kuma2 = '{"ok":true}';
   for (const name of ["checks", "kuma2"]) t.is((await add(name, "--kind heartbeat")).status, 0);
   bodies.checks = "OK (not found)";
   await cluster.pass(70_000);

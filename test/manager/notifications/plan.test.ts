@@ -53,9 +53,17 @@ function play(phases: readonly Phase[]): readonly string[] {
 
 /** The kinds by the last word of a key. */
 const KINDS: Readonly<Record<string, Problem["kind"]>> = {
-  ...{ failing: "tasks-failing", unplaced: "tasks-unplaced", "given-up": "tasks-given-up", update: "update-stalled" },
-  ...{ disk: "node-disk", path: "node-path", down: "node-down", "limit-memory": "task-limit" },
-  ...{ s3: "backup-fault", move: "move-failed", labels: "ignored-label" },
+  failing: "tasks-failing",
+  unplaced: "tasks-unplaced",
+  "given-up": "tasks-given-up",
+  update: "update-stalled",
+  disk: "node-disk",
+  path: "node-path",
+  down: "node-down",
+  "limit-memory": "task-limit",
+  s3: "backup-fault",
+  move: "move-failed",
+  labels: "ignored-label",
 };
 
 function problem(path: string, more: Partial<Problem> = {}): Problem {

@@ -43,8 +43,10 @@ function updating(message: string, order = Order.STOP_FIRST, failureAction = Fai
   };
 }
 
-const [STOP_FIRST, START_FIRST] = [updating(WAITING), updating(WAITING, Order.START_FIRST)];
-const [BEGUN, BEGUN_BESIDE] = [updating("update in progress"), updating("update in progress", Order.START_FIRST)];
+const STOP_FIRST = updating(WAITING);
+const START_FIRST = updating(WAITING, Order.START_FIRST);
+const BEGUN = updating("update in progress");
+const BEGUN_BESIDE = updating("update in progress", Order.START_FIRST);
 const withSpec = (service: Service, spec: Partial<NonNullable<Service["spec"]>>): Service => ({
   ...service,
   spec: { ...service.spec!, ...spec },

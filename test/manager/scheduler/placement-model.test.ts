@@ -105,7 +105,8 @@ function placeSimply(state: ClusterState, nodes: readonly Node[], group: readonl
       return [failures, tasks, entry.tasks, -entry.headroom, entry.rank];
     };
     const [best] = fitting.sort((a, b) => {
-      const [x, y] = [keys(a), keys(b)];
+      const x = keys(a);
+      const y = keys(b);
       const at = x.findIndex((key, i) => key !== y[i]);
       return at < 0 ? 0 : x[at]! - y[at]!;
     });

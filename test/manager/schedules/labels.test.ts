@@ -79,7 +79,8 @@ test("swarm-cronjob's expressions mean what they do there, and our own label kee
     const first = cron.next(Date.UTC(2026, 0, 1, 12));
     return [first, cron.next(first)].map((atMs) => new Date(atMs).toISOString().slice(5, 16)).join(" ");
   };
-  const [mondays, daily] = ["01-05T00:00 01-12T00:00", "01-02T00:00 01-03T00:00"];
+  const mondays = "01-05T00:00 01-12T00:00";
+  const daily = "01-02T00:00 01-03T00:00";
   for (const [schedule, expected] of [
     ["0 0 */1 * 1", mondays],
     ["0 0 0 ?/1 * MON", mondays],

@@ -29,7 +29,8 @@ test("a job runs at its time, and not when it is created, updated, scaled or rol
   await job.pass(9);
   t.deepEqual(job.tasks, []);
   t.is(utcText(timestampMs((await job.status())?.next)), "2026-01-01T00:00:10Z");
-  const [before, events] = [serviceVersion(), job.events];
+  const before = serviceVersion();
+  const events = job.events;
   await job.pass(1);
   await job.end(COMPLETE);
   t.is(job.states, "SUCCEEDED");

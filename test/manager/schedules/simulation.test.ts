@@ -182,7 +182,8 @@ class World {
         const run = records
           .find((one) => one.serviceId === serviceId)
           ?.runs.find(({ number }) => number === jobIteration?.index);
-        const [timeMs, ran] = [timestampMs(run?.scheduled), getOrAdd(this.ran, serviceId, () => new Set<number>())];
+        const timeMs = timestampMs(run?.scheduled);
+        const ran = getOrAdd(this.ran, serviceId, () => new Set<number>());
         if (timeMs === 0 || timeMs % PERIODS_MS[serviceId]! !== 0)
           this.defects.push(`${serviceId}: a task has no time`);
         if (ran.has(timeMs)) this.defects.push(`${serviceId}: ${utcText(timeMs)} is doubled`);

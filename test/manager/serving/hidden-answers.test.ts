@@ -35,8 +35,18 @@ interface Method {
 }
 
 const METHODS: readonly Method[] = [
-  ...[ControlService, LogsService, ClusterImagesService, FailureLogsService, HistoryService, IngressService],
-  ...[PlannerService, ReleasesService, SchedulesService, ServiceImagesService, VolumePinsService, VolumeAccessService],
+  ControlService,
+  LogsService,
+  ClusterImagesService,
+  FailureLogsService,
+  HistoryService,
+  IngressService,
+  PlannerService,
+  ReleasesService,
+  SchedulesService,
+  ServiceImagesService,
+  VolumePinsService,
+  VolumeAccessService,
 ].flatMap((service) => Object.values(service));
 const DUMP = "tswarm.backup.dump";
 const OF_OTHERS = "acme ca config default dns dump earlier env hook job log mount move process share step volume";
@@ -181,7 +191,8 @@ test("a limited certificate is told the secrets of its own services, and no othe
   const answers = async (client: Client, method: Method | undefined) =>
     secretsIn((await Promise.all(requests.map((fields) => ask(client, method!, fields)))).join());
   const limited = await connectAs(t, cluster, "limited");
-  const [seen, seenByAdministrator] = [new Set<string>(), new Set<string>()];
+  const seen = new Set<string>();
+  const seenByAdministrator = new Set<string>();
   for (const path of LIMITED_CALLS.keys()) {
     const method = METHODS.find((one) => one.path === path);
     t.truthy(method, `add the service of ${path} to METHODS`);

@@ -54,8 +54,12 @@ test("a move copies while the service runs, and the rest when all users have end
   world.slow.clear();
   await world.pass(1000);
   t.deepEqual(steps.slice(0, 6), [
-    ...["inspect on a, 2", "receive on b, 2", "copy on a, 2", "sync on b, 2"],
-    ...["final copy on a, 0", "commit on b, 0"],
+    "inspect on a, 2",
+    "receive on b, 2",
+    "copy on a, 2",
+    "sync on b, 2",
+    "final copy on a, 0",
+    "commit on b, 0",
   ]);
   t.deepEqual([world.nodesOf("db"), world.nodesOf("reader"), world.copies()], [["b"], ["b"], ["b"]]);
   t.deepEqual(world.disks.get("b")!.get("data")!.rows.slice(0, rows.length), rows);

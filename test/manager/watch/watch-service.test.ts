@@ -137,7 +137,8 @@ test("include_old_object tells of an update what was before", async (t) => {
   await store.update((tx) => tx.update("task", { ...tx.get("task", "t1")!, slot: 2 }));
   await watching.got(3);
   const slots = watching.messages.slice(1).map(({ events: [event] }) => {
-    const [now, before] = [event!.object?.Object, event!.oldObject?.Object];
+    const now = event!.object?.Object;
+    const before = event!.oldObject?.Object;
     return [now?.$case === "task" && now.value.slot, before?.$case === "task" ? before.value.slot : undefined];
   });
   t.deepEqual(slots, [

@@ -155,8 +155,18 @@ test("the report gives a text once for all its subjects, wraps, and ends with th
   ];
   const down = ["    - down until the host is", "      back: db"];
   t.deepEqual(findingLines(findings, 30), [
-    ...["Interruptions:", "  host a", ...down, "  host b", ...down, ""],
-    ...["Warnings:", "  services db, web", "    - its update is paused", ""],
-    ...["Cannot move:", "  cluster", "    - wait"],
+    "Interruptions:",
+    "  host a",
+    ...down,
+    "  host b",
+    ...down,
+    "",
+    "Warnings:",
+    "  services db, web",
+    "    - its update is paused",
+    "",
+    "Cannot move:",
+    "  cluster",
+    "    - wait",
   ]);
 });

@@ -23,7 +23,10 @@ const PORTS: readonly PublishedPort[] = [
   [8080, 8080],
   [9090, 80],
 ].map(([port = 0, targetPort = 0]) => ({
-  ...{ protocol: "udp", port, targetPort, hasIpv6: port !== targetPort },
+  protocol: "udp",
+  port,
+  targetPort,
+  hasIpv6: port !== targetPort,
   today: { link: OLD.name, address: "172.18.0.2", port: targetPort },
 }));
 
@@ -151,7 +154,8 @@ function addressOn({ subnet }: Bridge, host: number): string {
 
 /** Gives the router's link to the server the name and subnet of a bridge, and translates the ports to the server. */
 function useBridge({ router, server }: Network, link: string, bridge: Bridge): void {
-  const [gateway, task] = [addressOn(bridge, 1), addressOn(bridge, 2)];
+  const gateway = addressOn(bridge, 1);
+  const task = addressOn(bridge, 2);
   shell(server, `ip addr add ${task}/16 dev eth0; ip route replace default via ${gateway}`);
   const translations = PORTS.map(
     ({ port, targetPort }) =>
@@ -189,10 +193,8 @@ async function reach({ client, router, server }: Network, bridge: Bridge): Promi
 
 /** The first question makes the client learn its neighbour, and the one from the router itself comes last. */
 async function reachesOverIpv6({ client, router }: Network): Promise<boolean> {
-  const [listener, other] = [
-    await serve(router, "proxy", 8080, ADDRESS.router6),
-    await serve(router, "other", 7, ADDRESS.router6),
-  ];
+  const listener = await serve(router, "proxy", 8080, ADDRESS.router6);
+  const other = await serve(router, "other", 7, ADDRESS.router6);
   try {
     await until("IPv6 works", async () =>
       (await askUdp(client, { address: ADDRESS.router6, port: 7 })).startsWith("other"),

@@ -85,7 +85,10 @@ test.serial("a folder that was copied while it ran includes the entry after its 
   const { index, objects } = await readDockerStore(folder);
   t.deepEqual([index, objects.service.length, objects.network.length, objects.task.length], [67, 2, 4, 12]);
   t.deepEqual(readDockerSettings(folder), {
-    ...{ listenAddr: "0.0.0.0:2377", advertiseAddr: "10.88.0.11:2377", dataPathAddr: "", localAddr: "10.88.0.11" },
+    listenAddr: "0.0.0.0:2377",
+    advertiseAddr: "10.88.0.11:2377",
+    dataPathAddr: "",
+    localAddr: "10.88.0.11",
     managers: [{ nodeId: "wdihuyshankn2p3pwqkfyqw57", addr: "10.88.0.11:2377" }],
   });
 });

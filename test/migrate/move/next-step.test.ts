@@ -51,8 +51,15 @@ function nodeOf(
 function planned(given: Case): string {
   const { role = "worker", standIn, task } = given;
   const record: MigrationRecord = {
-    ...{ goal: "tswarm", nodeId: "own", isOnlyHost: false, wasManager: true, availability: Availability.ACTIVE },
-    ...{ managers: [], rootPem: "", dataPathPort: 0, running: {} },
+    goal: "tswarm",
+    nodeId: "own",
+    isOnlyHost: false,
+    wasManager: true,
+    availability: Availability.ACTIVE,
+    managers: [],
+    rootPem: "",
+    dataPathPort: 0,
+    running: {},
     ...given.record,
   };
   const host: HostFacts = { side: "docker", manages: false, isConnected: true, containers: 0, ...given.host };

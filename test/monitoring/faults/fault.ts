@@ -2,7 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { Cluster, type ClusterOptions } from "../../../scripts/fabric/cluster.js";
+import { Cluster } from "../../../scripts/fabric/cluster.js";
+import type { ClusterOptions } from "../../../scripts/fabric/cluster-options.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";

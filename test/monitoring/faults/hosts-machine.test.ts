@@ -9,7 +9,9 @@ const setClock = (aheadSeconds: number) => machine.run(`date -s @${Math.round(Da
 
 function wrongClock(name: string, aheadSeconds: number, problem: RegExp): Fault {
   return {
-    ...{ name, problem, command: /^ssh \S+ timedatectl set-ntp true$/ },
+    name,
+    problem,
+    command: /^ssh \S+ timedatectl set-ntp true$/,
     cause: async () => void (await setClock(aheadSeconds)),
     // The machine has neither systemd nor a time server, so the test sets the clock in their place.
     helps: async () => void (await setClock(0)),

@@ -48,7 +48,9 @@ export class MachineNode {
 
   /** Boots the machine, and waits until its node is ready. Its state directory is on /dev/loop0. */
   async join(): Promise<void> {
-    const [cluster, name, share] = [this.#cluster, this.#name, this.#share];
+    const cluster = this.#cluster;
+    const name = this.#name;
+    const share = this.#share;
     const { namespace, address } = cluster.host(name);
     const [, manager, , token] = await cluster.joinFlags(cluster.managers[0]!, "worker");
     mkdirSync(share);
@@ -67,7 +69,8 @@ export class MachineNode {
 
   /** Runs a shell script in the machine. @returns its output and errors */
   async run(script: string): Promise<string> {
-    const [draft, output] = [join(this.#share, "draft"), join(this.#share, "output")];
+    const draft = join(this.#share, "draft");
+    const output = join(this.#share, "output");
     rmSync(output, { force: true });
     writeFileSync(draft, script);
     renameSync(draft, join(this.#share, "script"));

@@ -70,7 +70,8 @@ kernelTest("entries of the kernel, whole and filtered", NEEDS, (t) => {
 kernelTest("entries of IPv6, whole and filtered by address", { needs: ["conntrack", "ipv6"] }, (t) => {
   const to = (backend: string, sourcePort: number): ConntrackEntry => {
     const { original, reply, ...rest } = flow("10.0.0.5", sourcePort);
-    const [source, destination] = ["fd00::2", "fd00:9::9"];
+    const source = "fd00::2";
+    const destination = "fd00:9::9";
     return {
       ...rest,
       original: { ...original, source, destination },

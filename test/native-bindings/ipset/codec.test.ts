@@ -31,7 +31,8 @@ const entries: fc.Arbitrary<IpsetEntry> = fc.record(
 
 /** Builds the message in which the kernel would list an entry that was added. */
 function listed(entry: IpsetEntry): Buffer {
-  const [request, list] = [new MessageWriter(), new MessageWriter()];
+  const request = new MessageWriter();
+  const list = new MessageWriter();
   writeIpsetOperation(request, { kind: "add", set: SET, entry });
   const data = parseAttributes(parseMessages(request.bytes())[0]!.payload, NFGENMSG_BYTES).get(ipset.IPSET_ATTR_DATA)!;
   beginMessage(list, ipset.IPSET_CMD_LIST).attrString(ipset.IPSET_ATTR_SETNAME, SET.name);

@@ -91,7 +91,8 @@ for (const [name, destination] of Object.entries(destinations)) {
     const kind = name.includes("_set_") ? "set-destination" : "add-destination";
     const ours = parseMessages(Buffer.from(request({ kind, key: { family: "ipv4", mark: 256 }, destination }), "hex"));
     const theirs = parseMessages(Buffer.from(captured(name).request_hex, "hex"));
-    const [mine, its] = [parseGeneric(ours[0]!.payload), parseGeneric(theirs[0]!.payload)];
+    const mine = parseGeneric(ours[0]!.payload);
+    const its = parseGeneric(theirs[0]!.payload);
     t.is(mine.command, its.command);
     t.is(mine.attributes.get(2)?.toString("hex"), its.attributes.get(2)?.toString("hex"));
     const itsService = parseAttributes(its.attributes.get(1)!);

@@ -78,7 +78,8 @@ test("a scheduler name that does not fit its field is refused", (t) => {
 
 test("100,000 mutated messages are read or refused as malformed, nothing else", (t) => {
   const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
-  let [read, refused] = [0, 0];
+  let read = 0;
+  let refused = 0;
   const attempt = (parse: () => unknown) => {
     try {
       parse();
@@ -93,9 +94,11 @@ test("100,000 mutated messages are read or refused as malformed, nothing else", 
     [service, destination, fc.array(mutation, { minLength: 50, maxLength: 50 })],
     { numRuns: 1000 },
     (s, d, mutations) => {
-      const [serviceBytes, destinationBytes] = [encodeService(s), encodeDestination(d)];
+      const serviceBytes = encodeService(s);
+      const destinationBytes = encodeDestination(d);
       for (const [at, byte] of mutations) {
-        const [one, two] = [Buffer.from(serviceBytes), Buffer.from(destinationBytes)];
+        const one = Buffer.from(serviceBytes);
+        const two = Buffer.from(destinationBytes);
         one[at % one.length] = byte;
         two[at % two.length] = byte;
         attempt(() => parseService(attributesOf(one)));

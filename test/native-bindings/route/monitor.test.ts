@@ -88,7 +88,8 @@ kernelTest("a monitor that nobody reads overruns for real", { needs: ["vxlan", "
       }),
     );
     t.is(socket.executeAll(operations).size, 0);
-    let [overruns, waits] = [0, 0];
+    let overruns = 0;
+    let waits = 0;
     for (let notices = monitor.wait(0); notices.length > 0 && waits < 1000; notices = monitor.wait(0), waits++) {
       if (notices === "overrun") overruns++;
     }

@@ -142,7 +142,8 @@ for (const [what, change] of [
 
 test("mutated messages are read or refused as malformed, nothing else", (t) => {
   const mutation = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }));
-  let [read, refused] = [0, 0];
+  let read = 0;
+  let refused = 0;
   forAll(t, [device, fc.array(mutation, { minLength: 50, maxLength: 50 })], { numRuns: 400 }, (value, mutations) => {
     const bytes = encode(value);
     for (const [at, byte] of mutations) {

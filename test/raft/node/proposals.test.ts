@@ -27,7 +27,9 @@ test("of two proposals at the same index, only that of the earlier term is rejec
 
 test("with a round trip of 150 ms, each concurrent client commits about one write per round trip", async (t) => {
   const cluster = await TestCluster.of(3, { electionTicks: 20 });
-  const [roundTripMs, inFlight, spanMs] = [150, 64, 6000];
+  const roundTripMs = 150;
+  const inFlight = 64;
+  const spanMs = 6000;
   cluster.board.delayMs = roundTripMs / 2;
   await cluster.pass(1000);
   const { node } = cluster.leader!;

@@ -54,7 +54,8 @@ test("a leader hands over to SwarmKit only when no other member is reachable", a
   const cluster = await TestCluster.of(1);
   const docker = await joinAsSwarmKit(cluster, "d");
   await cluster.agree(t);
-  const [a, b] = [cluster.get("a"), await cluster.join("b")];
+  const a = cluster.get("a");
+  const b = await cluster.join("b");
   for (const [from, to] of [
     [a, b],
     [b, a],

@@ -92,7 +92,8 @@ test("reordered or duplicated frames fail to decrypt", async (t) => {
   const file = disk.file(NAME);
   const [first, second] = framesOf(file) as [{ offset: number; length: number }, { offset: number; length: number }];
   t.is(first.length, second.length);
-  const [one, two] = [file.read(first.offset, first.length), file.read(second.offset, second.length)];
+  const one = file.read(first.offset, first.length);
+  const two = file.read(second.offset, second.length);
   file.write(first.offset, two);
   await t.throwsAsync(read(disk), { instanceOf: LogDamagedError, message: /frame 0 cannot be decrypted/ });
   file.write(second.offset, one);

@@ -138,7 +138,8 @@ const RULES: readonly (readonly [name: string, run: Run])[] = [
     async (bed, t) => {
       const storage = await loaded(bed);
       await storage.append(batch(entries(1, 5), hardState(1, 5)));
-      const [one, two] = [await storage.createSnapshot(snapshotAt(4)), await storage.createSnapshot(snapshotAt(5))];
+      const one = await storage.createSnapshot(snapshotAt(4));
+      const two = await storage.createSnapshot(snapshotAt(5));
       await one.write(Buffer.from("one"));
       await two.write(Buffer.from("two"));
       await two.abort();

@@ -183,7 +183,9 @@ export class CrashStory {
     const metadata = snapshotAt(index, member.term);
     await this.#store(storage, metadata);
     if (this.#random() < 0.2) return;
-    member.lastIndex = member.commit = member.snapshotIndex = index;
+    member.lastIndex = index;
+    member.commit = index;
+    member.snapshotIndex = index;
     member.terms.set(index, member.term);
     const state = hardState(member.term, index, member.vote);
     const acknowledge = this.#model.install(index, state);

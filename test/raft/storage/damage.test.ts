@@ -142,7 +142,8 @@ test("swapped files are reported", async (t) => {
     const some = names.filter((name) => name.endsWith(suffix));
     for (let at = 1; at < some.length; at++) {
       const disk = await writtenLog();
-      const [one, other] = [some[at - 1]!, some[at]!];
+      const one = some[at - 1]!;
+      const other = some[at]!;
       disk.renameNow(one, "aside");
       disk.renameNow(other, one);
       disk.renameNow("aside", other);
@@ -152,7 +153,8 @@ test("swapped files are reported", async (t) => {
 });
 
 test("a segment of another log with the same key and name is reported", async (t) => {
-  const [disk, other] = [await writtenLog(), await writtenLog()];
+  const disk = await writtenLog();
+  const other = await writtenLog();
   const names = disk.names().filter((name) => name.endsWith(".wal"));
   const name = names[1]!;
   t.true(other.names().includes(name));

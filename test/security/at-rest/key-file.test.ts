@@ -57,7 +57,8 @@ test("with a KEK the file holds no key, and opens with this KEK alone", async (t
 
 test("the KEK is changed, and taken away", async (t) => {
   const file = memoryFile();
-  const [first, second] = [makeKek(), makeKek()];
+  const first = makeKek();
+  const second = makeKek();
   const keys = await KeyFile.create({ file });
   const { current } = keys;
   await keys.setKek(first, 1);

@@ -171,7 +171,8 @@ test("other roots for the same certificate, as long as it chains to them", async
 
 test("with an unlock key the key is sealed, at once and from then on; without it again it is open", async (t) => {
   const folder = await emptyFolder(t);
-  const [kek, next] = [makeKek(), makeKek()];
+  const kek = makeKek();
+  const next = makeKek();
   const store = CertificateStore.at(folder);
   await store.save(first);
   await store.reseal(kek);

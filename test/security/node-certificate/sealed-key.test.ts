@@ -36,7 +36,8 @@ test("a fixed test vector of a sealed key can still be opened", (t) => {
 test("a sealed key opens with its unlock key alone, and is another text each time", (t) => {
   const { keyPem } = makeCsr();
   const kek = makeKek();
-  const [one, other] = [sealKey(keyPem, kek), sealKey(keyPem, kek)];
+  const one = sealKey(keyPem, kek);
+  const other = sealKey(keyPem, kek);
   t.not(one, other);
   t.is(unsealKey(one, kek, "key"), keyPem);
   const reasonOf = (key: Uint8Array | undefined, text = one) =>

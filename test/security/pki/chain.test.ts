@@ -192,7 +192,8 @@ test("a root with path length 0 permits no intermediate, and one with path lengt
     const { ok } = openssl.says("verify", "-CAfile", "ca.crt", "-untrusted", chain, chain);
     return { certificatePem, rootPem: above.certificatePem, isValid: ok };
   };
-  const [narrow, wide] = [over(0), over(1)];
+  const narrow = over(0);
+  const wide = over(1);
   t.false(narrow.isValid);
   t.is(t.throws(() => checkChain(narrow), { instanceOf: CertificateError })?.fault, "untrusted");
   t.true(wide.isValid);

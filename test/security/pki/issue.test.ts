@@ -129,7 +129,9 @@ test("malformed ids are rejected", (t) => {
 });
 
 test("during a root rotation a certificate verifies against either root or both, and against no other", (t) => {
-  const [old, next, other] = [makeRootCa(NOW), makeRootCa(NOW), makeRootCa(NOW)];
+  const old = makeRootCa(NOW);
+  const next = makeRootCa(NOW);
+  const other = makeRootCa(NOW);
   const intermediatesPem = crossSign(next.certificatePem, old);
   const { chainPem } = issue({ ...next, intermediatesPem }, { role: NodeRole.MANAGER });
   t.is(readCertificates(chainPem).length, 2);
@@ -141,14 +143,16 @@ test("during a root rotation a certificate verifies against either root or both,
   t.false(openssl.verify(chainPem, other.certificatePem).ok);
   const crossed = openssl.run("x509", "-in", openssl.write("crossed.crt", intermediatesPem), "-noout", "-text");
   t.regex(crossed, /CA:TRUE/);
-  const [made, was] = [parseCertificatePem(intermediatesPem), parseCertificatePem(next.certificatePem)];
+  const made = parseCertificatePem(intermediatesPem);
+  const was = parseCertificatePem(next.certificatePem);
   t.deepEqual(made.publicKeyDer, was.publicKeyDer);
   t.is(made.notAfterMs, was.notAfterMs);
   t.deepEqual(made.authorityKeyId, parseCertificatePem(old.certificatePem).subjectKeyId);
 });
 
 test("connections succeed for all combinations of old and new certificates and roots", async (t) => {
-  const [old, next] = [makeRootCa(NOW), makeRootCa(NOW)];
+  const old = makeRootCa(NOW);
+  const next = makeRootCa(NOW);
   const both = old.certificatePem + next.certificatePem;
   const turning = { ...next, intermediatesPem: crossSign(next.certificatePem, old) };
   const before = { ...issue(old, { role: NodeRole.MANAGER }), trusts: old.certificatePem };
@@ -199,7 +203,8 @@ async function connects(server: Side, client: Side): Promise<boolean> {
 
 test("what is no root is not cross-signed, and what allows no intermediates cross-signs nothing", (t) => {
   const openssl = new OpenSsl(t);
-  const [old, next] = [makeRootCa(NOW), makeRootCa(NOW)];
+  const old = makeRootCa(NOW);
+  const next = makeRootCa(NOW);
   const faultOf = (act: () => unknown) => t.throws(act, { instanceOf: CertificateError })?.fault;
   t.is(
     faultOf(() => crossSign(issue(old).chainPem, old)),
@@ -226,8 +231,10 @@ test("cross-signing replaces the new root's authority key identifier with the ol
   const own = foreignRoot(openssl, {
     subject: "/CN=swarm-ca",
     extensions: [
-      ...["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"],
-      ...["subjectKeyIdentifier=hash", "authorityKeyIdentifier=keyid:always"],
+      "basicConstraints=critical,CA:TRUE",
+      "keyUsage=critical,keyCertSign,cRLSign",
+      "subjectKeyIdentifier=hash",
+      "authorityKeyIdentifier=keyid:always",
     ],
   });
   const old = makeRootCa(NOW);

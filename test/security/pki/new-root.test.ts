@@ -63,7 +63,8 @@ const faultOf = (certificatePem: string, keyPem: string | undefined, nowMs = NOW
 };
 
 test("a new root is rejected for several certificates, a bad key or certificate, future validity or a missing CA flag", (t) => {
-  const [one, other] = [makeRootCa(NOW), makeRootCa(NOW)];
+  const one = makeRootCa(NOW);
+  const other = makeRootCa(NOW);
   t.is(faultOf(one.certificatePem, one.keyPem), undefined);
   t.is(faultOf(one.certificatePem + other.certificatePem, one.keyPem), "too-many");
   t.is(faultOf(one.certificatePem, other.keyPem), "key-mismatch");

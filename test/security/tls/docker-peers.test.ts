@@ -100,7 +100,8 @@ function rotated(certificate: NodeCertificate, intermediatePem: string, old: Aut
 for (const namesItself of [false, true]) {
   test(`a cross-signed root ${namesItself ? "that names its own" : "that names no"} key is trusted both ways`, async (t) => {
     const bed = await RemoteBed.start(t);
-    const [old, next] = [bed.authority, new Authority()];
+    const old = bed.authority;
+    const next = new Authority();
     const intermediatePem = crossSigned(next, old, namesItself);
     const renewed = new TlsIdentity(rotated(next.certificate("w", NodeRole.WORKER), intermediatePem, old));
     // Later connections resume the session of the first, where that is possible.
@@ -117,7 +118,9 @@ for (const namesItself of [false, true]) {
 
 test("a cross-signed root excuses no other fault of a certificate", async (t) => {
   const bed = await RemoteBed.start(t);
-  const [old, next, stranger] = [bed.authority, new Authority(), new Authority()];
+  const old = bed.authority;
+  const next = new Authority();
+  const stranger = new Authority();
   const intermediatePem = crossSigned(next, old);
   const expired = { fromMs: Date.now() - 120_000, untilMs: Date.now() - 60_000 };
   const invalid = [

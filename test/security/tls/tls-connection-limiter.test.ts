@@ -19,7 +19,9 @@ const LIMITS: ConnectionLimits = {
 test("each limit rejects the connection beyond it, and admits another once there is room", (t) => {
   const gate = new TlsConnectionLimiter(LIMITS);
   const open = (address: string) => gate.open(address) as AdmittedConnection;
-  const [a, b, c] = [open("1.1.1.1"), open("1.1.1.1"), open("1.1.1.1")];
+  const a = open("1.1.1.1");
+  const b = open("1.1.1.1");
+  const c = open("1.1.1.1");
   t.is(gate.open("1.1.1.1"), "handshakesPerAddress");
   t.is(gate.verified(a, undefined), undefined);
   t.is(gate.verified(b, undefined), undefined);

@@ -61,7 +61,8 @@ configs: { site: { content: a }, page: { content: '{{ secret "key" }}', template
 
 test("a port is taken only after another service has given it up", async (t) => {
   const { stack } = await start(t);
-  const [free, taking] = ["{ image: a }", "{ image: a, ports: ['80:80'] }"];
+  const free = "{ image: a }";
+  const taking = "{ image: a, ports: ['80:80'] }";
   t.is((await stack("deploy", `services: { old: ${taking} }`)).status, 0);
   const early = await stack("deploy", `services: { new: ${taking}, old: ${free} }`);
   t.regex(early.stderr, /nothing was changed: service shop_new: port '80' is already in use by service 'shop_old'/);

@@ -83,7 +83,8 @@ const GAINS: readonly (readonly [before: string, after: string, own: string, mig
 
 for (const [before, after, ...expected] of GAINS) {
   test(`from "${before}" to "${after}"`, (t) => {
-    const [stack, live] = [shop(file(after)), deployed(shop(file(before)))];
+    const stack = shop(file(after));
+    const live = deployed(shop(file(before)));
     const keysOf = (isMigrated: boolean) => ignoredKeys(stack, live, () => isMigrated).map(({ key }) => key);
     t.deepEqual([keysOf(false).join(), keysOf(true).join()], expected);
   });

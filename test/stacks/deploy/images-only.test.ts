@@ -26,7 +26,8 @@ volumes: { data: {} }`;
 
 async function start(t: ExecutionContext) {
   const cluster = await TestCluster.start(t, 0);
-  const [laptop, checkout] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const laptop = temporaryDirectory(t);
+  const checkout = temporaryDirectory(t);
   const run = (folder: string, words: string, text: string, env: Record<string, string>) => {
     writeFileSync(join(folder, "compose.yaml"), text);
     const flags = ["--resolve-image", "never", "-c", join(folder, "compose.yaml")];

@@ -12,4 +12,5 @@ export function compose(services: Readonly<Record<string, Values | undefined>>, 
   return JSON.stringify({ services: Object.fromEntries(all), ...more });
 }
 
-export const [A, B] = [{ host: "a.test" }, { host: "b.test" }];
+export const A = { host: "a.test" };
+export const B = { host: "b.test" };

@@ -217,7 +217,8 @@ function conversionOf({
   const service = (name: string, labels: readonly string[]) => ({
     deploy: {
       labels: [
-        ...["zone=outer", `traefik.http.services.${name}.loadbalancer.server.port=80`],
+        "zone=outer",
+        `traefik.http.services.${name}.loadbalancer.server.port=80`,
         ...labels.map((text) => `traefik.http.routers.${text}`),
       ],
     },

@@ -75,7 +75,8 @@ async function startProxy(
 ): Promise<RunningHaproxy> {
   const { routes, passwordFiles } = await tableOf(conversions);
   const setup = {
-    ...{ routes, passwordFiles },
+    routes,
+    passwordFiles,
     servers: Object.fromEntries(routes.flatMap(({ shares }) => shares.map(({ serviceId }) => [serviceId, [task]]))),
     certificates: { [SERVER_NAME]: CERTIFICATE },
   };

@@ -29,8 +29,13 @@ const NODE_OPTIONS = ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt"]
 const UNIT_PROPERTIES = [
   // Tasks still resolve names while the host shuts down.
   "DefaultDependencies=no",
-  ...["CapabilityBoundingSet=", "NoNewPrivileges=yes", "RestrictAddressFamilies=AF_UNIX"],
-  ...["LimitNOFILE=1048576", "OOMScoreAdjust=-500", "SuccessExitStatus=SIGKILL", "SyslogIdentifier=tswarmd"],
+  "CapabilityBoundingSet=",
+  "NoNewPrivileges=yes",
+  "RestrictAddressFamilies=AF_UNIX",
+  "LimitNOFILE=1048576",
+  "OOMScoreAdjust=-500",
+  "SuccessExitStatus=SIGKILL",
+  "SyslogIdentifier=tswarmd",
 ];
 
 /** Sockets are named by the inode number of their namespace. They keep the namespace alive, so no other can get that number. */
@@ -49,7 +54,8 @@ export class SocketKeeper {
   /** Fetches the sockets of an earlier agent. */
   constructor(options: SocketKeeperOptions) {
     this.#options = options;
-    this.#opened = this.#told = this.#connect().catch((error: Error) => this.#warn(error.message));
+    this.#told = this.#connect().catch((error: Error) => this.#warn(error.message));
+    this.#opened = this.#told;
   }
 
   /** Returns the sockets that an earlier agent had in a namespace, which the caller has to close. */

@@ -94,7 +94,9 @@ export class TableGossip implements RowGossip {
     if (!isWanted || !this.#isStarted) {
       clearInterval(this.#ticks);
       clearTimeout(this.#batch);
-      this.#machine = this.#own = this.#batch = undefined;
+      this.#machine = undefined;
+      this.#own = undefined;
+      this.#batch = undefined;
       for (const { done } of this.#waits) done(isWanted ? "deadline" : "applied");
       this.#waits.clear();
     } else if (!this.#machine) {

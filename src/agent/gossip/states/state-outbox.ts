@@ -55,7 +55,9 @@ export class StateOutbox {
   retry(nodeId: string): void {
     for (const { recipients } of this.#byNetwork.values()) {
       const recipient = recipients.get(nodeId);
-      if (recipient) Object.assign(recipient, { attempts: 0, dueMs: 0 });
+      if (!recipient) continue;
+      recipient.attempts = 0;
+      recipient.dueMs = 0;
     }
   }
 

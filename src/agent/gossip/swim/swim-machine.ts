@@ -81,13 +81,19 @@ export class SwimMachine {
     this.#table = table;
     this.#seeds = new SeedSchedule(random);
     this.#membership = new Membership({
-      ...{ self, epochMs, table, awareness },
+      self,
+      epochMs,
+      table,
+      awareness,
       spread: (rumour) => this.#queue.add(`member ${rumour.name}`, encodeMessage(rumour)),
       changed: (member, before) => this.#changed(member, before),
     });
     this.#prober = new Prober(
       {
-        ...{ self, table, awareness, membership: this.#membership },
+        self,
+        table,
+        awareness,
+        membership: this.#membership,
         send: (to, messages) => this.#send(to, messages),
         pingByStream: (to, ping, timeoutMs) =>
           this.#outputs.push({ kind: "exchange", to, request: () => ping, timeoutMs }),

@@ -52,7 +52,10 @@ export async function openRegistry(parts: ImageParts, read: ReadBlob): Promise<L
       response.writeHead(401, { "www-authenticate": `Basic realm="${USER}"`, connection: "close" }).end();
       return;
     }
-    if (problem !== undefined) return void response.writeHead(404).end();
+    if (problem !== undefined) {
+      response.writeHead(404).end();
+      return;
+    }
     answer(parts, send, request, response).catch((error: Error) => {
       if (!response.destroyed) fail(error);
       response.destroy();

@@ -12,7 +12,10 @@ type KnownOutcome = Outcome & { readonly end: Buffer };
 
 const MAX_OUTCOMES = 10_000;
 const FIRST_BYTES = 64 * 1024;
-const [SPACE, QUOTE, SLASH, BACKSLASH] = [0x20, 0x22, 0x2f, 0x5c];
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const SLASH = 0x2f;
+const BACKSLASH = 0x5c;
 
 export class LineMaker {
   readonly #node: string;
@@ -59,7 +62,8 @@ export class LineMaker {
   /** Returns the lines that were made since the last call. */
   take(): { readonly text: Buffer; readonly lines: number } {
     const taken = { text: Buffer.from(this.#text.subarray(0, this.#length)), lines: this.#lines };
-    this.#length = this.#lines = 0;
+    this.#length = 0;
+    this.#lines = 0;
     return taken;
   }
 

@@ -46,8 +46,11 @@ export class LogFile {
 
   async #writeAll(): Promise<void> {
     while (this.#waiting.length > 0) {
-      const [text, lines] = [Buffer.concat(this.#waiting), this.#lines];
-      [this.#waiting, this.#bytes, this.#lines] = [[], 0, 0];
+      const text = Buffer.concat(this.#waiting);
+      const lines = this.#lines;
+      this.#waiting = [];
+      this.#bytes = 0;
+      this.#lines = 0;
       await this.#write(text).then(
         () => this.onDone(lines),
         ({ code, message }: NodeJS.ErrnoException) =>

@@ -161,7 +161,8 @@ export class RequestRecorder {
   async end(): Promise<void> {
     await this.#adopt();
     await this.#closeSocket();
-    this.#config = this.#settings = undefined;
+    this.#config = undefined;
+    this.#settings = undefined;
   }
 
   /** Leaves the socket to the keeper, where further lines wait for the next agent. */
@@ -212,7 +213,8 @@ export class RequestRecorder {
   }
 
   #keep(): void {
-    const [open, { keeper }] = [this.#open, this.#options];
+    const open = this.#open;
+    const { keeper } = this.#options;
     if (!open || open.isKept || !keeper) return;
     open.isKept = true;
     keeper.keep(open.inode + KEEPER_OFFSET, { udp: open.socket.fd, tcp: open.socket.fd });

@@ -170,8 +170,11 @@ function machineOf({ url, skipsVerification }: Upstream): Machine {
   const { protocol, hostname, port } = new URL(url);
   const isTls = protocol === "https:";
   return {
-    ...{ host: hostname, isNamed: !isIPv4(hostname), port: Number(port || (isTls ? 443 : 80)) },
-    ...{ isTls, isVerified: isTls && !skipsVerification },
+    host: hostname,
+    isNamed: !isIPv4(hostname),
+    port: Number(port || (isTls ? 443 : 80)),
+    isTls,
+    isVerified: isTls && !skipsVerification,
   };
 }
 

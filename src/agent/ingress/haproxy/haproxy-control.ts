@@ -210,7 +210,8 @@ export class HaproxyControl {
   async #converge(wanted: ProxyWanted): Promise<Layout> {
     await this.#passwords.serve(wanted.passwordFiles);
     for (let reloads = 0; reloads < 2; ) {
-      const [known, checked] = [this.#known, this.#checked];
+      const known = this.#known;
+      const checked = this.#checked;
       try {
         const layout = await this.#withWorker((session, worker) => this.#round(session, worker, wanted));
         if (layout) return layout;

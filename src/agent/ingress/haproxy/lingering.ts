@@ -19,7 +19,8 @@ export class LingeringBackends {
       this.#backends.set(name, { rules: layout.backends.get(name)!, servers: layout.servers.get(name)! });
     }
     if (this.#backends.size === layout.waiting.length) return layout;
-    const [backends, servers] = [new Map(layout.backends), new Map(layout.servers)];
+    const backends = new Map(layout.backends);
+    const servers = new Map(layout.servers);
     for (const [name, last] of this.#backends) {
       if (backends.has(name)) continue;
       last.untilMs ??= nowMs + this.lingerMs;

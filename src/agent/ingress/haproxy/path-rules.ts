@@ -45,7 +45,8 @@ export function pathRules(paths: Paths): string[] {
   };
   /** Refuses the request if a reading has a route whose prefix the literal path lacks. */
   const compare = (reading: string): string[] => {
-    const [route, spellings] = [`${reading}_route`, `${reading}_spellings`];
+    const route = `${reading}_route`;
+    const spellings = `${reading}_spellings`;
     const lacks = (name: string, prefixes = ""): string =>
       `${REFUSE} { var(txn.${name}) -m found } !{ var(txn.${name}),${prefixes}concat(:,txn.path) ${BEGINS} }`;
     return [

@@ -12,7 +12,8 @@ const BYTE_GROUPS = [[0, 6, 12], [1, 7, 13], [2, 8, 14], [3, 9, 15], [4, 10, 5],
 export function isPassword(password: Uint8Array, hash: string): boolean {
   // crypt(3) would stop reading at a zero byte.
   if (password.length > MAX_PASSWORD_BYTES || password.includes(0)) return false;
-  const [computed, wanted] = [Buffer.from(hashLike(hash, password)), Buffer.from(hash)];
+  const computed = Buffer.from(hashLike(hash, password));
+  const wanted = Buffer.from(hash);
   return computed.length === wanted.length && timingSafeEqual(computed, wanted);
 }
 

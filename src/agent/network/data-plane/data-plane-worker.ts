@@ -194,7 +194,8 @@ function start(): void {
         if (plane.isDirty) scheduleRetry();
         return;
       case "teardown":
-        done = newest = message.sequence;
+        done = message.sequence;
+        newest = message.sequence;
         post({ kind: "done", sequence: done, problems: plane.teardown() });
         return;
       case "stop":

@@ -13,9 +13,11 @@ export function passScopes(dirty: DirtyState, before: NodeWanted | undefined, wa
   const isResized = wanted.networks.some(({ id, mtu }) => (earlier.get(id)?.mtu ?? mtu) !== mtu);
   if (!before || dirty.everything || isResized) return { extend: "all", trim: "all" };
   const changedOf = ({ sandboxes }: NodeWanted) => sandboxes.filter(({ id }) => dirty.sandboxIds.has(id));
-  const [old, now] = [changedOf(before), changedOf(wanted)];
+  const old = changedOf(before);
+  const now = changedOf(wanted);
   const networkIds = new Set(dirty.wholeNetworkIds);
-  const [grown, shrunk] = [new Set<string>(), new Set<string>()];
+  const grown = new Set<string>();
+  const shrunk = new Set<string>();
   for (const { id, remotes } of wanted.networks) {
     const known = earlier.get(id)?.remotes;
     earlier.delete(id);

@@ -28,7 +28,8 @@ export function hostFirewallPort(
         recordFile: join(stateDir, FORWARDING_RECORDS[family]),
       }),
   });
-  const [four, six] = [partsOf("ip"), partsOf("ip6")];
+  const four = partsOf("ip");
+  const six = partsOf("ip6");
   /** In "left", an earlier wanted state or an earlier run may have changed something for IPv6. */
   let ipv6: "wanted" | "left" | "clean" = kernelHasIpv6() ? "left" : "clean";
   const inUse = () => (ipv6 === "wanted" ? [four, six] : [four]);

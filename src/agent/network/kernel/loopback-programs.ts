@@ -8,7 +8,8 @@ const MAX_AGE_MS = 1000;
 export function loopbackPrograms(): (protocol: "tcp" | "udp") => readonly LoopbackListener[] {
   const known = new Map<string, { readonly atMs: number; readonly found: readonly LoopbackListener[] }>();
   return (protocol) => {
-    const [last, atMs] = [known.get(protocol), performance.now()];
+    const last = known.get(protocol);
+    const atMs = performance.now();
     if (last && atMs - last.atMs < MAX_AGE_MS) return last.found;
     const found = loopbackListeners(protocol).filter(({ address }) => address !== LOCALHOST);
     known.set(protocol, { atMs, found });

@@ -24,7 +24,8 @@ export function sameRules(a: PacketRules, b: PacketRules): boolean {
 
 /** Returns the UDP ports whose destination changes, or the addresses on which they are published. */
 export function changedUdpPorts(before: PacketRules, after: PacketRules): ReadonlySet<number> {
-  const [old, fresh] = [udpRuleKeys(before), udpRuleKeys(after)];
+  const old = udpRuleKeys(before);
+  const fresh = udpRuleKeys(after);
   return new Set([...old.keys(), ...fresh.keys()].filter((port) => old.get(port) !== fresh.get(port)));
 }
 

@@ -98,7 +98,8 @@ export class WantedState {
 
   /** Decides whether the ingress network and the gateway bridge have IPv6, which they have only while it is used. @returns whether that has changed */
   followIpv6(): boolean {
-    const [before, reachBefore] = [this.#ipv6, this.#hostReach];
+    const before = this.#ipv6;
+    const reachBefore = this.#hostReach;
     this.#hostReach = this.#readHostReach();
     const mesh = this.#needsMeshIpv6();
     const state = this.#nodeState;

@@ -37,8 +37,14 @@ export async function execInContainer(
     method: "POST",
     path: `/containers/${containerId}/exec`,
     body: {
-      ...{ Cmd: command, Env: env, WorkingDir: dir, User: user, Tty: terminal !== undefined },
-      ...{ AttachStdin: stdin, AttachStdout: true, AttachStderr: true },
+      Cmd: command,
+      Env: env,
+      WorkingDir: dir,
+      User: user,
+      Tty: terminal !== undefined,
+      AttachStdin: stdin,
+      AttachStdout: true,
+      AttachStderr: true,
       ...(spec.privileged && { Privileged: true }),
     },
   });

@@ -136,7 +136,11 @@ export class DockerExecutor implements Executor {
       options.imageCleanUp &&
       new NodeImages({
         ...options.imageCleanUp,
-        ...{ stateDir: options.stateDir, store, engine: new EngineImages(this.#client), clock, log },
+        stateDir: options.stateDir,
+        store,
+        engine: new EngineImages(this.#client),
+        clock,
+        log,
         info: () => this.engineInfo,
       });
     const containers = new EngineContainers(this.#client, this.#watch, nodeId, clock);

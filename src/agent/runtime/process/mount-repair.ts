@@ -35,7 +35,8 @@ export class DirectMountRepair implements MountRepair {
     try {
       const missing = missingMounts(readFileSync(`/proc/${supervisor.pid}/mountinfo`, "utf8"), wanted);
       if (missing.length === 0) return undefined;
-      const [namespace, folder] = [open("ns/mnt", constants.O_RDONLY), open("cwd", constants.O_DIRECTORY)];
+      const namespace = open("ns/mnt", constants.O_RDONLY);
+      const folder = open("cwd", constants.O_DIRECTORY);
       // This check must come after the namespace was opened: only then is it certain whose namespace that is.
       if (!isAlive(supervisor)) return undefined;
       for (const { name, target } of missing) await this.#starter.bindFile(namespace, folder, name, target);

@@ -28,10 +28,12 @@ const DEFAULT_CAPABILITIES = [
 export function boundingSet(add: readonly string[], drop: readonly string[], fail: (reason: string) => never): string {
   const names = (list: readonly string[]) =>
     list.map((text) => capabilityName(text) ?? fail(`no such capability: ${JSON.stringify(text)}`));
-  const [added, dropped] = [names(add), names(drop)];
+  const added = names(add);
+  const dropped = names(drop);
   const plain = (list: readonly string[]) =>
     list.filter((name) => name !== "ALL").map((name) => name.replace("CAP_", "").toLowerCase());
-  const [plus, minus] = [plain(added), plain(dropped)];
+  const plus = plain(added);
+  const minus = plain(dropped);
   if (added.includes("ALL")) return ["+all", ...minus.map((name) => `-${name}`)].join(",");
   const kept = dropped.includes("ALL") ? [] : DEFAULT_CAPABILITIES.filter((name) => !minus.includes(name));
   return ["-all", ...[...new Set([...kept, ...plus])].map((name) => `+${name}`)].join(",");

@@ -120,7 +120,8 @@ export class TaskFiles {
 
   /** Makes a unit that an earlier release has started refuse a second start. @returns false if it does already, or there is no unit */
   addStartGuard(): boolean {
-    const [script, guard] = [this.#read(UNIT_SCRIPT), startGuard(this.folder)];
+    const script = this.#read(UNIT_SCRIPT);
+    const guard = startGuard(this.folder);
     if (script === undefined || script.startsWith(guard)) return false;
     replaceStateFileSync(this.path(UNIT_SCRIPT), `${guard}\n${script}`);
     return true;

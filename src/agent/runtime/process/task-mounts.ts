@@ -176,7 +176,8 @@ function subpathLines(volume: string, subpath: string, mountPoint: string): read
  * root can write to a new volume. Failures are ignored, because some file systems keep no owners.
  */
 function ownerLines(folder: string, reference: string): readonly string[] {
-  const [own, other] = [quote(folder), quote(reference)];
+  const own = quote(folder);
+  const other = quote(reference);
   return [
     `[ -n "$(ls -A ${own})" ] || { chown --reference=${other} ${own} && chmod --reference=${other} ${own}; } || :`,
   ];

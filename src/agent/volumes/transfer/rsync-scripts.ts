@@ -24,7 +24,14 @@ export const TIMEOUT_SECONDS = 60;
 const SENDER_CAPABILITIES = ["dac_override", "sys_admin"];
 const RECEIVER_CAPABILITIES = [
   ...SENDER_CAPABILITIES,
-  ...["chown", "fowner", "fsetid", "setfcap", "mknod", "sys_chroot", "setgid", "setuid"],
+  "chown",
+  "fowner",
+  "fsetid",
+  "setfcap",
+  "mknod",
+  "sys_chroot",
+  "setgid",
+  "setuid",
 ];
 
 const DAEMON_CONFIG = `log file = /dev/null

@@ -104,7 +104,9 @@ export class ScriptRunner {
     const { text, connect, onLine, isBackground } = script;
     const run = randomBytes(4).toString("hex");
     const folder = join(unitFolder, run);
-    const [scriptFile, dataPath, errorsPath] = [join(folder, "script"), join(folder, "data"), join(folder, "errors")];
+    const scriptFile = join(folder, "script");
+    const dataPath = join(folder, "data");
+    const errorsPath = join(folder, "errors");
     const begun = join(folder, "begun");
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const sockets: Socket[] = [];
@@ -133,8 +135,11 @@ export class ScriptRunner {
       await listen(dataPath, (socket) => (connect ?? connectNothing)(socket, socket));
       await listen(errorsPath, (socket) => socket.end().pipe(errors));
       const properties = [
-        ...["Type=oneshot", "KillSignal=SIGKILL", `StandardInput=file:${dataPath}`],
-        ...[`StandardOutput=file:${dataPath}`, `StandardError=file:${errorsPath}`],
+        "Type=oneshot",
+        "KillSignal=SIGKILL",
+        `StandardInput=file:${dataPath}`,
+        `StandardOutput=file:${dataPath}`,
+        `StandardError=file:${errorsPath}`,
         ...(isBackground ? ["CPUWeight=20", "IOWeight=20"] : []),
       ];
       const command = [

@@ -25,7 +25,8 @@ export function measuredLosses(nodes: readonly Node[], reports: NodeReports): re
   const names = new Map(nodes.map((node) => [node.id, nodeName(node)]));
   return [...reports].flatMap(([nodeId, reply]) =>
     ("report" in reply ? (reply.report.network?.losses ?? []) : []).flatMap((loss) => {
-      const [from, to] = [names.get(nodeId), names.get(loss.peerId)];
+      const from = names.get(nodeId);
+      const to = names.get(loss.peerId);
       return from && to && explainsSilence(loss) ? { ...loss, nodeId, from, to } : [];
     }),
   );

@@ -126,7 +126,8 @@ class Planner {
     const addressesOf = (some: readonly Task[]) =>
       some.flatMap(({ networks }) => networks.flatMap(({ addresses }) => addresses.map(bareAddress)));
     const own = tasks.filter(({ serviceId }) => serviceId === service.id);
-    const [stopped, others] = [own.filter(isToStop), own.filter((task) => !isToStop(task))];
+    const stopped = own.filter(isToStop);
+    const others = own.filter((task) => !isToStop(task));
     const taken = new Set(addressesOf(others));
     const addresses = addressesOf(stopped).filter((address) => !taken.has(address));
     if (addresses.length === 0 || others.length === 0) return;

@@ -49,7 +49,8 @@ class Statements {
  * @param nodes all nodes of the cluster
  */
 export function disagreements(nodes: readonly NodeView[], dataPathPort: number): readonly string[] {
-  const [paths, members] = [new Statements(), new Statements()];
+  const paths = new Statements();
+  const members = new Statements();
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const gossiping = nodes.filter(isGossiping);
   const hasDocker = nodes.some(({ status }) => status === "docker");

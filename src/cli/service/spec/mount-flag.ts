@@ -18,10 +18,22 @@ const ALIASES: Readonly<Record<string, string>> = {
   ro: "readonly",
 };
 const KEYS = [
-  ...["type", "source", "target", "readonly"],
-  ...["bind-propagation", "bind-recursive", "bind-nonrecursive", "bind-create-src"],
-  ...["volume-driver", "volume-opt", "volume-label", "volume-nocopy", "volume-subpath"],
-  ...["tmpfs-size", "tmpfs-mode", "image-subpath"],
+  "type",
+  "source",
+  "target",
+  "readonly",
+  "bind-propagation",
+  "bind-recursive",
+  "bind-nonrecursive",
+  "bind-create-src",
+  "volume-driver",
+  "volume-opt",
+  "volume-label",
+  "volume-nocopy",
+  "volume-subpath",
+  "tmpfs-size",
+  "tmpfs-mode",
+  "image-subpath",
 ];
 const REPEATED = ["volume-opt", "volume-label"];
 /** The fields that mean true when they have no value. */
@@ -136,7 +148,8 @@ function bindOptions(fields: Fields): object {
 }
 
 function volumeOptions(fields: Fields): object {
-  const [name = "", options] = [fields.value("volume-driver", String), fields.pairs("volume-opt")];
+  const name = fields.value("volume-driver", String) ?? "";
+  const options = fields.pairs("volume-opt");
   return {
     nocopy: fields.isOn("volume-nocopy"),
     labels: fields.pairs("volume-label"),

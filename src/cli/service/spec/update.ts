@@ -47,7 +47,10 @@ export interface ServiceUpdate {
 
 const NOT_CHANGES: ReadonlySet<string> = new Set([
   ...GLOBAL_FLAGS.map((flag) => flag.attributeName()),
-  ...["detach", "quiet", "verify", "rollback"],
+  "detach",
+  "quiet",
+  "verify",
+  "rollback",
 ]);
 
 /** Tells whether a flag or an argument asks for a change. */

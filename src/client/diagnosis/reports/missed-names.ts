@@ -107,7 +107,8 @@ function holdersByName(snapshot: ClusterSnapshot): ReadonlyMap<string, readonly 
   const add = (key: string, holder: Holder) => getOrAdd(holders, key.toLowerCase(), () => []).push(holder);
   for (const service of snapshot.services.values()) {
     if (service.pendingDelete || hasRuns(service)) continue;
-    const [full, prefix] = [serviceName(service), `${stackOf(service) ?? ""}_`];
+    const full = serviceName(service);
+    const prefix = `${stackOf(service) ?? ""}_`;
     const attachments = serviceNetworks(service.spec);
     const short = full.startsWith(prefix) ? [full.slice(prefix.length)] : [];
     for (const { target, aliases } of attachments.length > 0 ? attachments : [{ target: "", aliases: short }]) {

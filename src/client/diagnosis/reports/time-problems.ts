@@ -22,7 +22,8 @@ const CALLER: Offset = { aheadMs: 0, errorMs: 0 };
 /** Compares each node's clock with the median. The caller's own clock only decides between the two in the middle. */
 export function clockProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   const clocks = clocksOf(snapshot).sort((a, b) => a.aheadMs - b.aheadMs);
-  const [lower, upper] = [clocks[(clocks.length - 1) >> 1], clocks[clocks.length >> 1]];
+  const lower = clocks[(clocks.length - 1) >> 1];
+  const upper = clocks[clocks.length >> 1];
   if (!lower || !upper) return [];
   const median = Math.abs(lower.aheadMs) <= Math.abs(upper.aheadMs) ? lower : upper;
   const wrong = clocks.filter((clock) => differ(clock, median));
@@ -36,13 +37,11 @@ export function clockProblems(snapshot: ClusterSnapshot): readonly Problem[] {
       ...(Math.abs(skewMs) > CERTIFICATE_SKEW_MS ? ["certificates may be refused when it connects again"] : []),
     ];
     return {
-      ...{
-        kind: "clock",
-        key: `node/${node.id}/clock`,
-        severity: "warning",
-        subject: nodeSubject(node),
-        sinceMs: undefined,
-      },
+      kind: "clock",
+      key: `node/${node.id}/clock`,
+      severity: "warning",
+      subject: nodeSubject(node),
+      sinceMs: undefined,
       summary: "its clock is wrong",
       cause: readable(snapshot, `it is ${skewText(skewMs)} ${reference}: ${effects.join(", and ")}`),
       command: onHost(node, "timedatectl set-ntp true"),
@@ -50,7 +49,11 @@ export function clockProblems(snapshot: ClusterSnapshot): readonly Problem[] {
   });
   if (clocks.some((clock) => !differ(clock, CALLER))) return problems;
   return problems.concat({
-    ...{ kind: "clock", key: "cluster/clock", severity: "warning", subject: CLUSTER, sinceMs: undefined },
+    kind: "clock",
+    key: "cluster/clock",
+    severity: "warning",
+    subject: CLUSTER,
+    sinceMs: undefined,
     summary: "this computer and the cluster disagree about the time",
     cause: `this computer is ${skewText(-median.aheadMs)} the cluster, so the ages that it shows are wrong; if its clock is right, set those of the nodes`,
     command: "date -u",
@@ -80,7 +83,10 @@ export function pauseProblems(snapshot: ClusterSnapshot): readonly Problem[] {
     const { durationMs, ageMs, count } = host.pause;
     const minutes = Math.ceil((ageMs + durationMs) / 60_000) + 1;
     return {
-      ...{ kind: "node-paused", key: `node/${node.id}/pause`, severity: "warning", subject: nodeSubject(node) },
+      kind: "node-paused",
+      key: `node/${node.id}/pause`,
+      severity: "warning",
+      subject: nodeSubject(node),
       summary: `the host was paused ${count > 1 ? `${count} times, last ` : ""}for ${humanDuration(durationMs)}, ${humanDuration(ageMs)} ago`,
       cause:
         "its agent stood still, as during a snapshot or migration of a virtual machine, a suspend or heavy swapping; it runs again, but its tasks may have been replaced",

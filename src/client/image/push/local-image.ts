@@ -130,7 +130,8 @@ export class LocalImage {
 
 /** @param failures Docker's messages, the last from the attempt without a platform */
 function exportFailure(failures: readonly string[], platform: string): string {
-  const [first, last] = [failures[0]!, failures.at(-1)!];
+  const first = failures[0]!;
+  const last = failures.at(-1)!;
   if (first.includes("no suitable export target"))
     return `your Docker does not have it for ${platform}: build or pull it with "--platform ${platform}"`;
   if (!NO_PLATFORM_FLAG.test(first)) return first;

@@ -30,7 +30,8 @@ export async function indexTar(file: FileHandle): Promise<ReadonlyMap<string, Ex
     const extent = { start: at + BLOCK, size: Number(extended("size") ?? ownSize) };
     if (!text(257, 6).startsWith("ustar") || !(extent.size >= 0)) throw new Error("it is not a tar archive");
     const path = posix.normalize(extended("path") ?? posix.join(text(345, 155), text(0, 100)));
-    const [type, target] = [text(156, 1), extended("linkpath") ?? text(157, 100)];
+    const type = text(156, 1);
+    const target = extended("linkpath") ?? text(157, 100);
     if (type === "0" || type === "") files.set(path, extent);
     if (type === "1" || type === "2") links.set(path, posix.join(type === "2" ? posix.dirname(path) : "", target));
     pax = type === "x" && extent.size <= MAX_PAX_BYTES ? String(await readExtent(file, extent)) : "";

@@ -67,7 +67,9 @@ function curves(edges: readonly Edge[], places: ReadonlyMap<string, Place>, busi
   const layer = ({ kind, bytes }: Edge) => (kind === "broken" ? 2 : Math.sign(bytes));
   return edges
     .map((edge) => ({
-      ...{ ...edge, y1: end(edge, "from"), y2: end(edge, "to") },
+      ...edge,
+      y1: end(edge, "from"),
+      y2: end(edge, "to"),
       width: MIN_WIDTH + (MAX_WIDTH - MIN_WIDTH) * Math.sqrt(edge.bytes / busiest),
     }))
     .sort((a, b) => layer(a) - layer(b));

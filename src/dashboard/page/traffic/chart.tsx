@@ -32,7 +32,8 @@ function ceiling(max: number, base: number): number {
 }
 
 function Area({ values, top, index }: Pick<Line, "values"> & { readonly top: number; readonly index: number }) {
-  let [line, fill] = ["", ""];
+  let line = "";
+  let fill = "";
   for (const [at, value] of values.entries()) {
     if (value === null) continue;
     const x = ((100 * at) / (values.length - 1)).toFixed(2);

@@ -12,7 +12,8 @@ export function formatShort(value: number): string {
 
 /** Formats bytes per second as "0 B/s", "8.1 KiB/s" or "632 KiB/s". */
 export function formatByteRate(bytes: number): string {
-  let [value, unit] = [bytes, 0];
+  let value = bytes;
+  let unit = 0;
   for (; value >= 999.5 && unit < UNITS.length - 1; unit++) value /= 1024;
   return `${unit > 0 && value < 100 ? SMALL.format(value) : Math.round(value)} ${UNITS[unit]}/s`;
 }

@@ -107,8 +107,11 @@ function Rows({
   to(row: TrafficRow): Target;
 }) {
   const number = (name: string, cell: (row: TrafficRow) => string, optional = true): Column<TrafficRow> => ({
-    ...{ title: name, cell, optional },
-    ...{ numeric: true, width: "112px" },
+    title: name,
+    cell,
+    optional,
+    numeric: true,
+    width: "112px",
   });
   const name = (row: TrafficRow) => (
     <>

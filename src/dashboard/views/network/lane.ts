@@ -83,7 +83,10 @@ class LaneBuilder {
       status: this.#status(balancerBoxes, hostBoxes, tunnels),
       rate: this.#rate(...this.#ways.map(({ balanced }) => `way ${balanced?.networkId}`)),
       entries: this.#ways.map(({ key, title, detail, balanced }) => ({
-        ...{ key, title, detail, tone: "ok" },
+        key,
+        title,
+        detail,
+        tone: "ok",
         rate: balanced && this.#rate(`way ${balanced.networkId}`),
       })),
       balancers: balancerBoxes,
@@ -155,7 +158,11 @@ class LaneBuilder {
   #balancerBoxes({ shown, rest }: Folded): Box[] {
     const boxes = shown.map(
       ({ id, name, tone, text }): Box => ({
-        ...{ key: `balancer ${id}`, title: name, detail: text, tone, to: { view: "node", id } },
+        key: `balancer ${id}`,
+        title: name,
+        detail: text,
+        tone,
+        to: { view: "node", id },
         rate: tone === "idle" ? undefined : this.#rate(`from ${id}`),
       }),
     );
@@ -172,7 +179,10 @@ class LaneBuilder {
   #hostBoxes({ shown, rest }: Folded): HostBox[] {
     const boxes = shown.map(
       ({ id, name, tone, text }): HostBox => ({
-        ...{ key: `host ${id}`, title: name, detail: text, to: { view: "node", id } },
+        key: `host ${id}`,
+        title: name,
+        detail: text,
+        to: { view: "node", id },
         tone: text === "" ? "ok" : tone,
         rows: this.#taskBoxes(this.#tasksByNode.get(id)!),
       }),
@@ -194,13 +204,19 @@ class LaneBuilder {
     const { state, service, limits } = this;
     const name = service.spec?.annotations?.name ?? "";
     const candidates = tasks.map((task) => ({
-      ...{ id: task.id, name: task.slot ? `${name}.${task.slot}` : name, ...taskStatus(state, task) },
+      id: task.id,
+      name: task.slot ? `${name}.${task.slot}` : name,
+      ...taskStatus(state, task),
       isBusy: this.#rates.has(`task ${task.id}`),
     }));
     const { shown, rest } = fold(candidates, limits.tasks);
     const rows = shown.map(
       ({ id, name: title, tone, text }): Box => ({
-        ...{ key: id, title, detail: text, tone, to: { view: "task", id } },
+        key: id,
+        title,
+        detail: text,
+        tone,
+        to: { view: "task", id },
         rate: this.#rate(`task ${id}`),
       }),
     );

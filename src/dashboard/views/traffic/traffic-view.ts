@@ -75,7 +75,9 @@ export function trafficData(snapshot: ClusterSnapshot, answer: TrafficAnswer, ro
     stepMs: TRAFFIC_STEP_MS,
     series: seriesOf(known),
     rows: mapPage(pageOf(rows, route ?? {}), ({ id, name, parts, bytes }) => ({
-      ...{ id, name, bytes: bytes.map(rounded) },
+      id,
+      name,
+      bytes: bytes.map(rounded),
       via: [...new Set(parts.flatMap((one) => entriesOf(snapshot, one)))].sort(byName).slice(0, 4).join(", "),
       rate: parts.reduce((sum, { rate }) => addAmounts(sum, rate), NO_AMOUNTS),
       total: parts.reduce((sum, { total }) => addAmounts(sum, total), NO_AMOUNTS),

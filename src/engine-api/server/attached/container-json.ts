@@ -96,7 +96,8 @@ export function networkingOfTask({ container, gateway }: TaskNetworks, bridgeId:
 export function containerToJson<T extends InspectedContainer>(engine: T, networking: Networking, version: number): T {
   const { Id, Name, State, Config, HostConfig: host, NetworkSettings: settings } = engine;
   const { container, isTask, bridge } = networking;
-  const [shortId, hostname] = [Id.slice(0, 12), Config.Hostname];
+  const shortId = Id.slice(0, 12);
+  const hostname = Config.Hostname;
   const own = networksOf(Id, networking, State.Running, (aliases) => {
     const shown = version < PLAIN_ALIASES_SINCE ? [...new Set([...aliases, shortId, hostname])] : aliases;
     const names = [...new Set([Name.slice(1), ...aliases, shortId, hostname])];

@@ -9,7 +9,8 @@ export const OWN_FILTERS: readonly string[] = ["network", "publish", "expose", "
 /** Returns whether a container passes these filters, once it has its networks and ports. @throws ApiError for a malformed port */
 export function containerRule(filters: Filters): (container: ListedContainer) => boolean {
   const networks = filters.get("network");
-  const [published, exposed] = [portRanges(filters, "publish"), portRanges(filters, "expose")];
+  const published = portRanges(filters, "publish");
+  const exposed = portRanges(filters, "expose");
   const wantsTasks = filters.get("is-task").map((value) => value === "true" || value === "1");
   return ({ NetworkSettings, Ports, Labels }) => {
     const isOnNetwork = Object.entries(NetworkSettings?.Networks ?? {}).some(([name, { NetworkID }]) =>

@@ -145,7 +145,8 @@ export class AcmeAnswer {
 
   renewalWindow(): RenewalWindow {
     const { start, end } = fieldsOf(this.#fields.suggestedWindow);
-    const [startMs, endMs] = [Date.parse(textOf(start)), Date.parse(textOf(end))];
+    const startMs = Date.parse(textOf(start));
+    const endMs = Date.parse(textOf(end));
     if (!(startMs < endMs)) throw new AcmeError("it suggests no valid time for the renewal");
     return { startMs, endMs, retryAfterMs: this.retryAfterMs };
   }

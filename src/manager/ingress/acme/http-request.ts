@@ -63,7 +63,10 @@ export async function httpRequest(request: HttpRequest): Promise<HttpAnswer> {
   signal.addEventListener("abort", end);
   try {
     const options = {
-      ...{ ...CONNECTING, method, agent: agent ?? false, signal: ended.signal },
+      ...CONNECTING,
+      method,
+      agent: agent ?? false,
+      signal: ended.signal,
       headers: { "user-agent": "tswarm", ...headers },
       lookup: lookupOf(request.lookUp, ended.signal),
       rejectUnauthorized: !request.acceptsAnyCertificate,

@@ -40,7 +40,9 @@ export function checkedDns(dns: DnsSettings | undefined): DnsSettings | undefine
     throw invalidArgument(`DNS-01 can have at most ${MAX_DOMAINS} domains and ${MAX_RESOLVERS} resolvers`);
   }
   return {
-    ...{ provider: name, secret, endpoint: endpoint && checkedEndpoint(endpoint) },
+    provider: name,
+    secret,
+    endpoint: endpoint && checkedEndpoint(endpoint),
     domains: [...new Set(domains.map(checkedDomain))],
     resolvers: [...new Set(resolvers.map(checkedResolver))],
   };

@@ -94,7 +94,8 @@ export class HostJobs {
     const { host, authority } = facts;
     const account = await this.#accounts.account(host);
     if (!account) return;
-    const [subject, settings] = [{ host, authority }, job.store.view(ingressSettings)];
+    const subject = { host, authority };
+    const settings = job.store.view(ingressSettings);
     const challengeType = isByDns(host, settings) ? "dns-01" : "http-01";
     const { lookUp, dnsPort } = this.options;
     const untilReachable = async ({ token, answer }: ProxyChallenge) => {
@@ -111,7 +112,8 @@ export class HostJobs {
   async #test({ signal }: Job, { host, memory }: HostFacts): Promise<void> {
     const { proxies, lookUp, httpPort, onProbe } = this.options;
     if (!this.#probe) {
-      const [token, secret] = [randomBytes(32).toString("base64url"), randomBytes(32).toString("base64url")];
+      const token = randomBytes(32).toString("base64url");
+      const secret = randomBytes(32).toString("base64url");
       this.#probe = { token, answer: `${token}.${secret}` };
       onProbe();
     }

@@ -149,7 +149,10 @@ export class LeaderCertificates implements Certificates {
             : plans.get(keyOf(subjectOf(host, source, cluster.settings)!))!;
         const certificate = served.get(host);
         return {
-          ...{ host, source: formatCertificateSource(source), issuer: certificate?.issuer ?? "", problem },
+          host,
+          source: formatCertificateSource(source),
+          issuer: certificate?.issuer ?? "",
+          problem,
           notBefore: certificate && timestampOf(certificate.notBeforeMs),
           notAfter: certificate && timestampOf(certificate.notAfterMs),
           nextAttempt: attemptMs === undefined ? undefined : timestampOf(attemptMs),
@@ -315,7 +318,8 @@ export class LeaderCertificates implements Certificates {
 
   /** Returns the jobs for the present CA, and ends those of another. @returns undefined while the ingress is off */
   #jobsFor(settings: IngressSettings): HostJobs | undefined {
-    const [directory, rootsPem] = [directoryOf(settings), settings.acmeRoots];
+    const directory = directoryOf(settings);
+    const rootsPem = settings.acmeRoots;
     const present = this.#jobs?.options;
     if (!settings.isEnabled || present?.directory !== directory || present.rootsPem !== rootsPem) this.#closeJobs();
     if (!settings.isEnabled) return undefined;
@@ -346,7 +350,8 @@ export class LeaderCertificates implements Certificates {
       const subject = subjectOf(host, source, settings);
       if (!subject) continue;
       const key = keyOf(subject);
-      const [record, memory] = [CERTIFICATES.get(read, key), this.#memories.get(key) ?? {}];
+      const record = CERTIFICATES.get(read, key);
+      const memory = this.#memories.get(key) ?? {};
       hosts.set(key, { ...subject, record, memory, served: this.#served.get(host) });
     }
     return hosts;

@@ -78,7 +78,8 @@ export class OrderRun {
     const { client, account, subject } = this.#options;
     const url = await client.newOrder(account, subject.host, this.#record()?.obtained?.chain, this.#job.signal);
     this.#done.add("order");
-    const [key, startedMs] = [newPrivateKey(), this.#job.clock.now()];
+    const key = newPrivateKey();
+    const startedMs = this.#job.clock.now();
     await commit(this.#job, (tx) => {
       const order = { url, sealedKey: sealKey(tx, key), startedMs, challenge: undefined, isFinalized: false };
       changeRecord(tx, subject, () => ({ order }));

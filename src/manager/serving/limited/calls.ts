@@ -74,8 +74,14 @@ function both([path, first]: Entry, [, second]: Entry): Entry {
 
 /** The dashboard's viewers see these whole: names and states, but no environment, option, config or log. */
 const OPEN = [
-  ...[Control.getNode, Control.listNodes, Control.getNetwork, Control.listNetworks],
-  ...[Control.listServiceStatuses, Control.getExtension, Images.list, Images.upload],
+  Control.getNode,
+  Control.listNodes,
+  Control.getNetwork,
+  Control.listNetworks,
+  Control.listServiceStatuses,
+  Control.getExtension,
+  Images.list,
+  Images.upload,
 ];
 
 export const LIMITED_CALLS: ReadonlyMap<string, CallRule> = new Map([

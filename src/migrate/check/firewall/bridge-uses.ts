@@ -52,7 +52,10 @@ export function ruleUses({ saved, native }: Ruleset, change: BridgeChange): read
         return usesAmong(texts, change)
           .filter(({ at }) => !isAutomatic(chain, texts[at]!, change))
           .map(({ at, copy }) => ({
-            ...{ program, table, chain, text: `-A ${chain} ${rules[at]!.join(" ")}` },
+            program,
+            table,
+            chain,
+            text: `-A ${chain} ${rules[at]!.join(" ")}`,
             // tswarm translates the addresses of its tasks itself.
             commands:
               copy && table !== "nat"
@@ -112,7 +115,8 @@ function usesAmong(texts: readonly string[], change: BridgeChange): readonly { a
 }
 
 function mentionsIn(text: string, { from, to }: BridgeChange): readonly Mention[] {
-  const [before, after] = [rangeOf(from.subnet)!, rangeOf(to.subnet)!];
+  const before = rangeOf(from.subnet)!;
+  const after = rangeOf(to.subnet)!;
   return [...text.matchAll(NAMES_AND_ADDRESSES)].flatMap(({ 0: word, index: at }): Mention[] => {
     const range = /^\d/.test(word) ? rangeOf(word) : undefined;
     if (!range) {

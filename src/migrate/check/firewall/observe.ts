@@ -49,13 +49,11 @@ type Attachment = Bridge & { readonly network: EngineNetwork };
 const ACCESS_FILES = [
   ...["/etc/postgresql/*/*", "/var/lib/pgsql/data", "/var/lib/pgsql/*/data"].map((folder) => `${folder}/pg_hba.conf`),
   ...["nginx.conf", "conf.d/*", "sites-enabled/*"].map((name) => `/etc/nginx/${name}`),
-  ...[
-    "/etc/hosts.allow",
-    "/etc/exports",
-    "/etc/postfix/main.cf",
-    "/etc/fail2ban/jail.local",
-    "/etc/unbound/unbound.conf.d/*",
-  ],
+  "/etc/hosts.allow",
+  "/etc/exports",
+  "/etc/postfix/main.cf",
+  "/etc/fail2ban/jail.local",
+  "/etc/unbound/unbound.conf.d/*",
 ];
 const MAX_FILES = 1000;
 const MAX_FILE_BYTES = 1024 * 1024;

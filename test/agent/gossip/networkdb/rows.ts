@@ -7,7 +7,11 @@ import { Endpoint, EndpointState, ServiceRow } from "../../../../src/api/generat
 
 export const NETWORK = { id: "net", subnet: "10.0.1.0/24", ingress: true };
 export const WEB = ServiceRow.create({
-  ...{ serviceId: "web-id", networkId: "net", name: "web", virtualAddress: "10.0.1.2", aliases: ["site"] },
+  serviceId: "web-id",
+  networkId: "net",
+  name: "web",
+  virtualAddress: "10.0.1.2",
+  aliases: ["site"],
   ports: [{ protocol: "udp", targetPort: 80, publishedPort: 8080 }],
 });
 
@@ -15,9 +19,18 @@ export const WEB = ServiceRow.create({
 export function taskRow(nodeId: string, number: number, more: Partial<Endpoint> = {}): TaskRow {
   const address = `10.0.1.${number}`;
   const endpoint = Endpoint.create({
-    ...{ id: `task${number}/net`, nodeId, networkId: "net", taskId: `task${number}`, taskName: `web.1.task${number}` },
-    ...{ serviceId: WEB.serviceId, address, mac: macFromAddress(address), tunnelAddress: "192.168.0.9", revision: 1 },
-    ...{ state: EndpointState.ENDPOINT_ACTIVE, ...more },
+    id: `task${number}/net`,
+    nodeId,
+    networkId: "net",
+    taskId: `task${number}`,
+    taskName: `web.1.task${number}`,
+    serviceId: WEB.serviceId,
+    address,
+    mac: macFromAddress(address),
+    tunnelAddress: "192.168.0.9",
+    revision: 1,
+    state: EndpointState.ENDPOINT_ACTIVE,
+    ...more,
   });
   return { endpoint, service: endpoint.serviceId === "" ? undefined : WEB };
 }

@@ -10,7 +10,8 @@ import { EndpointState } from "../../../../src/api/generated/tswarm/v1/link.js";
 import { capturedMessage } from "./captured.js";
 import { changesOf, NETWORK, taskRow } from "./rows.js";
 
-const [D, E] = ["dddddddddddd", "eeeeeeeeeeee"];
+const D = "dddddddddddd";
+const E = "eeeeeeeeeeee";
 const EPOCH_MS = 1e12;
 const ADDRESSES: Readonly<Record<string, string>> = { [D]: "192.168.0.2", [E]: "192.168.0.3", ours: "192.168.0.4" };
 

@@ -75,12 +75,18 @@ test("the two entries of one of Docker's tasks become one row, and are written a
   t.deepEqual(others, []);
   t.like(row, {
     endpoint: {
-      ...{ nodeId: "afd1caabace7", isDocker: true, state: ENDPOINT_ACTIVE, taskId: "qbpjwcsa096u05bgo4v9ok5sb" },
-      ...{ address: "10.0.0.11", mac: "02:42:0a:00:00:0b", tunnelAddress: "10.88.0.14" },
+      nodeId: "afd1caabace7",
+      isDocker: true,
+      state: ENDPOINT_ACTIVE,
+      taskId: "qbpjwcsa096u05bgo4v9ok5sb",
+      address: "10.0.0.11",
+      mac: "02:42:0a:00:00:0b",
+      tunnelAddress: "10.88.0.14",
       taskAliases: ["ed8b8e4552a4", "web-h4"],
     },
     service: {
-      ...{ name: "shop_web", virtualAddress: "10.0.0.6" },
+      name: "shop_web",
+      virtualAddress: "10.0.0.6",
       ports: [{ protocol: "tcp", targetPort: 80, publishedPort: 8080, name: "" }],
     },
   });

@@ -61,7 +61,8 @@ class World {
 
   /** Runs until the next change. @returns how long that took */
   untilChange(): number {
-    const [begunMs, count] = [this.nowMs, this.changes.length];
+    const begunMs = this.nowMs;
+    const count = this.changes.length;
     while (this.changes.length === count && this.nowMs < begunMs + 2 * MINUTE_MS) this.run(10);
     return this.nowMs - begunMs;
   }

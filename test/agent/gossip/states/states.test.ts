@@ -46,13 +46,11 @@ class Receiver {
   readonly directory = new AmendedDirectory(this.relay, (row) => this.states.amendments.amend(row));
   nowMs = Date.now();
   readonly states: StateReceiver = new StateReceiver({
-    ...{
-      nodeId: ME,
-      identity,
-      now: () => this.nowMs,
-      steady: () => this.nowMs,
-      log: (line: string) => void this.warnings.push(line),
-    },
+    nodeId: ME,
+    identity,
+    now: () => this.nowMs,
+    steady: () => this.nowMs,
+    log: (line: string) => void this.warnings.push(line),
     rows: () => this.relay.view().endpoints,
     onChange: (nodeId) => this.directory.reconsider(new Set([nodeId])),
   });
@@ -141,11 +139,9 @@ test("an address that has sent a forgery is not heard for ten seconds", (t) => {
 
 test("a replayed message does not undo a later one", (t) => {
   const node = new Receiver();
-  const [drain, gone, back] = [
-    signed([{ ...a, state: DRAINING }, b]),
-    signed([b], { sequence: 2 }),
-    signed([a, b], { revision: 21, sequence: 1 }),
-  ];
+  const drain = signed([{ ...a, state: DRAINING }, b]);
+  const gone = signed([b], { sequence: 2 });
+  const back = signed([a, b], { revision: 21, sequence: 1 });
   for (const message of [gone, drain]) node.hears(message);
   t.is(node.rows, "b active, x active");
   for (const message of [back, gone, drain]) node.hears(message);
@@ -176,7 +172,9 @@ test("a node sends the end of its last task to the members of that network only,
   const sent = new Map<string, Uint8Array>();
   let wake = () => {};
   const sender = new StateSender({
-    ...{ nodeId: OWNER, tunnelAddress: a.tunnelAddress, certificate: () => ownerCertificate },
+    nodeId: OWNER,
+    tunnelAddress: a.tunnelAddress,
+    certificate: () => ownerCertificate,
     rows: () => new Map(others.map((row) => [row.id, row])),
     group: {
       send: (address, payload) => {

@@ -74,7 +74,10 @@ function expected(one: Decoded): object[] {
       return [{ kind, name, incarnation, from: one.From }];
     case "pushPull": {
       const members = one.states!.map(({ Name, Addr, Port, Incarnation, State }) => ({
-        ...{ name: Name, address: Addr, port: Port, incarnation: Incarnation },
+        name: Name,
+        address: Addr,
+        port: Port,
+        incarnation: Incarnation,
         state: typeof State === "number" ? ["alive", "suspect", "dead", "left"][State] : State,
       }));
       return [{ kind, isJoin: one.Join, members, userState: { length: one.UserStateLen } }];

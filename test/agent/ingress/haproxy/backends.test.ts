@@ -21,7 +21,8 @@ function answers(proxy: RunningHaproxy, ...addresses: string[]): Promise<(string
 }
 
 test("new rules need one reload and new tasks none; the counts go on, and what is unused goes", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const open = [plain("a.test", "web")];
   const routes = [...open, withRules(plain("a.test/api", "web"), marked("1"))];
   const proxy = await RunningHaproxy.start(t, { routes: open, servers: { web: [old] } }, { sweepSeconds: 0 });
@@ -62,7 +63,8 @@ test("new rules need one reload and new tasks none; the counts go on, and what i
 test("each route reaches its port of a task, by HTTP or HTTPS, also while the ports change", async (t) => {
   const main = await Task.start(t, "main");
   const at = { address: main.address, port: 0 };
-  const [admin, moved] = [await Task.start(t, "admin", at), await Task.start(t, "moved", at)];
+  const admin = await Task.start(t, "admin", at);
+  const moved = await Task.start(t, "moved", at);
   const secure = await Task.start(t, "secure", at, certificate("task", ["any.test"]).pem);
   const task = (taskId: string, first: Task, routes: Record<string, HttpTarget>): WantedServer => ({
     taskId,
@@ -74,7 +76,9 @@ test("each route reaches its port of a task, by HTTP or HTTPS, also while the po
     withRules(plain(`a.test/${name}`, "web"), {}, { route: name, target: targetOf(port) });
   const routesAt = (first: Task, second: Task): ProxyRoute[] => [
     withRules(plain("a.test", "web"), {}, { target: targetOf(first) }),
-    ...[named("same", first), named("admin", second), named("tls", secure)],
+    named("same", first),
+    named("admin", second),
+    named("tls", secure),
   ];
   const first = task("t1", main, { admin: targetOf(admin) });
   const proxy = await RunningHaproxy.start(t, {});
@@ -148,7 +152,8 @@ test("a route that is closed or not valid answers 503, and does not fall to a sh
 });
 
 test("while a reload fails, routes that have gained access rules are closed, and the others follow their tasks", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const target = targetOf(old);
   const heir = await Task.start(t, "heir", { address: next.address, port: old.port });
   const routeOf = (address: string, rules: Partial<RouteRules>) => withRules(plain(address, "web"), rules, { target });
@@ -229,7 +234,8 @@ test("an old worker's last request gets the new rules, once, and with the client
 });
 
 test("a request that waits for the login service is served although its route loses the rule", async (t) => {
-  const [web, login] = [await Task.start(t, "web"), await Task.start(t, "login")];
+  const web = await Task.start(t, "web");
+  const login = await Task.start(t, "login");
   const upstream = { url: `http://login:${login.port}/check`, skipsVerification: false };
   const servers = { web: [web], login: [login] };
   const rules = { forwardAuth: { serviceId: "login", upstream } };

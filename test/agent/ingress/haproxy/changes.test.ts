@@ -17,7 +17,8 @@ const URL = "http://shop.test";
 const CROWD = Array.from({ length: FIRST_POOL.size }, (_, index) => plain(`h${index}.test`, `other${index}`));
 
 test("a removed task finishes its requests and WebSockets, gets no others, and is left without connections", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const proxy = await RunningHaproxy.start(t, { routes: SHOP, servers: { web: [old] } });
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
@@ -44,11 +45,9 @@ test("a removed task finishes its requests and WebSockets, gets no others, and i
 });
 
 test("a refused connection is retried, a request that was read is not, and the proxy closes idle connections first", async (t) => {
-  const [dead, broken, good] = [
-    await Task.start(t, "dead"),
-    await Task.start(t, "broken"),
-    await Task.start(t, "good"),
-  ];
+  const dead = await Task.start(t, "dead");
+  const broken = await Task.start(t, "broken");
+  const good = await Task.start(t, "good");
   dead.stop();
   broken.handlers.set("/", (request) => request.resume().on("end", () => request.socket.end()));
   const proxy = await RunningHaproxy.start(t, { routes: SHOP, servers: { web: [dead, good] } });
@@ -70,7 +69,8 @@ test("a refused connection is retried, a request that was read is not, and the p
 
 test("certificates, challenges and trusted proxies change without a reload", async (t) => {
   const web = await Task.start(t, "web");
-  const [first, renewed] = [certificate("first", ["a.test", "b.test"]), certificate("renewed", ["a.test"])];
+  const first = certificate("first", ["a.test", "b.test"]);
+  const renewed = certificate("renewed", ["a.test"]);
   const proxy = await RunningHaproxy.start(t, { certificates: { "a.test": first, "b.test": first } });
   const workerId = await proxy.workerId();
   const served = (...hosts: string[]) => Promise.all(hosts.map((host) => servedCertificate(proxy, host)));
@@ -108,15 +108,14 @@ test("certificates, challenges and trusted proxies change without a reload", asy
 });
 
 test("a reload for more backends closes nothing, and the old worker's last requests go to the current tasks", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const certificates = { "tls.test": certificate("tls", ["tls.test"]) };
   const routes = [...SHOP, route("tls.test", "web")];
   const proxy = await RunningHaproxy.start(t, { routes, certificates, servers: { web: [old] } });
   const workerId = await proxy.workerId();
-  const [agent, tlsAgent] = [
-    new Agent({ keepAlive: true, localAddress: "127.0.7.7" }),
-    new TlsAgent({ keepAlive: true }),
-  ];
+  const agent = new Agent({ keepAlive: true, localAddress: "127.0.7.7" });
+  const tlsAgent = new TlsAgent({ keepAlive: true });
   const session = http2Session(proxy, "tls.test");
   t.teardown(() => {
     for (const client of [agent, tlsAgent, session]) client.destroy();
@@ -149,7 +148,8 @@ test("a reload for more backends closes nothing, and the old worker's last reque
 });
 
 test("a reload that fails is reported with HAProxy's alert, and tasks can still be replaced", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const proxy = await RunningHaproxy.start(t, { routes: SHOP, servers: { web: [old] } });
   writeFileSync(`${proxy.paths.backends}/stray.cfg`, "backend stray\n  nonsense\n");
   await t.throwsAsync(proxy.apply({ routes: [...SHOP, ...CROWD], servers: { web: [next] } }), {
@@ -162,7 +162,9 @@ test("a reload that fails is reported with HAProxy's alert, and tasks can still 
 });
 
 test("tasks can still be replaced when HAProxy refuses the configuration of a new agent", async (t) => {
-  const [old, next, api] = [await Task.start(t, "old"), await Task.start(t, "next"), await Task.start(t, "api")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
+  const api = await Task.start(t, "api");
   const routes = [plain("api.test", "api"), ...SHOP];
   const proxy = await RunningHaproxy.start(t, { routes: SHOP, servers: { web: [old] } });
   await proxy.apply({ routes, servers: { web: [old], api: [api] } });
@@ -176,7 +178,8 @@ test("tasks can still be replaced when HAProxy refuses the configuration of a ne
 });
 
 test("a new agent adopts HAProxy as it finds it, and a new HAProxy starts with the last change", async (t) => {
-  const [web, api] = [await Task.start(t, "web"), await Task.start(t, "api")];
+  const web = await Task.start(t, "web");
+  const api = await Task.start(t, "api");
   const proxy = await RunningHaproxy.start(t, { routes: [plain("gone.test", "gone")] });
   const workerId = await proxy.workerId();
   const tls = certificate("tls", ["tls.test"]);
@@ -215,7 +218,8 @@ test("a new agent adopts HAProxy as it finds it, and a new HAProxy starts with t
 });
 
 test("drained servers are deleted, manual changes undone, and a backend's next service counts from zero", async (t) => {
-  const [old, next] = [await Task.start(t, "old"), await Task.start(t, "next")];
+  const old = await Task.start(t, "old");
+  const next = await Task.start(t, "next");
   const proxy = await RunningHaproxy.start(t, {}, { sweepSeconds: 0 });
   await proxy.apply({ routes: SHOP, servers: { web: [old] } });
   await proxy.ask(`clear map ${proxy.paths.maps.routes}`);

@@ -20,7 +20,8 @@ const passwordFiles = [{ secretId: "users", text: `ann:{SHA}${createHash("sha1")
 
 test("no request fails and no WebSocket closes while the rules of a route change", async (t) => {
   t.timeout(rounds(120_000, 1_200_000));
-  const [web, login] = [await Task.start(t, "web"), await Task.start(t, "login")];
+  const web = await Task.start(t, "web");
+  const login = await Task.start(t, "login");
   const at = (task: Task, host: string) => ({ url: `http://${host}:${task.port}/`, skipsVerification: false });
   const kinds: readonly Partial<RouteRules>[] = [
     { compresses: true, hsts: "max-age=60" },
@@ -39,7 +40,8 @@ test("no request fails and no WebSocket closes while the rules of a route change
   };
   const proxy = await RunningHaproxy.start(t, setupAt(0));
 
-  let [answered, isOver] = [0, false];
+  let answered = 0;
+  let isOver = false;
   const failures: string[] = [];
   const load = async (request: (body: string | undefined) => Promise<Reply>): Promise<void> => {
     for (let count = 0; !isOver; count++, answered++) {

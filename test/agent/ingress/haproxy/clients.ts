@@ -22,8 +22,13 @@ export function open(proxy: RunningHaproxy, url: string, options: Options = {}):
   const [, scheme, host = "", path] = /^(https?):\/\/([^/]*)(.*)$/.exec(url) ?? [];
   const isTls = scheme === "https";
   return (isTls ? tlsRequest : plainRequest)({
-    ...{ host: "127.0.0.1", port: isTls ? proxy.ports.https : proxy.ports.http, path: path || "/", agent: false },
-    ...{ rejectUnauthorized: false, ...options, headers: { host, ...options.headers } },
+    host: "127.0.0.1",
+    port: isTls ? proxy.ports.https : proxy.ports.http,
+    path: path || "/",
+    agent: false,
+    rejectUnauthorized: false,
+    ...options,
+    headers: { host, ...options.headers },
   });
 }
 
@@ -86,8 +91,10 @@ export class WebSocketClient {
 
   static async open(proxy: RunningHaproxy, url: string, options?: Options): Promise<WebSocketClient> {
     const headers = {
-      ...{ connection: "Upgrade", upgrade: "websocket" },
-      ...{ "sec-websocket-version": "13", "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==" },
+      connection: "Upgrade",
+      upgrade: "websocket",
+      "sec-websocket-version": "13",
+      "sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==",
     };
     const request = open(proxy, url, { ...options, headers: { ...options?.headers, ...headers } }).end();
     request.on("response", ({ statusCode }) => request.destroy(new Error(`no upgrade, but status ${statusCode}`)));

@@ -28,7 +28,8 @@ function headersOf(count: number, bytes: number): Record<string, string> {
 for (const count of [1, 250]) {
   test(`64 KiB in ${count} header lines pass in both directions, by HTTP/1.1 and HTTP/2`, async (t) => {
     // Node.js takes no more than this by HTTP/2, where each line counts 32 bytes more, and the proxy adds some.
-    const [headers, headers2] = [headersOf(count, 65_536), headersOf(count, 65_000 - 32 * count)];
+    const headers = headersOf(count, 65_536);
+    const headers2 = headersOf(count, 65_000 - 32 * count);
     const web = await Task.start(t, "web");
     web.handlers.set("/large", (_, response) => response.writeHead(200, headers).end());
     web.handlers.set("/large2", (_, response) => response.writeHead(200, headers2).end());

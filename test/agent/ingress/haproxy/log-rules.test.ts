@@ -19,7 +19,8 @@ async function start(t: ExecutionContext, detail: LogSettings["detail"], more: P
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
   t.teardown(() => void socket.close());
   await once(socket, "listening");
-  const [lines, refusals]: [string[], string[]] = [[], []];
+  const lines: string[] = [];
+  const refusals: string[] = [];
   const maker = new LineMaker("host1", { web: "shop_web" }, (...refusal) => refusals.push(refusal.join(" ").trim()));
   socket.on("message", (datagram) => {
     maker.add(datagram, datagram.length - 1);
@@ -62,8 +63,17 @@ test("a line has the facts of a request, and no query string", async (t) => {
   const { time, bytes, durationMs, ...rest } = await next();
   t.true(Math.abs(Date.parse(time) - startMs) < 60_000 && bytes > 100 && durationMs >= 0);
   t.deepEqual(rest, {
-    ...{ node: "host1", client: "127.0.0.1", host: "Shop.test", method: "PUT", path: "/cart/1", status: 200 },
-    ...{ userAgent: "curl/8", referer: "https://a.test/from", service: "shop_web", task: "task1", cause: "" },
+    node: "host1",
+    client: "127.0.0.1",
+    host: "Shop.test",
+    method: "PUT",
+    path: "/cart/1",
+    status: 200,
+    userAgent: "curl/8",
+    referer: "https://a.test/from",
+    service: "shop_web",
+    task: "task1",
+    cause: "",
   });
 
   const session = http2Session(proxy, "tls.test");

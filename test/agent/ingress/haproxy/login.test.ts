@@ -45,8 +45,17 @@ test("the login service is told the request as the proxy sees it, whatever the c
   const { login, proxy } = await start(t);
   const claims = Object.fromEntries(
     [
-      ...["X-Forwarded-Method", "X-Forwarded-Uri", "X-Forwarded-Host", "X_Forwarded_Uri", "x.forwarded.method"],
-      ...["X-Original-URL", "X_Original_Method", "X-Real-IP", "Forwarded", "X-Tswarm-Backend", "Remote_User"],
+      "X-Forwarded-Method",
+      "X-Forwarded-Uri",
+      "X-Forwarded-Host",
+      "X_Forwarded_Uri",
+      "x.forwarded.method",
+      "X-Original-URL",
+      "X_Original_Method",
+      "X-Real-IP",
+      "Forwarded",
+      "X-Tswarm-Backend",
+      "Remote_User",
     ].map((name) => [name, "s0"]),
   );
   const headers = {
@@ -62,9 +71,16 @@ test("the login service is told the request as the proxy sees it, whatever the c
     const options = { method: "PUT", body: "text", headers, localAddress, servername: "web.test" };
     t.is(await answerer(proxy, "https://WEB.test.:8443/a%20b?c=/../d", options), 302);
     t.deepEqual(login.questions.pop()?.sort(), [
-      ...["accept: a", "accept: b", "authorization: Bearer a", `host: login:${login.task.port}`],
-      ...[`x-forwarded-for: ${client}`, "x-forwarded-host: web.test:8443", "x-forwarded-method: PUT"],
-      ...["x-forwarded-proto: https", "x-forwarded-uri: /a%20b?c=/../d", `x-real-ip: ${client}`],
+      "accept: a",
+      "accept: b",
+      "authorization: Bearer a",
+      `host: login:${login.task.port}`,
+      `x-forwarded-for: ${client}`,
+      "x-forwarded-host: web.test:8443",
+      "x-forwarded-method: PUT",
+      "x-forwarded-proto: https",
+      "x-forwarded-uri: /a%20b?c=/../d",
+      `x-real-ip: ${client}`,
     ]);
   }
   for (const path of ["/public/../admin", "/public/%2e%2E/admin", "/public%2f..%5cadmin", "/public/..;/admin"]) {
@@ -159,7 +175,8 @@ test("uploads, large headers, HTTP/2 and WebSockets pass the login service", asy
   await t.throwsAsync(WebSocketClient.open(proxy, URL), { message: /status 302/ });
   t.is((await sendHttp2(session, { ":authority": "web.test" }, "text")).status, 302);
 
-  const [token, cookie] = ["t".repeat(8000), `renewed=${"c".repeat(4000)}`];
+  const token = "t".repeat(8000);
+  const cookie = `renewed=${"c".repeat(4000)}`;
   login.answer = (_, response) =>
     response.writeHead(200, { "x-auth-request-token": token, "set-cookie": cookie }).end();
   const body = Buffer.alloc(4 << 20);

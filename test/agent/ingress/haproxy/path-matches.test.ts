@@ -45,8 +45,12 @@ test("the proxy chooses the route that the model names, also after changes at ru
 });
 
 const GUARDED = [
-  ...[plain("a.test", "web"), denied("a.test/admin$"), denied("a.test/api/keys/$"), denied("a.test/pub*")],
-  ...[withRules(plain("a.test/x/*", "two"), ELSEWHERE), plain("a.test/api", "one")],
+  plain("a.test", "web"),
+  denied("a.test/admin$"),
+  denied("a.test/api/keys/$"),
+  denied("a.test/pub*"),
+  withRules(plain("a.test/x/*", "two"), ELSEWHERE),
+  plain("a.test/api", "one"),
 ];
 
 test("no kind of server reads a path that is served as one that is denied or protected", async (t) => {
@@ -104,11 +108,16 @@ const ANSWERS: Readonly<Record<string, string | number>> = {
 
 test("another spelling of a guarded path gets 400, and its neighbors are served", async (t) => {
   const { ask } = await start(t, [
-    ...[...GUARDED, plain("root.test", "web"), denied("root.test/$")],
-    ...[withRules(plain("private.test", "web"), ELSEWHERE), plain("private.test/health$", "one")],
+    ...GUARDED,
+    plain("root.test", "web"),
+    denied("root.test/$"),
+    withRules(plain("private.test", "web"), ELSEWHERE),
+    plain("private.test/health$", "one"),
     plain("limited.test", "web"),
     withRules(plain("limited.test/login$", "web"), { rateLimit: { requests: 5, periodSeconds: 60 } }),
-    ...[plain("*.wild.test", "web"), denied("part.wild.test/admin$"), denied("*.wild.test/metrics$")],
+    plain("*.wild.test", "web"),
+    denied("part.wild.test/admin$"),
+    denied("*.wild.test/metrics$"),
     plain("own.wild.test/metrics", "one"),
   ]);
   for (const [address, answer] of Object.entries(ANSWERS)) t.is(await ask(address), answer, address);
@@ -116,9 +125,13 @@ test("another spelling of a guarded path gets 400, and its neighbors are served"
 
 test("an exact path is redirected to a fixed target, and a path that starts so keeps its rest", async (t) => {
   const { proxy, ask } = await start(t, [
-    ...[moved("a.test/app$", "/app/", { allowed: ["127.0.0.0/8"] }), plain("a.test/app", "one")],
-    ...[moved("a.test/$", "https://b.test/start"), moved("a.test/old*", "/new"), moved("a.test/go*", "https://b.test")],
-    ...[moved("a.test/dir/*", "/"), withRules(plain("a.test/cut*", "two"), { stripsPrefix: true })],
+    moved("a.test/app$", "/app/", { allowed: ["127.0.0.0/8"] }),
+    plain("a.test/app", "one"),
+    moved("a.test/$", "https://b.test/start"),
+    moved("a.test/old*", "/new"),
+    moved("a.test/go*", "https://b.test"),
+    moved("a.test/dir/*", "/"),
+    withRules(plain("a.test/cut*", "two"), { stripsPrefix: true }),
   ]);
   const locations = {
     "/app": "/app/",

@@ -30,11 +30,16 @@ async function start(t: ExecutionContext): Promise<RunningHaproxy> {
   });
   return RunningHaproxy.start(t, {
     routes: [
-      ...[...routes, plain("one.test", "web"), plain("*.wild.test", "web"), plain("whole.wild.test", "api")],
+      ...routes,
+      plain("one.test", "web"),
+      plain("*.wild.test", "web"),
+      plain("whole.wild.test", "api"),
       ...["part.wild.test/admin", "all.wild.test", "twins.test/admin"].map((one) =>
         withRules(plain(one, "admin"), ELSEWHERE),
       ),
-      ...[plain("twins.test/Admin", "web"), plain("twins.test/Pub", "pub"), plain("twins.test/pub", "api")],
+      plain("twins.test/Admin", "web"),
+      plain("twins.test/Pub", "pub"),
+      plain("twins.test/pub", "api"),
     ],
     servers: Object.fromEntries(tasks.map((task) => [task.taskId, [task]])),
     certificates: { "guarded.test": certificate("guarded", ["guarded.test"]) },
@@ -117,8 +122,15 @@ test("nor does a target that is no path, by HTTP/1 or HTTP/2", async (t) => {
   const served = ["GET http://guarded.test/x", "GET HTTP://guarded.test/", "OPTIONS *"];
   t.deepEqual(await Promise.all(served.map((line) => status(line))), [200, 200, 200]);
   const targets = [
-    ...["admin", "*/../admin", "/admin#/pub", "http://guarded.test/admin", "http://guarded.test/Admin"],
-    ...["http://x\\admin\\@guarded.test/", "http://guarded.test?/admin/pub", "http:/admin", "x://guarded.test/admin"],
+    "admin",
+    "*/../admin",
+    "/admin#/pub",
+    "http://guarded.test/admin",
+    "http://guarded.test/Admin",
+    "http://x\\admin\\@guarded.test/",
+    "http://guarded.test?/admin/pub",
+    "http:/admin",
+    "x://guarded.test/admin",
   ];
   for (const one of targets) t.true([400, 403].includes(await status(`GET ${one}`)), one);
   t.true([400, 403].includes(await status("GET http://guarded.test/admin", "open.test")));

@@ -54,7 +54,9 @@ const PLANS: readonly (readonly [title: string, before: ProxySetup, after: Proxy
     {},
     [
       ...["a.test/", ":a.test/./", "a.test/api/"].map((key) => `delete-entry routes ${key}`),
-      ...["barrier", "retire-server s0/w1", "barrier"],
+      "barrier",
+      "retire-server s0/w1",
+      "barrier",
     ],
   ],
   [
@@ -74,8 +76,11 @@ const PLANS: readonly (readonly [title: string, before: ProxySetup, after: Proxy
     CANARY,
     { ...CANARY, servers: WEB.servers },
     [
-      ...["set-entry routes a.test/", "barrier", ...[0, 1, 2].map((lot) => `delete-entry shares ${lot}`)],
-      ...["retire-server s1/n1", "barrier"],
+      "set-entry routes a.test/",
+      "barrier",
+      ...[0, 1, 2].map((lot) => `delete-entry shares ${lot}`),
+      "retire-server s1/n1",
+      "barrier",
     ],
   ],
   [
@@ -94,7 +99,9 @@ for (const [title, before, after, steps] of PLANS) {
 }
 
 test("a task's change leaves the maps and the certificates the same objects", (t) => {
-  const [layOut, checked, wanted] = [createLayOut(PATHS), new Map(), wantedOf(CANARY)];
+  const layOut = createLayOut(PATHS);
+  const checked = new Map();
+  const wanted = wantedOf(CANARY);
   const before = layOut(wanted, checked, poolOf(layOut(wanted, checked, FIRST_POOL)));
   const servers = new Map(wanted.servers).set("web", [task("w2")]);
   const after = layOut({ ...wanted, servers }, checked, poolOf(before));
@@ -127,15 +134,22 @@ test("thousands of routes are sent in payloads that fit HAProxy's buffer", (t) =
 });
 
 test("no value becomes syntax: it is left out and reported, or it is one plain word", (t) => {
-  const syntax = fc.constantFrom(...[..." \t\r\n\0;#\\'\"$%{}[]()<!,=|é"], "<<", "\n\n", "; shutdown");
+  const syntax = fc.constantFrom(..." \t\r\n\0;#\\'\"$%{}[]()<!,=|é", "<<", "\n\n", "; shutdown");
   const spoilt = (valid: string) =>
     fc.oneof(
       { arbitrary: fc.constant(valid), weight: 5 },
       fc.tuple(fc.nat(valid.length), syntax).map(([at, text]) => valid.slice(0, at) + text + valid.slice(at)),
     );
   const valid = {
-    ...{ host: "a.test", path: "/api", serviceId: "web", taskId: "w1", address: "10.0.0.5" },
-    ...{ token: "token", answer: "token.print", proxy: "192.0.2.0/24", name: "*.b.test" },
+    host: "a.test",
+    path: "/api",
+    serviceId: "web",
+    taskId: "w1",
+    address: "10.0.0.5",
+    token: "token",
+    answer: "token.print",
+    proxy: "192.0.2.0/24",
+    name: "*.b.test",
   };
   const texts = fc.record(Object.fromEntries(Object.entries(valid).map(([key, text]) => [key, spoilt(text)])));
   const number = fc.oneof({ arbitrary: fc.constant(80), weight: 5 }, fc.constantFrom(-1, 0.5, 1e21, Number.NaN));

@@ -29,8 +29,11 @@ test("a header replaces the client's in all spellings, and its value stays text"
     const { url, headers } = seenIn(reply);
     t.is(url, "/a");
     t.deepEqual(headers.filter((line) => !/^x-(forwarded-(for|port)|real-ip):/.test(line)).sort(), [
-      ...["host: inside.test:81", `x-forwarded-host: ${host}`, "x-forwarded-proto: https"],
-      ...[`x-user: ${text}`, "x-users: kept"],
+      "host: inside.test:81",
+      `x-forwarded-host: ${host}`,
+      "x-forwarded-proto: https",
+      `x-user: ${text}`,
+      "x-users: kept",
     ]);
   }
   const socket = await WebSocketClient.open(proxy, "http://plain.test");

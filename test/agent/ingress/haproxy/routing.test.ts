@@ -15,9 +15,15 @@ async function startShop(t: ExecutionContext): Promise<RunningHaproxy> {
   const tasks = await Promise.all(names.map((name) => Task.start(t, name)));
   return RunningHaproxy.start(t, {
     routes: [
-      ...[plain("shop.test", "web"), plain("shop.test/api", "api"), plain("shop.test/api/v2", "v2")],
-      ...[plain("*.shop.test", "any"), plain("www.shop.test", "web"), plain("part.shop.test/api", "api")],
-      ...[plain("only.test/api", "api"), plain("empty.test", "empty"), route("tls.test", "web")],
+      plain("shop.test", "web"),
+      plain("shop.test/api", "api"),
+      plain("shop.test/api/v2", "v2"),
+      plain("*.shop.test", "any"),
+      plain("www.shop.test", "web"),
+      plain("part.shop.test/api", "api"),
+      plain("only.test/api", "api"),
+      plain("empty.test", "empty"),
+      route("tls.test", "web"),
     ],
     servers: Object.fromEntries(tasks.map((task) => [task.taskId, [task]])),
     certificates: { "tls.test": certificate("tls", ["tls.test"]) },
@@ -125,8 +131,11 @@ test("a task learns the client's address, which only a trusted proxy can state",
       .headers.filter((line) => !/^(host|connection):/.test(line))
       .sort();
   const told = (chain: string, client: string, host: string, port: number, proto: string): string[] => [
-    ...[`x-forwarded-for: ${chain}`, `x-forwarded-host: ${host}`, `x-forwarded-port: ${port}`],
-    ...[`x-forwarded-proto: ${proto}`, `x-real-ip: ${client}`],
+    `x-forwarded-for: ${chain}`,
+    `x-forwarded-host: ${host}`,
+    `x-forwarded-port: ${port}`,
+    `x-forwarded-proto: ${proto}`,
+    `x-real-ip: ${client}`,
   ];
   const local = told("127.0.0.1", "127.0.0.1", "shop.test", 80, "http");
   t.deepEqual(await seen("http://shop.test"), local);
@@ -146,7 +155,9 @@ test("a task learns the client's address, which only a trusted proxy can state",
 
   const stated = {
     ...Object.fromEntries(misspelt.map((name) => [name, "192.0.2.66"])),
-    ...{ "x-forwarded-for": "192.0.2.1, 2001:db8::2", "x-forwarded-proto": "https", forwarded: "for=192.0.2.1" },
+    "x-forwarded-for": "192.0.2.1, 2001:db8::2",
+    "x-forwarded-proto": "https",
+    forwarded: "for=192.0.2.1",
   };
   t.deepEqual(
     await seen("http://shop.test", { ...TRUSTED, headers: stated }),

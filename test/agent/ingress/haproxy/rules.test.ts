@@ -123,7 +123,8 @@ test("text is compressed for clients that accept it, and each part of a stream a
   }
   for (const type of ["text/event-stream", "application/x-ndjson", "text/plain"]) {
     const [reply, response] = await get(type);
-    let [sent, received] = ["", ""];
+    let sent = "";
+    let received = "";
     (reply.headers["content-encoding"] ? reply.pipe(createGunzip()) : reply).on("data", (chunk: Buffer) => {
       received += chunk;
     });

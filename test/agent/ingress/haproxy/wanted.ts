@@ -34,7 +34,11 @@ export function withRules(base: ProxyRoute, rules: Partial<RouteRules>, more: Pa
 
 export function wantedOf({ servers = {}, certificates = {}, ...rest }: ProxySetup): ProxyWanted {
   return {
-    ...{ routes: [], trustedProxies: [], challenges: [], passwordFiles: [], ...rest },
+    routes: [],
+    trustedProxies: [],
+    challenges: [],
+    passwordFiles: [],
+    ...rest,
     servers: new Map(Object.entries(servers)),
     hosts: new Map(Object.entries(certificates).map(([host, { id }]) => [host, id])),
     certificates: new Map(Object.values(certificates).map(({ id, pem }) => [id, Buffer.from(pem)])),

@@ -10,7 +10,8 @@ test("an engine's labels are the node's, except tswarm's own", (t) => {
 
 test("installed plugins count while they are enabled, and each once", (t) => {
   const plugin = (Name: string, type: string, Enabled = true) => ({
-    ...{ Name, Enabled },
+    Name,
+    Enabled,
     Config: { Interface: { Types: [`docker.${type}/1.0`] } },
   });
   const ManagedPlugins = [

@@ -89,7 +89,8 @@ slowTest("while the engine is down, starts and stops wait and report the reason"
   const executor = bed.agent();
   const worker = await ContainerWorker.start(bed, executor, (line) => t.log(line));
   t.teardown(() => worker.stop());
-  const [old, young] = [task(), task()];
+  const old = task();
+  const young = task();
   worker.assign(old);
   await worker.reached(old, TaskState.RUNNING);
   await bed.engine.stop();

@@ -201,7 +201,8 @@ async function pullBehindAnother(t: ExecutionContext): Promise<string> {
   const store = new ImageStore(new EngineClient(bed.engine.socket), t.log, 60_000, undefined, clock.after.bind(clock));
   const other = await RegistryProxy.open(bed.namespace, registry.address);
   t.teardown(() => other.close());
-  const [first, image] = [await published(other), await published()];
+  const first = await published(other);
+  const image = await published();
   const stalled = other.stallAfter(HALF_WAY);
   const over = new AbortController();
   const ahead = storeWith(t).ensure({ image: first, auth: "", policy: "missing" }, over.signal, () => {});
@@ -297,7 +298,11 @@ slowTest("pulled images are removed from the high threshold on, and down to the 
     await once(pauses, "over");
   };
   const images = new NodeImages({
-    ...{ stateDir: bed.folder, store: storeWith(t), engine, clock: { ...systemClock, pause }, log: t.log },
+    stateDir: bed.folder,
+    store: storeWith(t),
+    engine,
+    clock: { ...systemClock, pause },
+    log: t.log,
     thresholds: DEFAULT_IMAGE_THRESHOLDS,
     info: () => ({ ServerVersion: "", DockerRootDir: disk }),
     tasks: () => [],

@@ -94,11 +94,9 @@ test("from cfssl's root to one of the cluster's own: cfssl signs the next root",
   const externalCas = [{ url: cfssl.url }];
   await ask({ signingCaCert: Buffer.from(root.certificatePem), externalCas });
   const { rootRotation } = await ask({ forceRotate: 1, externalCas });
-  const [present, next, crossSigned] = [
-    root.certificatePem,
-    rootRotation!.caCert.toString(),
-    rootRotation!.crossSignedCaCert.toString(),
-  ] as const;
+  const present = root.certificatePem;
+  const next = rootRotation!.caCert.toString();
+  const crossSigned = rootRotation!.crossSignedCaCert.toString();
   t.deepEqual(parseCertificatePem(crossSigned).publicKeyDer, parseCertificatePem(next).publicKeyDer);
   const joined = await bed.join(bed.tokens.worker);
   for (const roots of [present, next, present + next]) {

@@ -143,7 +143,8 @@ class Bed {
     const { csrPem, keyPem } = makeCsr();
     const request = { role: NodeRole.WORKER, csr: Buffer.from(csrPem) };
     const { certificate, rootCa } = await this.cluster.call(NodeIdentityService.renew, request);
-    const [certificatePem, rootPem] = [certificate.toString(), rootCa.toString()];
+    const certificatePem = certificate.toString();
+    const rootPem = rootCa.toString();
     const agent = new RotatingAgent(this.address, nodeId(1), new TlsIdentity({ certificatePem, keyPem, rootPem }));
     agent.tlsInfo = () => tlsInfoOfNode(agent.identity.current!, this.managerCertificate);
     await agent.begin();

@@ -276,7 +276,8 @@ test.serial("a leader whose clock is behind waits for its certificate, and order
 
 test.serial("neither a replica that lags nor a validation that is under way fails an order", async (t) => {
   const notFound = refusal(404, "malformed", "not found");
-  const [order, authorization] = [once(notFound), once(notFound)];
+  const order = once(notFound);
+  const authorization = once(notFound);
   const { bed, ca } = await leading(t, {
     order: (ca, payload) => order(ca, payload) ?? (ca.paths.includes("challenge") ? undefined : pending(ca)),
     authorization: (ca, payload) => authorization(ca, payload) ?? offering(ca, "http-01", "a".repeat(43)),

@@ -45,7 +45,9 @@ export function certificateOf({
 }: Contents): string {
   return signCertificate(
     {
-      ...{ notBeforeMs: NOW_MS - DAY_MS, notAfterMs: NOW_MS + 89 * DAY_MS, ...validity },
+      notBeforeMs: NOW_MS - DAY_MS,
+      notAfterMs: NOW_MS + 89 * DAY_MS,
+      ...validity,
       subject: encodeName({ commonName: ca ?? "server" }),
       issuer: encodeName({ commonName: signer.name }),
       publicKey: publicDer(key),

@@ -19,7 +19,9 @@ const rsaKey = (modulusLength: number) =>
   createPrivateKey(generateKeyPairSync("rsa", { modulusLength, privateKeyEncoding, publicKeyEncoding }).privateKey);
 const ecKey = (namedCurve: string) =>
   createPrivateKey(generateKeyPairSync("ec", { namedCurve, privateKeyEncoding, publicKeyEncoding }).privateKey);
-const [EC, RSA, WEAK] = [newPrivateKey(), rsaKey(2048), rsaKey(1024)];
+const EC = newPrivateKey();
+const RSA = rsaKey(2048);
+const WEAK = rsaKey(1024);
 const KEY = pemOf(EC);
 const LEAF = certificateOf({ key: EC, hosts: [HOST, "*.Shop.test"] });
 const RSA_LEAF = certificateOf({ key: RSA, hosts: [HOST] });

@@ -71,7 +71,8 @@ test("a secret is served from its creation on, also after it has expired, which 
   bed.lead().onChange(() => changes++);
   await bed.route("*.shop.test", "secret:tls");
   await bed.untilProblem("*.shop.test", Cause.CERTIFICATE_BAD_SECRET, /^secret tls not found$/);
-  const [bundle, seen] = [bundleFor(["*.shop.test"]), changes];
+  const bundle = bundleFor(["*.shop.test"]);
+  const seen = changes;
   await bed.addSecret("tls", bundle);
   t.true(changes > seen);
   t.like(bed.status("*.shop.test"), {

@@ -1,11 +1,14 @@
 /** Draws the ways to run Traefik, and routers, middlewares and requests for them. This module is pure. */
 import { createHash } from "node:crypto";
 
-export const [LAN, WAN] = ["127.0.1.1", "127.0.2.1"];
-const [OFFICE, HOME] = ["127.0.10.1", "127.0.20.1"];
+export const LAN = "127.0.1.1";
+export const WAN = "127.0.2.1";
+const OFFICE = "127.0.10.1";
+const HOME = "127.0.20.1";
 /** A machine outside of the cluster must not have a loopback address. */
 export const SERVER = "192.0.2.1";
-export const [TASK_PORT, LOGIN_PORT] = [8000, 8001];
+export const TASK_PORT = 8000;
+export const LOGIN_PORT = 8001;
 export const ZONE = { "example.zone": "outer" };
 
 export interface Setup {
@@ -84,7 +87,9 @@ export function drawConfiguration(id: string, { flags }: Setup, random: () => nu
   const pick = <T>(choices: readonly T[]): T => choices[Math.floor(random() * choices.length)]!;
   const sometimes = <T>(share: number, draw: () => T): T[] => (random() < share ? [draw()] : []);
   const entryPoints = [...new Set(flags.flatMap((flag) => /^entrypoints\.(\w+)/.exec(flag)?.[1] ?? []))];
-  const [a, b, stem] = [`a.${id}.test`, `b1.${id}.test`, `/${id}admin`];
+  const a = `a.${id}.test`;
+  const b = `b1.${id}.test`;
+  const stem = `/${id}admin`;
   const paths = [stem, stem, `${stem}/`, `${stem}/in`, `${stem}.php`, `/${id}api`];
   const host = () =>
     pick([
@@ -99,7 +104,10 @@ export function drawConfiguration(id: string, { flags }: Setup, random: () => nu
   const path = () => `${pick(["PathPrefix", "PathPrefix", "Path"])}(\`${pick(paths)}\`)`;
   const condition = () =>
     pick([
-      ...[`!${path()}`, `!${path()}`, `!(${path()} || ${path()})`, `ClientIP(\`${OFFICE}\`)`],
+      `!${path()}`,
+      `!${path()}`,
+      `!(${path()} || ${path()})`,
+      `ClientIP(\`${OFFICE}\`)`,
       pick(["Method(`POST`)", `!ClientIP(\`${OFFICE}\`)`, `PathRegexp(\`^${stem}.*p$\`)`, path(), "Path(`/`)"]),
     ]);
   const rule = (isFirst: boolean) => {
@@ -153,8 +161,11 @@ export function drawConfiguration(id: string, { flags }: Setup, random: () => nu
   const asked = [...paths, "/", "/other", `${stem}istrator/`, `${stem}/in/x`, `${stem}/inner`, `${stem}.php/x`];
   const odd = [`/x/..${stem}`, `/${stem}`, stem.replace("admin", "%61dmin"), `${stem}/../other`, `${stem}?a=/`];
   const requests = Array.from({ length: REQUESTS }, () => ({
-    ...{ isTls: random() < 0.7, client: pick([OFFICE, HOME]), address: pick([LAN, WAN]) },
-    ...{ method: pick(["GET", "GET", "POST"]), host: pick([a, a, a, a, b, `c.${id}.test`]) },
+    isTls: random() < 0.7,
+    client: pick([OFFICE, HOME]),
+    address: pick([LAN, WAN]),
+    method: pick(["GET", "GET", "POST"]),
+    host: pick([a, a, a, a, b, `c.${id}.test`]),
     path: pick(random() < 0.1 ? odd : asked),
     headers: pick<Request["headers"]>([{}, {}, signedIn("ann"), signedIn("bob"), { cookie: "session=ann" }]),
   }));

@@ -19,7 +19,8 @@ export function conversionOf(setup: Setup, { services, foreign, file }: Configur
       .filter(([name]) => (name === foreign) === isForeign)
       .map(([name, labels]) => [name, { image: "app", deploy: { labels } }]);
   const traefik = {
-    ...{ image: "traefik:v3", command: setup.flags.map((flag) => `--${flag}`) },
+    image: "traefik:v3",
+    command: setup.flags.map((flag) => `--${flag}`),
     ...(setup.ports ? { ports: setup.ports } : { network_mode: "host" }),
   };
   const compose = (entries: readonly unknown[][]) =>
@@ -46,7 +47,8 @@ export async function tableOf(conversions: readonly Conversion[]): Promise<Route
     const words = splitWords(command)!;
     await store.update((tx) => {
       if (words[0] === "printf") {
-        const [name, lines] = [words.at(-2)!, words.slice(2, words.indexOf("|"))];
+        const name = words.at(-2)!;
+        const lines = words.slice(2, words.indexOf("|"));
         const spec = { annotations: { name }, data: Buffer.from(`${lines.join("\n")}\n`) };
         tx.create("secret", Secret.fromPartial({ id: name.replaceAll("-", ""), spec }));
       } else {

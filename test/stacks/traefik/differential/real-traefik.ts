@@ -28,8 +28,11 @@ export async function startTraefik(
 ): Promise<() => Promise<void>> {
   // This router answers once both providers have delivered.
   const ready = {
-    ...{ ...ZONE, "traefik.enable": "true", "traefik.http.services.ready.loadbalancer.server.port": String(TASK_PORT) },
-    ...{ "traefik.http.routers.ready.rule": "Path(`/`)", "traefik.http.routers.ready.entrypoints": "ready" },
+    ...ZONE,
+    "traefik.enable": "true",
+    "traefik.http.services.ready.loadbalancer.server.port": String(TASK_PORT),
+    "traefik.http.routers.ready.rule": "Path(`/`)",
+    "traefik.http.routers.ready.entrypoints": "ready",
     "traefik.http.routers.ready.middlewares": "door@file",
   };
   const services = Object.entries(Object.assign({ ready }, ...configurations.map((one) => one.services)));
@@ -49,12 +52,17 @@ export async function startTraefik(
     response.setHeader("api-version", "1.44").setHeader("content-type", "application/json");
     response.end(JSON.stringify(answers[/(\w+)(?:\?|$)/.exec(url)?.[1] ?? ""] ?? {}));
   });
-  const [socket, file] = [join(directory, "engine.sock"), join(directory, "dynamic.yml")];
+  const socket = join(directory, "engine.sock");
+  const file = join(directory, "dynamic.yml");
   await once(engine.listen(socket), "listening");
   writeFileSync(file, dynamicFile(configurations.map((one) => one.file)));
   const flags = [
-    ...[...setup.flags, `entrypoints.ready.address=${READY}`, "global.checknewversion=false"],
-    ...[`providers.swarm.endpoint=unix://${socket}`, `providers.file.filename=${file}`, "providers.file.watch=false"],
+    ...setup.flags,
+    `entrypoints.ready.address=${READY}`,
+    "global.checknewversion=false",
+    `providers.swarm.endpoint=unix://${socket}`,
+    `providers.file.filename=${file}`,
+    "providers.file.watch=false",
     "providers.providersthrottleduration=1ms",
   ];
   const command = ["--pdeathsig", "KILL", TRAEFIK, ...flags.map((flag) => `--${flag}`)];

@@ -33,8 +33,16 @@ const MAX_REQUESTS = 2 ** 31 - 1;
 const IDENTITY_HEADER = /^[a-z0-9][\w.-]{0,127}\*?$/;
 /** Without these, a request would be another one, or come from nowhere. */
 const NEEDED_HEADERS = [
-  ...["host", "content-length", "transfer-encoding", "connection", "upgrade"],
-  ...["x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-forwarded-port", "x-real-ip"],
+  "host",
+  "content-length",
+  "transfer-encoding",
+  "connection",
+  "upgrade",
+  "x-forwarded-for",
+  "x-forwarded-proto",
+  "x-forwarded-host",
+  "x-forwarded-port",
+  "x-real-ip",
 ];
 /** The sign-in needs the client's values of these. The script replaces them afterwards. */
 const CREDENTIALS = ["authorization", "proxy-authorization", "cookie"];

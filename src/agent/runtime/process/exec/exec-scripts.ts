@@ -37,9 +37,15 @@ export interface ExecFacts extends CommandFacts {
 }
 
 /** The names of the FIFOs in the command's folder. */
-export const [REPORTS, INPUT, OUTPUT, ERRORS] = ["reports", "in", "out", "err"] as const;
+export const REPORTS = "reports";
+export const INPUT = "in";
+export const OUTPUT = "out";
+export const ERRORS = "err";
 /** The names of the scripts in the command's folder, and of the log for their errors. */
-export const [ENTER, ATTEND, RUN, LOG] = ["enter", "attend", "run", "log"] as const;
+export const ENTER = "enter";
+export const ATTEND = "attend";
+export const RUN = "run";
+export const LOG = "log";
 
 export function enterScript({ taskFolder, folder, supervisor, joinFirst, joinLast, cgroup }: ExecFacts): string {
   const namespaces = ["mount=mnt", "uts=uts", "ipc=ipc", "net=net", "pid=pid"].map((pair) => {

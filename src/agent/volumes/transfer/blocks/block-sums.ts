@@ -59,9 +59,11 @@ export function takeChanges({ file, sums, range }: Comparison): Changes {
   readAt(sums, before, sumBytes(offset));
   const ranges: [offset: number, length: number][] = [];
   for (let at = 0; at < length; at += BLOCK_BYTES) {
-    const [start, end] = [sumBytes(at), sumBytes(at) + SUM_BYTES];
+    const start = sumBytes(at);
+    const end = sumBytes(at) + SUM_BYTES;
     if (now.compare(before, start, end, start, end) === 0) continue;
-    const [last, bytes] = [ranges.at(-1), Math.min(BLOCK_BYTES, length - at)];
+    const last = ranges.at(-1);
+    const bytes = Math.min(BLOCK_BYTES, length - at);
     if (last && last[0] + last[1] === offset + at) last[1] += bytes;
     else ranges.push([offset + at, bytes]);
   }

@@ -1,0 +1,40 @@
+/** Starts the data plane of a node's agent, and logs what it has found in the kernel. */
+import { GATEWAY_BRIDGE } from "../../../overlay/names.js";
+import { DataPlaneClient } from "../../agent/network/data-plane/data-plane-client.js";
+import { ipv6Blocker } from "../../agent/network/wanted/ipv6-support.js";
+import { ipv4PathMtu } from "../../model/network-mtu.js";
+import type { AgentOptions } from "./agent-options.js";
+
+/** The resync interval of the data plane. It trades the time that unnoticed drift in the kernel lasts against CPU time on an idle node. */
+const RESYNC_INTERVAL_MS = 4000;
+
+/** @throws Error with a message of one line when the kernel lacks what a node needs */
+export async function startDataPlane(options: AgentOptions): ReturnType<typeof DataPlaneClient.start> {
+  const { settings, underlay, nodeId, log } = options;
+  const underlayMtu = ipv4PathMtu(underlay);
+  const { client, facts } = await DataPlaneClient.start(
+    {
+      nodeId,
+      stateDir: settings.stateDir,
+      vxlanPort: settings.dataPathPort,
+      managerPort: settings.managerPort,
+      tunnelAddress: underlay.address,
+      underlayMtu,
+      bridgeName: GATEWAY_BRIDGE,
+      loadBalancer: settings.loadBalancer,
+      clusterLoadBalancer: settings.clusterLoadBalancer,
+      packetFilter: settings.packetFilter,
+      lookIntervalMs: RESYNC_INTERVAL_MS,
+    },
+    log,
+    options.onFailure,
+  );
+  log(
+    `load balancer ${facts.loadBalancer}, packet filter ${facts.packetFilter}, overlay traffic via ${underlay.address} (${underlay.linkName})`,
+  );
+  for (const reason of [...facts.loadBalancerReasons, ...facts.packetFilterReasons]) log(`not used: ${reason}`);
+  const blocker = ipv6Blocker({}, facts);
+  if (blocker) log(`IPv6 is disabled on overlay networks: ${blocker}`);
+  for (const reason of facts.encryptionReasons) log(`network encryption is unavailable with ${reason}`);
+  return { client, facts };
+}
