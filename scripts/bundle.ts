@@ -29,7 +29,7 @@ const unusedGrpc: Plugin = {
 await build({
   absWorkingDir: PROJECT,
   entryPoints: Object.entries(BUNDLES).map(([name, module]) => ({ in: module, out: name })),
-  inject: ["./src/log/uncaught-errors.js"],
+  inject: ["./src/log/uncaught-errors.js", "./src/host/safe-exit.js"],
   outdir: "build/bundles",
   outExtension: { ".js": ".cjs" },
   bundle: true,

@@ -74,6 +74,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "interop/*",
     "monitoring/*",
     "monitoring/faults/*",
+    "packaging/exit",
     "packaging/ipv6-hosts",
     "packaging/laptop",
     "packaging/lifecycle",
