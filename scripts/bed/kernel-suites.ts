@@ -20,6 +20,22 @@ export function kernelSuites(project: string, added?: readonly string[]): string
   });
 }
 
+/** The features that only Debian's own kernel has. */
+export const ADDED_BY_DEBIAN: readonly string[] = ["wireguard", "esp", "ipvs-nftables"];
+
+/** Returns the kernel suites that name one of {@link ADDED_BY_DEBIAN}. */
+export function debianKernelSuites(project: string): readonly string[] {
+  return kernelSuites(project).filter((path) => {
+    const text = readFileSync(`${project}/${path}`, "utf8");
+    return ADDED_BY_DEBIAN.some((name) => text.includes(`"${name}"`));
+  });
+}
+
+/** Returns the suites to which the variable KERNEL_SUITES limits a run, or undefined when it names none. */
+export function chosenSuites(): readonly string[] | undefined {
+  return process.env.KERNEL_SUITES?.match(/\S+/g) ?? undefined;
+}
+
 /** Returns the source of a module and of everything that it imports from below `folder`, directly or not. */
 function modulesOf(module: string, folder: string): ReadonlyMap<string, string> {
   const found = new Map([[module, ""]]);

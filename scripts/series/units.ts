@@ -1,6 +1,6 @@
 /** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes. */
 import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
-import { kernelSuites } from "../bed/kernel-suites.js";
+import { debianKernelSuites, kernelSuites } from "../bed/kernel-suites.js";
 import { filesOf, parseOptions } from "../engines/options.js";
 import { nameOf, pathOf, select } from "./select.js";
 
@@ -20,6 +20,7 @@ const FILE_MINUTES = 5;
 const PART_MINUTES = 20;
 /** The parts of `npm run crash`, which together have its default size. */
 const CRASH_PARTS = 10;
+const EMULATION = "it needs hours of emulation";
 
 export function allUnits(project: string): readonly Unit[] {
   return [
@@ -39,7 +40,7 @@ export function allUnits(project: string): readonly Unit[] {
       variables: { SEED: String(1 + part * 100), CRASHES: "100", SEQUENCES: "50" },
       minutes: PART_MINUTES,
     })),
-    ...filesOfSeries("systems").map((unit) => ({ ...unit, minutes: PART_MINUTES })),
+    ...filesOfSeries("systems").flatMap((unit) => dividedSystems(unit, project)),
     ...engineUnits(project),
     { name: "nodes/26", script: ["nodes", "26"], minutes: 25 },
   ];
@@ -48,7 +49,7 @@ export function allUnits(project: string): readonly Unit[] {
 function filesOfSeries(series: "soak" | "replication" | "systems"): readonly Unit[] {
   const { names, leftOut } = select(series);
   const unitOf = (name: string): Unit => ({
-    name: `${series}/${name}`,
+    name: name.startsWith(`${series}/`) ? name : `${series}/${name}`,
     script: [series, pathOf(name)],
     minutes: FILE_MINUTES,
   });
@@ -64,10 +65,16 @@ function dividedSoak(unit: Unit): readonly Unit[] {
   return [unit];
 }
 
+function dividedSystems(unit: Unit, project: string): readonly Unit[] {
+  if (unit.name === "systems/ipv6-hosts") return [{ ...unit, leftOut: EMULATION }];
+  if (unit.name === "systems/debian-kernel") return divided(unit, "KERNEL_SUITES", debianKernelSuites(project));
+  return [{ ...unit, minutes: PART_MINUTES }];
+}
+
 function divided(unit: Unit, variable: string, values: readonly string[]): readonly Unit[] {
   return values.map((value) => ({
     ...unit,
-    name: `${unit.name}/${value}`,
+    name: `${unit.name}/${nameOf(value)}`,
     variables: { [variable]: value },
     minutes: PART_MINUTES,
   }));
@@ -84,7 +91,7 @@ function engineUnits(project: string): readonly Unit[] {
     const { release, store, kernel } = combination;
     const script = ["engines", "--engine", release, "--store", store, "--kernel", kernel];
     if (kernel === "debian") {
-      return [{ name: "engines/debian-kernel", script, minutes: 0, leftOut: "it needs hours of emulation" }];
+      return [{ name: "engines/debian-kernel", script, minutes: 0, leftOut: EMULATION }];
     }
     return filesOf(combination, options).map((path) => ({
       name: `engines/${release}-${store}/${nameOf(path)}`,

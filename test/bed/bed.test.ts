@@ -5,11 +5,12 @@ import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import test from "ava";
 import { runKernelSuites } from "../../scripts/bed/kernel-run.js";
+import { chosenSuites } from "../../scripts/bed/kernel-suites.js";
 import { missingHere } from "../kernel/probes.js";
 
 const ALL = Boolean(process.env.ALL_KERNEL_TESTS);
 /** The files that `npm run kernels` was given. */
-const SUITES = process.env.KERNEL_SUITES?.match(/\S+/g);
+const SUITES = chosenSuites();
 /** Some tests of the long series take minutes. */
 const SILENCE_MS = (ALL ? 15 : 5) * 60_000;
 

@@ -1,22 +1,17 @@
 /** The kernel tests that only Debian's own kernel can run: those of networks that WireGuard or IPsec encrypts, and of IPVS with nf_tables. */
-import { readFileSync } from "node:fs";
 import test from "ava";
 import { runDebianKernel } from "../../scripts/bed/debian-kernel.js";
 import { runKernelSuites } from "../../scripts/bed/kernel-run.js";
-import { kernelSuites } from "../../scripts/bed/kernel-suites.js";
+import { ADDED_BY_DEBIAN, chosenSuites, debianKernelSuites } from "../../scripts/bed/kernel-suites.js";
 import { PROJECT } from "../sources.js";
 
-const ADDED = ["wireguard", "esp", "ipvs-nftables"];
 const SILENCE_MS = 60 * 60_000;
 
 const run = await runKernelSuites({
   project: PROJECT,
   machine: { name: "debian", run: runDebianKernel },
-  suites: kernelSuites(PROJECT).filter((path) => {
-    const text = readFileSync(`${PROJECT}/${path}`, "utf8");
-    return ADDED.some((name) => text.includes(`"${name}"`));
-  }),
-  added: ADDED,
+  suites: chosenSuites() ?? debianKernelSuites(PROJECT),
+  added: ADDED_BY_DEBIAN,
   long: true,
   records: "",
   silenceMs: SILENCE_MS,
