@@ -43,6 +43,6 @@ export function encryptionProblems(
     .filter(({ isReady, hasWireguard }) => isReady && hasWireguard === false)
     .map(({ hostname }) => ({
       host: hostname,
-      text: 'it cannot encrypt over IPv6, which needs WireGuard and a later tswarm than 0.3.0: run "tsctl upgrade" first',
+      text: 'it cannot encrypt over IPv6, which needs WireGuard and tswarm 0.4.0 or later: run "tsctl upgrade" first',
     }));
 }
