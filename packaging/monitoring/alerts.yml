@@ -283,7 +283,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The proxy on {{ $labels.node }} is down, or does not serve the current routes
+          summary: The HTTPS proxy on {{ $labels.node }} is down, or does not serve the current routes
           command: tsctl why {{ $labels.node_id }}
 
       # A service without any task fires TswarmServiceDown, or is meant to be stopped.

@@ -60,5 +60,5 @@ grep -vxFf $list "$old" >"$old.gone" || :
 remove_files "$old.gone"
 rm "$old" "$old.gone"
 /usr/lib/tswarm/bin/host-setup $step
-command -v haproxy >/dev/null || echo "HAProxy is not installed: install it if this node is to run the ingress proxy"
+command -v haproxy >/dev/null || echo "HAProxy is not installed: install it if this node is to run the HTTPS proxy"
 echo "tswarm $(/usr/lib/tswarm/bin/tswarmd --version) is installed: run \"tsctl init\" to create a cluster or \"tsctl join\" to join one"

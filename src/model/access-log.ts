@@ -26,7 +26,7 @@ export const REFUSALS = {
   "connection-closed": "whose task closed a reused connection",
   "response-timeout": "that got no response in time",
   "invalid-response": "with an invalid or too large response",
-  "proxy-error": "that failed in the proxy",
+  "proxy-error": "that failed in the HTTPS proxy",
 } as const;
 
 export type Refusal = keyof typeof REFUSALS;

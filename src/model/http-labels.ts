@@ -50,7 +50,7 @@ export const HTTP_LABELS: readonly Label[] = [
   }),
   label("redirect-status", "the status of that redirect; by default 308", oneOf("301", "302", "307", "308")),
   label("upstream", "a machine outside of the cluster that gets the requests", {
-    form: "a URL without a path, such as http://192.168.1.10:5000; the proxy cannot reach a loopback address",
+    form: "a URL without a path, such as http://192.168.1.10:5000; the HTTPS proxy cannot reach a loopback address",
     parse: (text) => {
       const url = readUrl(text);
       return url !== undefined && url.href === `${url.origin}/`;

@@ -72,7 +72,7 @@ export const SETTING_KEYS = {
     read: readSwitch,
   },
   "rate-limit": {
-    description: "the requests that one client may send to one proxy",
+    description: "the requests that one client may send to the HTTPS proxy of one node",
     form: "a number for each second, minute or hour, such as 100/m",
     read(text): RateLimit | undefined {
       const [, requests, unit = ""] = /^([1-9]\d{0,6})\/([smh])$/.exec(text) ?? [];
@@ -93,7 +93,7 @@ export const SETTING_KEYS = {
   },
   "forward-auth-headers": {
     description: "further headers to copy from the login service's answer",
-    form: "names such as X-User or X-Claim-*, separated by commas, that the proxy does not set itself",
+    form: "names such as X-User or X-Claim-*, separated by commas, that the HTTPS proxy does not set itself",
     read: (text) =>
       readList(text.toLowerCase(), (item) => {
         const isOwn = (name: string) => (item.endsWith("*") ? name.startsWith(item.slice(0, -1)) : name === item);
@@ -264,7 +264,7 @@ export function requestHeaderProblem(name: string, value: string): string | unde
 
 function headerProblem(name: string, value: string, fixed = FRAMING_HEADERS): string | undefined {
   if (!HEADER_NAME.test(name)) return `${quoted(name)} is not the name of a header, such as X-Frame-Options`;
-  if (fixed.includes(name)) return `only the proxy can set ${name}: remove this setting`;
+  if (fixed.includes(name)) return `only the HTTPS proxy can set ${name}: remove this setting`;
   if (value.length <= MAX_HEADER_LENGTH && /^[ -~]*$/.test(value.trim())) return undefined;
   return `the value is not one line of up to ${MAX_HEADER_LENGTH} ASCII characters`;
 }

@@ -39,8 +39,8 @@ const CASES: Readonly<Record<string, readonly [readonly UnitProcess[], readonly 
   ],
   "a task of which only the supervisor is outdated": [task("web.1.a", NEW), ["service web: pass"]],
   "a move, which ends by itself": [[member("tswarm-move-n-1.service", OLD, "rsync")], []],
-  "a proxy whose old worker finishes its connections": [proxy(NEW, OLD, NEW), ["ingress proxy: pass"]],
-  "a proxy whose reload has failed": [proxy(NEW, OLD), ["ingress proxy: warn"]],
+  "a proxy whose old worker finishes its connections": [proxy(NEW, OLD, NEW), ["HTTPS proxy: pass"]],
+  "a proxy whose reload has failed": [proxy(NEW, OLD), ["HTTPS proxy: warn"]],
 };
 
 for (const [title, [processes, expected]] of Object.entries(CASES)) {

@@ -120,11 +120,11 @@ test("enable keeps what it does not name, waits for the nodes, and is recorded w
   writeFileSync(roots, keyPem + certificatePem);
 
   const first = await tsctl(...ENABLE, "--acme-roots", roots, "--skip-url-test", "--trusted-proxy", "10.1.0.0/16,::1");
-  t.like(first, { status: 0, stdout: "Ingress enabled on host1, host2.\n" });
+  t.like(first, { status: 0, stdout: "HTTPS proxy enabled on host1, host2.\n" });
   t.regex(first.stderr, /^Enabling accepts the terms of service of ca.invalid/);
   t.like(nodes[1].configs.at(-1), { isEnabled: true, trustedProxies: ["10.1.0.0/16", "::1"] });
 
-  t.is(await output("ingress", "enable", "--constraint", "node.role==manager"), "Ingress enabled on host1.\n");
+  t.is(await output("ingress", "enable", "--constraint", "node.role==manager"), "HTTPS proxy enabled on host1.\n");
   t.false(nodes[1].isServing);
   t.is(
     await output("ingress", "inspect"),
@@ -160,7 +160,7 @@ host1   Serving   2.6.12
   });
   const stale = { settings: IngressSettings.create(), previous: IngressSettings.create() };
   await t.throwsAsync(host.call(IngressService.configure, stale), { message: /update out of sequence/ });
-  t.regex((await tsctl("network", "rm", "ingress")).stderr, /the ingress proxy/);
+  t.regex((await tsctl("network", "rm", "ingress")).stderr, /the HTTPS proxy/);
 
   await output("ingress", "disable");
   t.deepEqual([nodes[0].isServing, nodes[1].isServing], [false, false]);
@@ -243,13 +243,16 @@ test("enable fails when no node matches, or with the problem of a node that does
   const { nodes, tsctl } = await twoNodes(t);
   const none = await tsctl(...ENABLE, "--constraint", "node.labels.edge==true");
   t.is(none.status, 1);
-  t.regex(none.stderr, /tsctl: the ingress is enabled, but no node matches node.labels.edge==true/);
+  t.regex(none.stderr, /tsctl: the HTTPS proxy is enabled, but no node matches node.labels.edge==true/);
   nodes[1].problem = "HAProxy is not installed";
-  t.like(await tsctl("ingress", "enable", "--constraint", "", "--detach"), { status: 0, stdout: "Ingress enabled.\n" });
+  t.like(await tsctl("ingress", "enable", "--constraint", "", "--detach"), {
+    status: 0,
+    stdout: "HTTPS proxy enabled.\n",
+  });
   const { status, stdout, stderr } = await tsctl("ingress", "enable", "--quiet");
   t.deepEqual([status, stdout], [1, ""]);
-  t.regex(stderr, /^host2: HAProxy is not installed\ntsctl: the ingress is enabled, but 1 of 2 nodes serve/);
-  t.is((await tsctl("ingress", "ls")).stderr, "proxy on host2: HAProxy is not installed\n");
+  t.regex(stderr, /^host2: HAProxy is not installed\ntsctl: the HTTPS proxy is enabled, but 1 of 2 nodes serve/);
+  t.is((await tsctl("ingress", "ls")).stderr, "HTTPS proxy on host2: HAProxy is not installed\n");
 });
 
 test("ls shows routes with their backends and requests, and disable protects them", async (t) => {
@@ -257,7 +260,7 @@ test("ls shows routes with their backends and requests, and disable protects the
   const { service } = await host.call(ControlService.createService, routed("web", 2, { "tswarm.http.weight": "9" }));
   await host.call(ControlService.createService, routed("canary", 0, { "tswarm.http.weight": "1" }));
   await host.call(ControlService.createService, routed("api", 0, { "tswarm.http.path": "/api" }));
-  t.regex((await tsctl("ingress", "ls")).stderr, /^the ingress is disabled: run "tsctl ingress enable --email/);
+  t.regex((await tsctl("ingress", "ls")).stderr, /^the HTTPS proxy is disabled: run "tsctl ingress enable --email/);
   await output(...ENABLE);
   const counts = { requests: 10, clientErrors: 3, serverErrors: 1 };
   for (const node of nodes) node.report({ services: [{ serviceId: service!.id, counts }] });
@@ -275,7 +278,7 @@ shop.test/api   api                 0          0        0   none
   t.is(await output("ingress", "ls", "-q"), "shop.test\nshop.test/api\n");
   t.is(await output("ingress", "ls", "--format", "{{.Service}}={{.Weight}}"), "web=9\ncanary=1\napi=100\n");
 
-  const refusal = "tsctl: shop.test would no longer be served: use --force to disable the ingress anyway\n";
+  const refusal = "tsctl: shop.test would no longer be served: use --force to disable the HTTPS proxy anyway\n";
   t.like(await tsctl("ingress", "disable"), { status: 1, stderr: refusal });
   t.true(nodes[0].isServing);
   await output("ingress", "disable", "--force");
@@ -289,7 +292,7 @@ test("a service gets ports 80 and 443 in host mode only beside the proxies, and 
     const endpoint = { ports: [{ publishedPort: 443, targetPort: 443, publishMode }] };
     return host.call(ControlService.createService, { spec: processService(name, 2, { endpoint }) });
   };
-  await t.throwsAsync(create("mesh", PublishMode.INGRESS), { message: /port 443 is used by the ingress proxy/ });
+  await t.throwsAsync(create("mesh", PublishMode.INGRESS), { message: /port 443 is used by the HTTPS proxy/ });
   await create("traefik", PublishMode.HOST);
   const tasks = () => host.manager.store.view((read) => read.all("task"));
   const running = () => tasks().flatMap((task) => (task.status?.state === TaskState.RUNNING ? [task.nodeId] : []));
@@ -332,7 +335,7 @@ test("a manager of an earlier release is named as the reason", async (t) => {
   t.teardown(() => peer.stop());
   for (const args of [ENABLE, ["ingress", "ls"]]) {
     const stderr =
-      "tsctl: a manager runs an earlier release of tswarm, which has no ingress: upgrade all managers first\n";
+      "tsctl: a manager runs an earlier release of tswarm, which has no HTTPS proxy: upgrade all managers first\n";
     t.like(await tsctlOfPeer(peer, ...args), { status: 1, stderr });
   }
 });

@@ -265,7 +265,7 @@ test.serial("a CA that has lost the account gets it again", async (t) => {
 test.serial("nothing is ordered while the ingress is off, and a refused name says so", async (t) => {
   const orders = pebble.orders();
   const bed = await leading(t, "off.test,forbidden.test", { isEnabled: false });
-  await bed.untilProblem("off.test", Cause.CERTIFICATE_NO_PROXY, /the ingress is off/);
+  await bed.untilProblem("off.test", Cause.CERTIFICATE_NO_PROXY, /the HTTPS proxy is off/);
   await bed.changeLeader();
   t.is(pebble.orders(), orders);
   await bed.configure({ isEnabled: true });

@@ -63,7 +63,7 @@ test("the proxy is a unit that outlives the agent, and ends with disable, leave 
   const signal = (name: string) => bed.run(`systemctl kill --signal=${name} 'tswarm-proxy-*'`);
   await signal("STOP");
   await bed.run("tsctl service scale shop=1");
-  await bed.until("journalctl -u tswarmd | grep -E 'proxy is slow|ingress proxy: '");
+  await bed.until("journalctl -u tswarmd | grep -E 'proxy is slow|HTTPS proxy: '");
   await bed.until(`[ "$(pgrep -cf '^node -e')" = 1 ]`);
   await signal("KILL");
   t.is(await bed.until(ASK), "shop");

@@ -47,7 +47,7 @@ test("routed containers are reached from the ingress sandboxes alone, also after
     t.regex(docker("service", "update", "-d", ...route("blog.test"), "shop").stderr, /already in use by service blog/);
     const routed = docker("service", "update", "-q", ...route("shop.test"), "shop");
     t.like(routed, { status: 0 }, routed.stderr);
-    t.regex(routed.stderr, /HTTP routes are not served while the ingress is off/);
+    t.regex(routed.stderr, /HTTP routes are not served while the HTTPS proxy is off/);
     const [shop] = running(cluster, "shop");
     t.not(shop!.id, unrouted!.id, "docker has waited for the task to be replaced");
 

@@ -37,7 +37,7 @@ async function start(t: ExecutionContext) {
 test("one deployment swaps hosts, adds a canary or renames a service, but a route has one holder in the end", async (t) => {
   const { deploy, holders } = await start(t);
   const first = await deploy(compose({ one: A, two: B }));
-  t.regex(first.stderr, /^tsctl: warning: HTTP routes are not served while the ingress is off: /m);
+  t.regex(first.stderr, /^tsctl: warning: HTTP routes are not served while the HTTPS proxy is off: /m);
   await deploy(compose({ one: B, two: A }));
   t.deepEqual(holders(), ["a.test shop_two", "b.test shop_one"]);
   await deploy(compose({ canary: { ...A, weight: "1" }, one: B, two: { ...A, weight: "9" } }));

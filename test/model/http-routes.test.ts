@@ -149,7 +149,7 @@ test("labels that are missing, unknown or do not fit together are named", (t) =>
     [{ redirect: "https://shop.example.com" }, /would redirect to itself/],
     [{ cors: "*", "cors-credentials": "true" }, /would let every site act for a user/],
     [{ "header.X-A": "1", "header.x-a": "2" }, /another label names the same header/],
-    [{ "header.Content-Length": "1" }, /only the proxy can set content-length/],
+    [{ "header.Content-Length": "1" }, /only the HTTPS proxy can set content-length/],
     [{ "basic-auth": "anna:$apr1$abc" }, /^[^$]*put the output of htpasswd into a secret$/],
   ] as const;
   for (const [values, message] of cases) t.throws(() => parseHttpRouting(labels(values)), { message });

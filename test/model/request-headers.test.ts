@@ -16,9 +16,9 @@ function labelsOf(keys: Readonly<Record<string, string>>): Record<string, string
 
 const LONG = "a".repeat(4000);
 for (const [keys, message] of [
-  [{ "request-header.Connection": "close" }, /only the proxy can set connection/],
-  [{ "request-header.Transfer_Encoding": "" }, /only the proxy can set transfer-encoding/],
-  [{ "request-header.CDN-Loop": "" }, /only the proxy can set cdn-loop/],
+  [{ "request-header.Connection": "close" }, /only the HTTPS proxy can set connection/],
+  [{ "request-header.Transfer_Encoding": "" }, /only the HTTPS proxy can set transfer-encoding/],
+  [{ "request-header.CDN-Loop": "" }, /only the HTTPS proxy can set cdn-loop/],
   [{ "request-header.Host": "" }, /"" is not a host/],
   [{ "request-header.Host": "a.test/b" }, /is not a host/],
   [{ "request-header.X Y": "z" }, /is not the name of a header/],

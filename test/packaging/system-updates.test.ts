@@ -102,20 +102,20 @@ test.serial("the proxy loads a new OpenSSL without losing a request, and outlive
   await bed.run("systemd-run --unit=load sh /bed/load");
 
   await bed.run(replaceLibrary("libssl.so.3"));
-  await bed.until("journalctl -u tswarmd | grep 'reloaded the ingress proxy, to use .*libssl.so.3'");
+  await bed.until("journalctl -u tswarmd | grep 'reloaded the HTTPS proxy, to use .*libssl.so.3'");
   await bed.until(`[ -z "$(${OLD_PROXY_FILES})" ]`);
 
   // Of the programs on this host, only HAProxy needs Lua.
   const lua = (await bed.run("readlink -f $(ldd /usr/sbin/haproxy | grep -o '/.*liblua[^ ]*')")).trim();
   await bed.run(`cp ${lua} /root/lua; echo damaged >/root/new; mv /root/new ${lua}`);
-  await bed.until("journalctl -u tswarmd | grep 'the proxy keeps its old HAProxy and libraries: .*liblua'");
-  t.like(await outdated(bed), [{ name: "ingress proxy", state: "warn" }]);
+  await bed.until("journalctl -u tswarmd | grep 'the HTTPS proxy keeps its old HAProxy and libraries: .*liblua'");
+  t.like(await outdated(bed), [{ name: "HTTPS proxy", state: "warn" }]);
   await bed.run(`mv /root/lua ${lua}`);
   await bed.until(`[ -z "$(${OLD_PROXY_FILES})" ]`);
 
   await bed.until("touch /bed/enough; ! systemctl is-active load");
   t.is(await bed.run("sort -u /bed/answers"), "200\n");
-  t.is(await bed.run("journalctl -u tswarmd | grep -cE '(started|reloaded) the ingress proxy'"), "3\n");
+  t.is(await bed.run("journalctl -u tswarmd | grep -cE '(started|reloaded) the HTTPS proxy'"), "3\n");
 });
 
 test.serial("a task whose unit is restarted fails, and only the cluster starts another", async (t) => {

@@ -38,12 +38,9 @@ export class DeadHosts {
     if (addresses.size === 0) return;
     try {
       const count = endConnections(addresses);
-      if (count > 0) log(`ingress proxy: ended its connections to tasks on nodes that do not answer: ${count}`);
+      if (count > 0) log(`HTTPS proxy: ended its connections to tasks on nodes that do not answer: ${count}`);
     } catch (error) {
-      log(
-        `ingress proxy: requests to a node that does not answer will time out: ${(error as Error).message}`,
-        "warning",
-      );
+      log(`HTTPS proxy: requests to a node that does not answer will time out: ${(error as Error).message}`, "warning");
     }
   }
 }

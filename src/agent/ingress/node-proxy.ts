@@ -172,7 +172,7 @@ export class NodeProxy {
     // Several acknowledgements may reach the limit, of which the first says so.
     if (this.#isStalled || !(await isLate(round, this.#options.stallMs ?? STALL_MS)) || this.#isStalled) return;
     this.#isStalled = true;
-    this.#options.log("the ingress proxy is slow to take changes: tasks stop without waiting for it", "warning");
+    this.#options.log("the HTTPS proxy is slow to take changes: tasks stop without waiting for it", "warning");
   }
 
   #watch(): void {
@@ -287,7 +287,7 @@ export class NodeProxy {
 
   #setProblem(text: string): void {
     const problem = logLine(text);
-    if (problem !== "" && problem !== this.#problem) this.#options.log(`ingress proxy: ${problem}`, "warning");
+    if (problem !== "" && problem !== this.#problem) this.#options.log(`HTTPS proxy: ${problem}`, "warning");
     this.#problem = problem;
   }
 

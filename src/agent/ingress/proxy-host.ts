@@ -63,7 +63,7 @@ export function proxyOwner(
   group = readIfExists("/etc/group") ?? "",
 ): ProxyLaunch["owner"] {
   const refuse = (): never => {
-    throw new Error(`the proxy needs a user other than root: run "useradd --system ${PROXY_USER}" on the node`);
+    throw new Error(`the HTTPS proxy needs a user other than root: run "useradd --system ${PROXY_USER}" on the node`);
   };
   if (passwd.split("\n").some((line) => line.startsWith(`${PROXY_USER}:`))) {
     const { uid, gid } = findAccount(PROXY_USER, [], passwd, group, refuse);

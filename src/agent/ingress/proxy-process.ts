@@ -49,7 +49,7 @@ export async function startProxyProcess(
   });
   await run(
     ...["systemd-run", "--quiet", "--collect", `--unit=${unit}`, `--slice=${TASK_SLICE}`],
-    "--description=tswarm ingress proxy",
+    "--description=tswarm HTTPS proxy",
     ...properties.map((one) => `--property=${one}`),
     // systemd expands variables in a command line.
     ...["--", process.execPath, bundlePath("proxy-starter"), folder.runDir].map((word) => word.split("$").join("$$")),

@@ -142,7 +142,7 @@ export class ProxyRunner {
     await removeProxy(this.#options.runDir, STOP_GRACE_MS, this.#closing.signal);
     await this.#options.recorder?.end();
     this.version = "";
-    this.#options.log("stopped the ingress proxy");
+    this.#options.log("stopped the HTTPS proxy");
   }
 
   /** Ends all waits. HAProxy runs on. */
@@ -159,7 +159,7 @@ export class ProxyRunner {
     this.#checkAlive(running);
     const inode = namespaceInode(this.#options.namespacePath);
     if (inode === undefined || inode === running.launch.namespaceInode) return running;
-    this.#options.log("the ingress sandbox was recreated: restarting the proxy in it", "warning");
+    this.#options.log("the ingress sandbox was recreated: restarting the HTTPS proxy in it", "warning");
     await this.#kill();
     return undefined;
   }
@@ -191,7 +191,7 @@ export class ProxyRunner {
       control.close();
       throw error;
     }
-    this.#options.log(`started the ingress proxy, HAProxy ${this.version}`);
+    this.#options.log(`started the HTTPS proxy, HAProxy ${this.version}`);
     return this.#running;
   }
 
@@ -261,10 +261,10 @@ export class ProxyRunner {
       running.launch = { ...running.launch, ...files };
       this.#folder.writeLaunch(running.launch);
       const what = libraries ? replaced.join(", ") : "its libraries";
-      this.#options.log(`reloaded the ingress proxy, to use the installed version of ${what}`);
+      this.#options.log(`reloaded the HTTPS proxy, to use the installed version of ${what}`);
     } catch (error) {
       this.#closing.signal.throwIfAborted();
-      this.#options.log(`the proxy keeps its old HAProxy and libraries: ${(error as Error).message}`, "warning");
+      this.#options.log(`the HTTPS proxy keeps its old HAProxy and libraries: ${(error as Error).message}`, "warning");
     }
   }
 

@@ -68,7 +68,7 @@ export const doctor: Action = async (invocation) => {
     checkBackups(invocation, hasManager),
     hasManager ? checkEncryption(invocation) : [],
   ]);
-  const { checkProxy } = await import("./ingress.js");
+  const { checkProxy, withShownName } = await import("./ingress.js");
   const ingress = info?.proxy ? [checkProxy(info.proxy), ...checkProxyFirewall()] : [];
   const { checkDisks } = await import("./disks.js");
   const disks = checkDisks(info?.hostReport?.fileSystems ?? []);
@@ -105,7 +105,7 @@ export const doctor: Action = async (invocation) => {
       { title: "GOSSIP", findings: gossip },
       { title: "VOLUMES", findings: volumes },
       { title: "BACKUPS", findings: backups },
-      { title: "INGRESS", findings: ingress },
+      { title: "HTTPS PROXY", findings: ingress.map(withShownName) },
       { title: "ENCRYPTION", findings: encryption },
       { title: "RESTARTS", findings: restarts },
       { title: isPreflight ? "INSTALLATION" : "SECURITY", findings: security },

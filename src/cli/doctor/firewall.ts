@@ -43,8 +43,8 @@ export function checkGossipFirewall({ dataPath }: OtherNodes): readonly Security
 /** Does the same for the ports of the ingress proxy, whose packets are not forwarded as those of published ports are. */
 export function checkProxyFirewall(): readonly SecurityResult[] {
   return [
-    ...checkIncoming("HTTP", "clients of the proxy, and the CA's validation", "tcp", 80),
-    ...checkIncoming("HTTPS", "clients of the proxy", "tcp", 443),
+    ...checkIncoming("HTTP", "clients of the HTTPS proxy, and the CA's validation", "tcp", 80),
+    ...checkIncoming("HTTPS", "clients of the HTTPS proxy", "tcp", 443),
   ];
 }
 

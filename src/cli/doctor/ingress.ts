@@ -1,9 +1,15 @@
-/** Checks the ingress proxy of a node that is chosen to run it. The node works without it, so nothing here is a failure. */
+/** Checks the HTTPS proxy of a node that is chosen to run it. The node works without it, so nothing here is a failure. */
 import type { LocalProxy } from "../../api/generated/tswarm/v1/node.js";
 import type { Finding } from "./report.js";
 import { portHolders } from "./security/processes.js";
 
+/** The check's name in JSON, where programs look for it. */
 const NAME = "ingress proxy";
+
+/** Gives the check the name that the report shows to people. */
+export function withShownName(finding: Finding): Finding {
+  return finding.name === NAME ? { ...finding, name: "HTTPS proxy" } : finding;
+}
 
 /** @param holderOf returns the program that listens on a TCP port */
 export function checkProxy({ isUp, version, problem }: LocalProxy, holderOf = listenerAt): Finding {
@@ -16,7 +22,7 @@ export function checkProxy({ isUp, version, problem }: LocalProxy, holderOf = li
   const port = /^port (\d+) is in use/.exec(problem)?.[1];
   const holder = port && holderOf(Number(port));
   if (!holder) return { name: NAME, state: "warn", reason: problem, remedy: "" };
-  const remedy = "stop that program, or move it to another port; the proxy then starts by itself";
+  const remedy = "stop that program, or move it to another port; the HTTPS proxy then starts by itself";
   return { name: NAME, state: "warn", reason: `port ${port} is in use by ${holder}`, remedy };
 }
 

@@ -36,7 +36,7 @@ const ADVICE: readonly (readonly [RegExp, (unit: string) => Advice])[] = [
   [
     /^tswarm-proxy-/,
     () => ({
-      name: "ingress proxy",
+      name: "HTTPS proxy",
       state: "warn",
       remedy: 'tswarmd reloads it within seconds; if this stays, "journalctl -u tswarmd" says why',
     }),
@@ -67,7 +67,7 @@ export function assessRestarts(processes: readonly UnitProcess[]): readonly Find
     const outdated = members.filter((one) => !supervisedService(one)).map(({ maps }) => replacedFiles(maps));
     const files = [...new Set(outdated.flat())].sort();
     // After a reload, HAProxy's old workers only finish their connections. The master and one worker are current.
-    const isReloaded = advice.name === "ingress proxy" && outdated.filter(({ length }) => length === 0).length >= 2;
+    const isReloaded = advice.name === "HTTPS proxy" && outdated.filter(({ length }) => length === 0).length >= 2;
     if (files.length > 0 && !isReloaded) {
       findings.set(advice.name, { ...advice, reason: `still uses the old ${someOf(files)}` });
     } else if (!findings.has(advice.name)) {

@@ -7,14 +7,14 @@ export const INGRESS_GROUP: GroupEntry = {
   commands: [
     {
       usage: "enable",
-      summary: "Run the proxy on ports 80 and 443, or change its settings",
+      summary: "Run the HTTPS proxy on ports 80 and 443, or change its settings",
       details:
         "Settings that are not named stay as they are. A list replaces the stored one, and an empty value clears a setting",
       load: async () => (await import("./enable.js")).INGRESS_ENABLE_COMMAND,
     },
     {
       usage: "disable",
-      summary: "Stop the proxy on all nodes",
+      summary: "Stop the HTTPS proxy on all nodes",
       details: "The settings and the certificates are kept",
       load: async () => (await import("./disable.js")).INGRESS_DISABLE_COMMAND,
     },
@@ -26,12 +26,12 @@ export const INGRESS_GROUP: GroupEntry = {
     },
     {
       usage: "inspect",
-      summary: "Display the settings, and the state of each proxy",
+      summary: "Display the settings of the HTTPS proxy, and its state on each node",
       load: async () => (await import("./inspect.js")).INGRESS_INSPECT_COMMAND,
     },
     {
       usage: "logs",
-      summary: "Show the access log of all proxies",
+      summary: "Show the access log of the HTTPS proxy on all nodes",
       load: async () => (await import("./logs.js")).INGRESS_LOGS_COMMAND,
     },
     {

@@ -15,18 +15,18 @@ const disableIngress: Action = async (invocation) => {
   await changeIngress(connection, (settings, { routes }) => {
     if (settings.isEnabled && routes.length > 0 && !flags.isSet("--force")) {
       const hosts = nameList([...new Set(routes.map(({ route }) => route?.host ?? ""))]);
-      throw new CommandError(`${hosts} would no longer be served: use --force to disable the ingress anyway`);
+      throw new CommandError(`${hosts} would no longer be served: use --force to disable the HTTPS proxy anyway`);
     }
     return { ...settings, isEnabled: false };
   });
   const isDetached = flags.isSet("--detach");
   const status = isDetached ? await requireIngress(connection) : await waitForProxies(invocation);
-  if (status.settings?.isEnabled) throw new CommandError("another client has enabled the ingress meanwhile");
+  if (status.settings?.isEnabled) throw new CommandError("another client has enabled the HTTPS proxy meanwhile");
   if (!isDetached && status.stopping.length > 0) {
     printLaggards(invocation, status);
-    throw new CommandError('the ingress is disabled, but a proxy may still run: see "tsctl ingress inspect"');
+    throw new CommandError('the HTTPS proxy is disabled, but may still run on a node: see "tsctl ingress inspect"');
   }
-  printOutcome(invocation, status, "Ingress disabled. Its settings and certificates are kept.");
+  printOutcome(invocation, status, "HTTPS proxy disabled. Its settings and certificates are kept.");
 };
 
 /** Defines `tsctl ingress disable` and its flags. */
@@ -34,7 +34,7 @@ export const INGRESS_DISABLE_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("-f, --force", "Disable the HTTPS proxy even though services are routed")
-      .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
+      .option("-d, --detach", "Exit immediately instead of waiting for the HTTPS proxy")
       .option("-q, --quiet", "Suppress progress output");
   },
   run: disableIngress,

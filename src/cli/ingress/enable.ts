@@ -40,26 +40,28 @@ const enableIngress: Action = async (invocation) => {
     terminal.writeError(`Enabling accepts the terms of service of ${authority}.\n`);
   }
   if (flags.isSet("--detach")) {
-    printOutcome(invocation, await requireIngress(connection), "Ingress enabled.");
+    printOutcome(invocation, await requireIngress(connection), "HTTPS proxy enabled.");
     return;
   }
   const status = await waitForProxies(invocation);
   const { settings, proxies } = status;
-  if (!settings?.isEnabled) throw new CommandError("another client has disabled the ingress meanwhile");
+  if (!settings?.isEnabled) throw new CommandError("another client has disabled the HTTPS proxy meanwhile");
   if (proxies.length === 0) {
     const wanted = settings.constraints.join(" and ") || "its constraints";
     throw new CommandError(
-      `the ingress is enabled, but no node matches ${wanted}: label a node with "tsctl node update --label-add", or change --constraint`,
+      `the HTTPS proxy is enabled, but no node matches ${wanted}: label a node with "tsctl node update --label-add", or change --constraint`,
     );
   }
   if (laggards(status).length > 0) {
     printLaggards(invocation, status);
     const serving = proxies.filter(({ isCurrent }) => isCurrent).length;
     const state =
-      serving < proxies.length ? `${serving} of ${proxies.length} nodes serve` : "a former proxy has not stopped";
-    throw new CommandError(`the ingress is enabled, but ${state}: nodes keep trying; see "tsctl ingress inspect"`);
+      serving < proxies.length
+        ? `${serving} of ${proxies.length} nodes serve`
+        : "it has not stopped on a node that is no longer chosen";
+    throw new CommandError(`the HTTPS proxy is enabled, but ${state}: nodes keep trying; see "tsctl ingress inspect"`);
   }
-  printOutcome(invocation, status, `Ingress enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
+  printOutcome(invocation, status, `HTTPS proxy enabled on ${nameList(proxies.map(({ hostname }) => hostname))}.`);
 };
 
 /** Reads the settings that the command line names. The manager validates them. @throws UsageError */
@@ -147,7 +149,7 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
   configure(command) {
     command
       .option("--email <address>", "Contact of the ACME account; required the first time")
-      .option("--constraint <constraint>", "Run the proxy only on nodes that match (repeatable)", repeated)
+      .option("--constraint <constraint>", "Run the HTTPS proxy only on nodes that match (repeatable)", repeated)
       .option("--acme-directory <url>", "ACME directory, whose terms of service you accept (default: Let's Encrypt)")
       .option("--acme-roots <path>", "PEM file with the roots to trust for the directory's own TLS")
       .option(
@@ -172,7 +174,7 @@ export const INGRESS_ENABLE_COMMAND: CommandDefinition = {
       .option("--dns-secret <name>", "Secret with Cloudflare's API token, or with USER:PASSWORD for httpreq")
       .option("--dns-endpoint <url>", "URL of the httpreq server")
       .option("--dns-resolver <address>", "Resolver that sees the domains as the CA does (repeatable)", repeated)
-      .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
+      .option("-d, --detach", "Exit immediately instead of waiting for the HTTPS proxy")
       .option("-q, --quiet", "Suppress progress output");
   },
   helpText: `

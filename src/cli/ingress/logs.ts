@@ -105,7 +105,7 @@ export const INGRESS_LOGS_COMMAND: CommandDefinition = {
       .option("--path <prefix>", "Only requests whose path begins with this (repeatable)", repeated)
       .option("--client <address>", "Only requests from this address (repeatable)", repeated)
       .option("--status <status>", "Only responses with this status, such as 404 or 5xx (repeatable)", repeated)
-      .option("--refused", "Only requests that the proxy itself answered with an error");
+      .option("--refused", "Only requests that the HTTPS proxy itself answered with an error");
     addGrepFlag(command);
   },
   helpText: `

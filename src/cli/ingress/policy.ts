@@ -62,7 +62,7 @@ export const POLICY_LS_COMMAND: CommandDefinition = {
 
 function withWait(command: Command): Command {
   return command
-    .option("-d, --detach", "Exit immediately instead of waiting for the proxies")
+    .option("-d, --detach", "Exit immediately instead of waiting for the HTTPS proxy")
     .option("-q, --quiet", "Suppress progress output");
 }
 
@@ -93,7 +93,7 @@ async function change(invocation: Invocation, name: string, write: () => Promise
   if (!isDetached && laggards(status).length > 0) {
     printLaggards(invocation, status);
     throw new CommandError(
-      `the change of policy ${name} is stored, but not every proxy applies it: see "tsctl ingress inspect"`,
+      `the change of policy ${name} is stored, but the HTTPS proxy does not apply it on every node: see "tsctl ingress inspect"`,
     );
   }
   if (invocation.settings.format === "json") printJson(invocation, { name });

@@ -108,11 +108,11 @@ function certificateJson({ source, issuer, notBefore, notAfter, nextAttempt, pro
 /** Says why routes are not served, or not everywhere, and why certificates are missing or were not renewed. */
 export function remarkLines(status: IngressStatus, nowMs: number): readonly string[] {
   const { settings, proxies, stopping, certificates, unmet } = status;
-  const ofProxies = problemLines([...proxies, ...stopping]).map((line) => `proxy on ${line}`);
+  const ofProxies = problemLines([...proxies, ...stopping]).map((line) => `HTTPS proxy on ${line}`);
   const ofServices = unmet.map(({ serviceName, text }) => `service ${serviceName}: ${text}`);
   if (!settings?.isEnabled) {
     const email = settings?.email ? "" : " --email ADDRESS";
-    return [`the ingress is disabled: run "tsctl ingress enable${email}"`, ...ofProxies, ...ofServices];
+    return [`the HTTPS proxy is disabled: run "tsctl ingress enable${email}"`, ...ofProxies, ...ofServices];
   }
   const noNode = proxies.length === 0 ? ['no node matches the constraints: see "tsctl ingress inspect"'] : [];
   // One cause, such as a CA that cannot be reached, often concerns all hosts.

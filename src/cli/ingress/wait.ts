@@ -59,7 +59,7 @@ function progressText({ proxies, stopping }: IngressStatus): string {
     ...(proxies.length > 0 ? [serving] : []),
     ...(stopping.length > 0 ? [`${stopping.length} stopping`] : []),
   ];
-  return `waiting for the proxies: ${parts.join(", ")}`;
+  return `waiting for the HTTPS proxy: ${parts.join(", ")}`;
 }
 
 /** Returns a function that shows a line: in place on a screen, where undefined clears it, and elsewhere when it has changed. */

@@ -139,7 +139,7 @@ function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: 
 
 /** @param others the routes of the same host */
 function unrouted(snapshot: ClusterSnapshot, { host, path }: Site, others: readonly HttpRoute[]): Problem {
-  const off = routesOf(snapshot).state === "off" ? "; the ingress is not enabled either" : "";
+  const off = routesOf(snapshot).state === "off" ? "; the HTTPS proxy is not enabled either" : "";
   const about = { key: `ingress/unrouted/${host}`, subject: hostSubject(host + path), sinceMs: undefined };
   const why =
     others.length > 0

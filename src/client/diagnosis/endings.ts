@@ -25,7 +25,7 @@ const WITHOUT: Partial<Record<ProblemKind, string>> = {
   "node-disk": "its disks have room and can be written",
   "node-memory": "it has enough memory again",
   "node-cpu": "its tasks get CPU time again",
-  "node-proxy": "its proxy has no fault any more",
+  "node-proxy": "its HTTPS proxy has no fault any more",
   "node-conntrack": "its conntrack table has room again",
   "node-neighbours": "its neighbour table has room again",
   "node-firewall": "its firewall forwards packets again",

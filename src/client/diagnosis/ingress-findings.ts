@@ -89,7 +89,7 @@ function certificateText(certificate: CertificateStatus, nowMs: number): string 
 function proxyFindings(snapshot: ClusterSnapshot): readonly Finding[] {
   const { state, proxies } = routesOf(snapshot);
   if (state === "unknown") return [];
-  if (state === "off") return [{ source: "proxy", isWrong: true, text: "the ingress is not enabled" }];
+  if (state === "off") return [{ source: "proxy", isWrong: true, text: "the HTTPS proxy is not enabled" }];
   const all = [...proxies.values()];
   const failing = all.filter(({ nodeId, problem }) => problem !== "" || isDown(snapshot.nodes.get(nodeId)));
   const names = (some: typeof all) => nameList(some.map(({ nodeId }) => hostOf(snapshot, nodeId)));

@@ -24,7 +24,7 @@ export function ingressProblems(
   const about = { subject: CLUSTER, affected: servicesOf(routes).map(serviceSubject), sinceMs: undefined };
   if (state === "off" && routes.length > 0) {
     const summary = `nothing serves ${nameList(routes.map(siteName))}`;
-    const texts = { summary, cause: "the ingress is not enabled", command: ENABLE_INGRESS };
+    const texts = { summary, cause: "the HTTPS proxy is not enabled", command: ENABLE_INGRESS };
     return [{ ...about, kind: "ingress-off", key: "ingress/off", severity: "warning", ...texts }];
   }
   if (state !== "on") return [];
@@ -44,7 +44,7 @@ export function ingressProblems(
     proxies.size === 0
       ? { cause: readable(snapshot, `no node satisfies its constraints: ${constraints}`), command: tsctl("node ls") }
       : { cause: "each node that is chosen for it is down", command: LIST_INGRESS };
-  const summary = "the ingress is enabled, but no node runs a proxy";
+  const summary = "the HTTPS proxy is enabled, but no node runs it";
   return [
     {
       ...about,

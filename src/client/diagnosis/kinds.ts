@@ -47,7 +47,7 @@ export const KINDS = table({
   "node-balancer": { ofManyNodes: "do not use the cluster's load balancer" },
   "node-subnet": { ofManyNodes: "have routes into a subnet of the cluster" },
   "node-clone": { ofManyNodes: "are each claimed by two hosts" },
-  "node-proxy": { area: "ingress", ofManyNodes: "have problems with their proxies" },
+  "node-proxy": { area: "ingress", ofManyNodes: "have problems with the HTTPS proxy" },
   "node-drift": {},
   "tunnel-firewall": {},
   "network-full": { isOutage: true },

@@ -121,7 +121,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
       const outage = hasProxy ? {} : ({ severity: "error", affected: servicesOf(routes).map(serviceSubject) } as const);
       const remedy = says(proxy, "earlierRelease") ? "apt install ./tswarm_NEWER.deb" : "tsctl doctor";
       const command = hasFeature(node.description, "http-routes") ? onHost(node, remedy) : LIST_INGRESS;
-      add("proxy", "its proxy does not serve the current routes", proxy, command, outage);
+      add("proxy", "its HTTPS proxy does not serve the current routes", proxy, command, outage);
     }
     const notes = message.split(NOTE_SEPARATOR).filter((note) => note !== "" && !paths.includes(note));
     if (says(message, "clonedNode")) {

@@ -107,7 +107,7 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
   }
   if (filters.has("hostPort")) return hostPortCause(the, task, usable);
   if (filters.has("proxyPorts")) {
-    const text = "it publishes port 80 or 443 in host mode, which the ingress proxy has on every node that may run it";
+    const text = "it publishes port 80 or 443 in host mode, which the HTTPS proxy has on every node that may run it";
     return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
   }
   if (filters.has("platform")) {

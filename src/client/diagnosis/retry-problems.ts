@@ -32,7 +32,7 @@ export function retryProblems({ snapshot, service }: ServiceCase): readonly Prob
       sinceMs: undefined,
       severity: "warning",
       summary: `${lost} of its requests were lost in the last hour`,
-      cause: `its server closed a reused connection before any answer; let it keep idle connections for 5 s or more, or have the proxy repeat GET and HEAD requests with the label ${label}`,
+      cause: `its server closed a reused connection before any answer; let it keep idle connections for 5 s or more, or have the HTTPS proxy repeat GET and HEAD requests with the label ${label}`,
       command: tsctl(`service update --label-add ${label}`, serviceName(service)),
     },
   ];

@@ -147,7 +147,7 @@ function serverErrors(the: ServiceCase, own: readonly HttpRoute[]): RouteFault |
   const counts = backend?.lastMinute;
   if (!backend || !counts || !hasManyErrors(counts)) return undefined;
   const { requests, serverErrors: errors } = counts;
-  const text = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from a proxy that got no answer from them`;
+  const text = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
   const isPast = backend.lastTenSeconds?.serverErrors === 0;
   const { text: cause, command } =
     (isPast && afterRestart(the, text)) ||
@@ -173,7 +173,7 @@ function afterRestart({ snapshot, service, nowMs }: ServiceCase, text: string): 
   const upMs = nowMs - running.reduce((first, task) => Math.min(first, changedMs(task)), nowMs);
   if (running.length === 0 || upMs >= COUNTED_MS) return undefined;
   return {
-    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the proxy answers 503 while there is none`,
+    text: `${text}; they have stopped: its tasks started ${humanDuration(upMs)} ago, and the HTTPS proxy answers 503 while there is none`,
     command: tsctl("service ps", serviceName(service)),
   };
 }

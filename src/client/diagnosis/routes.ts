@@ -48,7 +48,7 @@ export interface Routes {
 }
 
 export const INGRESS_UNKNOWN =
-  "no leader that knows the ingress has answered: there is none, or it runs Docker or an earlier release";
+  "no leader that knows the HTTPS proxy has answered: there is none, or it runs Docker or an earlier release";
 
 const ROUTES = new WeakMap<ClusterSnapshot, Routes>();
 

@@ -24,5 +24,5 @@ export async function changeIngress(
     await connection.call(IngressService.configure, { settings: after, previous: before }).catch(explainOutdated);
     return { before, after };
   };
-  return retryOnConflict("the ingress", await reread(), { write, reread });
+  return retryOnConflict("the HTTPS proxy", await reread(), { write, reread });
 }

@@ -19,8 +19,8 @@ import { checkHttpLabels, checkNetworkRemoval, checkRoutes, reviewRoutes } from 
 import { forgetClaims, queueClaims, replacesForRoutes } from "./route-claims.js";
 import { ingressSettings, SETTINGS, withoutGuard } from "./settings.js";
 
-const ENABLED = `its ingress is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
-const IS_PROXY = `it is a proxy of the ingress, and Docker's nodes serve no routes: exclude it with "tsctl ingress enable --constraint"`;
+const ENABLED = `its HTTPS proxy is enabled, and Docker's managers renew no certificates: run "tsctl ingress disable" first`;
+const IS_PROXY = `it runs the HTTPS proxy, and Docker's nodes serve no routes: exclude it with "tsctl ingress enable --constraint"`;
 
 export const INGRESS: Feature<LeaderIngress> = {
   labels: HTTP_LABELS,
@@ -30,7 +30,10 @@ export const INGRESS: Feature<LeaderIngress> = {
     byService: ({ spec }) => serviceRouting(spec) && HTTP_ROUTES,
     *byCluster(read) {
       if (!ingressSettings(read).isEnabled) return;
-      yield { what: "the ingress", underDocker: "the ingress is enabled: a Docker leader renews no certificates" };
+      yield {
+        what: "the HTTPS proxy",
+        underDocker: "the HTTPS proxy is enabled: a Docker leader renews no certificates",
+      };
     },
     *onReturn({ worker, ingress }) {
       if (!worker && ingress?.settings?.isEnabled) yield { subject: "cluster", text: ENABLED, isRefusal: true };
@@ -68,7 +71,7 @@ export const INGRESS: Feature<LeaderIngress> = {
       definition: IngressService,
       callers: "users",
       reads: ["getIngress"],
-      purpose: "managing the ingress",
+      purpose: "managing the HTTPS proxy",
       onLeader: (leader) => leader.service(),
     },
   ],

@@ -15,7 +15,7 @@ export function ingressEvent(before: IngressSettings | undefined, settings: Ingr
     id: "ingress",
     action,
     attributes: { name: "ingress" },
-    message: `ingress ${done}${changesText(changes)}`,
+    message: `HTTPS proxy ${done}${changesText(changes)}`,
     changes,
   });
   if (settings.isEnabled !== (before?.isEnabled ?? false)) {

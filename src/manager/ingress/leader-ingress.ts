@@ -75,7 +75,7 @@ export class LeaderIngress {
 
   async #configure({ settings: asked, previous }: ConfigureIngressRequest, cause: Cause | undefined): Promise<void> {
     const { store, nodeId } = this.#options;
-    if (!asked) throw invalidArgument("invalid argument: the ingress settings are missing");
+    if (!asked) throw invalidArgument("invalid argument: the settings of the HTTPS proxy are missing");
     const checked = checkedSettings(asked);
     await store.update((tx) => {
       const kept = unnamedSettings(asked, ingressSettings(tx));

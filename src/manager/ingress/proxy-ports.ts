@@ -57,7 +57,7 @@ export function checkProxyPorts({ spec: { endpoint }, stored }: ServiceWrite, re
   );
   if (taken === undefined || !ingressSettings(read).isEnabled) return;
   throw failedPrecondition(
-    `port ${taken} is used by the ingress proxy: route the service with the labels tswarm.http.host and tswarm.http.port, publish another port, or run "tsctl ingress disable"`,
+    `port ${taken} is used by the HTTPS proxy: route the service with the labels tswarm.http.host and tswarm.http.port, publish another port, or run "tsctl ingress disable"`,
   );
 }
 

@@ -16,7 +16,7 @@ import { ingressSettings } from "./settings.js";
 /** How long a node may take to confirm a config. Starting HAProxy with thousands of certificates takes some seconds. */
 export const CONFIRM_TIMEOUT_MS = 15_000;
 
-const EXCLUDE = "or exclude it by a constraint of the ingress";
+const EXCLUDE = "or exclude it by a constraint of the HTTPS proxy";
 
 export function isDown(node: Node | undefined): boolean {
   return node?.status?.state === NodeState.DOWN;
@@ -49,7 +49,7 @@ export function proxyStatuses(
 
 /** Returns the status of a node that has not confirmed that its proxy has stopped. */
 export function stoppingStatus(node: Node, progress: Progress | undefined, nowMs: number): ProxyStatus {
-  const away = "the node is down: if its proxy still runs, it stops when the node is back";
+  const away = "the node is down: if its HTTPS proxy still runs, it stops when the node is back";
   return statusOf(node, progress, isDown(node) ? away : linkProblem(node, progress, nowMs));
 }
 

@@ -100,7 +100,7 @@ function checkNetworks(read: StoreReader, spec: ServiceSpec, before: ServiceSpec
     const network = read.get("network", target);
     if (!network || nodeLocalDriver(network) === undefined || known.includes(target)) continue;
     throw invalidArgument(
-      `label ${HTTP_HOST_LABEL}: the proxies cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
+      `label ${HTTP_HOST_LABEL}: the HTTPS proxy cannot reach tasks on the node-local network ${network.spec?.annotations?.name}: leave out the network`,
     );
   }
   if (before || read.all("network").some((network) => network.spec?.ingress)) return;
@@ -200,5 +200,5 @@ export function checkNetworkRemoval(read: StoreReader, network: Network): void {
   const routed = read.all("service").find(({ spec }) => serviceRouting(spec)?.target);
   if (routed) throw failedPrecondition(`${refusal}: service ${serviceName(routed)} has HTTP routes over it`);
   if (ingressSettings(read).isEnabled)
-    throw failedPrecondition(`${refusal}: the ingress proxy needs it; run "tsctl ingress disable" first`);
+    throw failedPrecondition(`${refusal}: the HTTPS proxy needs it; run "tsctl ingress disable" first`);
 }

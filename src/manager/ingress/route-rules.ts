@@ -174,7 +174,7 @@ function passwordFileOf(read: StoreReader, name: string, stack: string | undefin
   const { annotations, data = new Uint8Array(), driver, templating } = secret.spec ?? {};
   const text = Buffer.from(data).toString();
   const problem =
-    driver?.name || templating?.name ? "a proxy cannot use a driver or a template" : passwordFileProblem(text);
+    driver?.name || templating?.name ? "the HTTPS proxy cannot use a driver or a template" : passwordFileProblem(text);
   if (problem) throw new Closed(`secret ${annotations?.name}: ${problem}`);
   return { secretId: secret.id, text };
 }

@@ -12,7 +12,8 @@ import { ingressSettings } from "./settings.js";
 
 /** A service may have thousands of routes. */
 const MAX_WARNINGS = 10;
-const INGRESS_OFF = 'HTTP routes are not served while the ingress is off: run "tsctl ingress enable --email ADDRESS"';
+const INGRESS_OFF =
+  'HTTP routes are not served while the HTTPS proxy is off: run "tsctl ingress enable --email ADDRESS"';
 
 /** Lists what keeps the routes of these services from working as their labels say. */
 export function routeWarnings(read: StoreReader, serviceIds: readonly string[]): readonly string[] {

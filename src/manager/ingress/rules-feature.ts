@@ -28,7 +28,7 @@ export const ROUTE_RULES: Feature = {
     byService: ({ spec }) => needsRouteRules(spec?.annotations?.labels) && LATER_LABELS,
     *byCluster(read) {
       if (restrictsAccess(POLICIES.get(read, DEFAULT_POLICY)?.settings ?? {}))
-        yield { what: "the default policy of the ingress" };
+        yield { what: "the default policy of the HTTPS proxy" };
       const { isEnabled, logsAccess } = ingressSettings(read);
       if (isEnabled && logsAccess) yield { what: "the access log" };
     },

@@ -27,7 +27,7 @@ const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE---
 /** Returns the settings as they are stored. @throws StatusError (INVALID_ARGUMENT) */
 export function checkedSettings(settings: IngressSettings): IngressSettings {
   const { isEnabled, email, constraints, acmeDirectory, acmeRoots, skipsUrlTest, trustedProxies } = settings;
-  if (isEnabled && email === "") throw invalidArgument("the ingress needs an email address for its ACME account");
+  if (isEnabled && email === "") throw invalidArgument("the HTTPS proxy needs an email address for its ACME account");
   if (email !== "" && !isEmailAddress(email)) {
     throw invalidArgument(`email ${quoted(email)} is not an address such as admin@example.com`);
   }
@@ -65,26 +65,30 @@ export function checkAgainstCluster(read: StoreReader, settings: IngressSettings
   if (before.trustedProxies.length > 0 && settings.trustedProxies.length === 0) checkNoneNeedsTrust(read);
   if (!settings.isEnabled) return;
   if (!before.isEnabled) {
-    checkManagers(read, selfId, "http-routes", "the ingress");
+    checkManagers(read, selfId, "http-routes", "the HTTPS proxy");
     if (!read.all("network").some(({ spec }) => spec?.ingress)) {
-      throw failedPrecondition('the ingress needs the ingress network: run "tsctl network create --ingress ingress"');
+      throw failedPrecondition(
+        'the HTTPS proxy needs the ingress network: run "tsctl network create --ingress ingress"',
+      );
     }
   }
   if (settings.logsAccess && !before.logsAccess) checkManagers(read, selfId, "route-rules", "the access log");
   const hasProxies = (one: IngressSettings) => read.all("node").some((node) => isProxyNode(one, node));
   if (hasProxies(before) && !hasProxies(settings)) {
     throw failedPrecondition(
-      `no node matches ${settings.constraints.join(" and ")}, so every proxy would stop: correct the constraints, or label a node first`,
+      `no node matches ${settings.constraints.join(" and ")}, so the HTTPS proxy would stop on all nodes: correct the constraints, or label a node first`,
     );
   }
   for (const clash of portClashes(read)) {
     const node = read.get("node", clash.nodeId ?? "");
     if (clash.nodeId === undefined && !before.isEnabled) {
-      throw failedPrecondition(`${clashText(clash)}, but the proxy needs it: remove that port from the service first`);
+      throw failedPrecondition(
+        `${clashText(clash)}, but the HTTPS proxy needs it: remove that port from the service first`,
+      );
     }
     if (isProxyNode(settings, node) && !isProxyNode(before, node)) {
       throw failedPrecondition(
-        `${clashText(clash)} on ${hostnameOf(node)}, but the proxy needs it: move the service, or exclude the node by a constraint`,
+        `${clashText(clash)} on ${hostnameOf(node)}, but the HTTPS proxy needs it: move the service, or exclude the node by a constraint`,
       );
     }
   }

@@ -29,7 +29,7 @@ export function objectDigests(survey: Survey): Digests {
     // Docker's state has none of these.
     ...(backups?.targets ?? []).map(({ name }) => [`backup target ${name}`, true] as const),
     ...(survey.notifications ?? []).map(({ name }) => [`notification target ${name}`, true] as const),
-    ...(ingress?.settings?.isEnabled ? [["the ingress", true] as const] : []),
+    ...(ingress?.settings?.isEnabled ? [["the HTTPS proxy", true] as const] : []),
     ...(services.some((one) => SCHEDULED_JOBS.use?.byService?.(one) === CRONJOB_LABELS)
       ? [[CRONJOB_LABELS.what, true] as const]
       : []),

@@ -102,10 +102,13 @@ const HOST = {
 
 /** What the leader says about the ingress, once it has been enabled or a service has a route. */
 const INGRESS = {
-  tswarm_ingress_enabled: gauge("Whether the ingress is enabled"),
+  tswarm_ingress_enabled: gauge("Whether the HTTPS proxy is enabled"),
   tswarm_ingress_routes: gauge("Number of routes in which a service has a share", "service"),
   tswarm_ingress_backends_active: gauge("Number of tasks of a routed service that take requests", "service"),
-  tswarm_ingress_node_failing: gauge("Whether a ready node that is chosen to run the proxy has a problem", ...NODE),
+  tswarm_ingress_node_failing: gauge(
+    "Whether a ready node that is chosen to run the HTTPS proxy has a problem",
+    ...NODE,
+  ),
   tswarm_ingress_certificates: gauge("Number of host names that need a certificate, by its state", "state"),
   tswarm_ingress_certificate_start_timestamp_seconds: gauge("Start of the validity of a host's certificate", ...SITE),
   tswarm_ingress_certificate_expiry_timestamp_seconds: gauge("End of the validity of a host's certificate", ...SITE),
@@ -117,10 +120,13 @@ const INGRESS = {
 const PROXY = {
   tswarm_ingress_proxy_up: gauge("Whether this node's HAProxy runs and answers"),
   tswarm_ingress_proxy_current: gauge("Whether this node's HAProxy serves the newest routes that the node has"),
-  tswarm_ingress_requests_total: counter("HTTP requests to a service that this node's proxy has received", "service"),
-  tswarm_ingress_refusals_total: counter("Requests that this node's proxy itself has refused or failed", "cause"),
+  tswarm_ingress_requests_total: counter(
+    "HTTP requests to a service that this node's HTTPS proxy has received",
+    "service",
+  ),
+  tswarm_ingress_refusals_total: counter("Requests that this node's HTTPS proxy itself has refused or failed", "cause"),
   tswarm_ingress_access_log_lost_lines_total: counter("Lines that this node could not write to its access log"),
-  tswarm_ingress_errors_total: counter("Responses of this node's proxy with an error status", "service", "class"),
+  tswarm_ingress_errors_total: counter("Responses of this node's HTTPS proxy with an error status", "service", "class"),
 };
 
 /** What every manager that has quorum says about the backups of each volume, and of the cluster's state on each target. */

@@ -221,7 +221,7 @@ function headers(options: Taker, one: Middleware): void {
     settings.set("cors-credentials", "true");
   }
   if (options.all(/^accesscontrolallow(?:methods|headers)$/).length > 0 && origins.length > 0) {
-    remarks.push("lists methods or headers for CORS, but the proxy allows all of them to these origins");
+    remarks.push("lists methods or headers for CORS, but the HTTPS proxy allows all of them to these origins");
   }
   if (options.isOn("sslredirect")) one.redirectsToHttps = true;
   // The proxy does these by itself, or they make no difference to the application.
@@ -234,7 +234,7 @@ function headers(options: Taker, one: Middleware): void {
   }
   // Traefik adds the client's address to any value, so a fixed one would hide that.
   if (options.text("customrequestheaders.x-forwarded-for"))
-    remarks.push("sets X-Forwarded-For, which the proxy sets to the client's address instead");
+    remarks.push("sets X-Forwarded-For, which the HTTPS proxy sets to the client's address instead");
   for (const [key, value] of options.all(/^customrequestheaders\./)) {
     if (value === NONE) one.faults.push(`gives a request header the value ${NONE}, which a route cannot`);
     else settings.set(REQUEST_HEADER_PREFIX + key.slice(key.indexOf(".") + 1), value);

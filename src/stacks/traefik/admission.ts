@@ -10,7 +10,8 @@ export interface Admission {
   readonly faults: readonly string[];
 }
 
-const MAY_BE_PRIVATE = "its Traefik may serve only a private network, but every proxy serves every route";
+const MAY_BE_PRIVATE =
+  "its Traefik may serve only a private network, but the HTTPS proxy serves every route on all of its nodes";
 
 export function admissionsOf(sources: readonly Source[], variables: KeptVariables): ReadonlyMap<Source, Admission> {
   const settings = ({ startup }: Source, pattern: RegExp) =>

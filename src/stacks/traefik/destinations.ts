@@ -120,10 +120,10 @@ export class Destinations {
     }
     const has = (key: string) => [...service.options.keys()].some((one) => one.startsWith(`loadbalancer.${key}`));
     if (has("healthcheck"))
-      remarks.push("the proxy relies on the health check of the service instead of loadbalancer.healthcheck");
+      remarks.push("the HTTPS proxy relies on the health check of the service instead of loadbalancer.healthcheck");
     if (has("sticky"))
       remarks.push(
-        "the proxy sets no sticky cookie: --load-balancer-algorithm source-hash keeps a client with one task",
+        "the HTTPS proxy sets no sticky cookie: --load-balancer-algorithm source-hash keeps a client with one task",
       );
     if (has("serverstransport")) remarks.push("its serversTransport is left out, apart from insecureSkipVerify");
     const faults = service.options.has(TEMPLATE_OPTION) ? [`its service ${service.name} has a Go template`] : [];

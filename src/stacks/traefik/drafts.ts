@@ -234,6 +234,6 @@ function clientCertificateFaults(config: TraefikConfig, { source }: Part, names:
       return `its TLS options ${name} were not found, and may ask for client certificates`;
     if (parts.some(({ options }) => options.has(TEMPLATE_OPTION))) return `its TLS options ${name} have a Go template`;
     const asks = parts.some(({ options }) => [...options.keys()].some((key) => key.startsWith("clientauth")));
-    return asks ? `its TLS options ${name} ask for client certificates, which the proxy cannot do` : [];
+    return asks ? `its TLS options ${name} ask for client certificates, which the HTTPS proxy cannot do` : [];
   });
 }

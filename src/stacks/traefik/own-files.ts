@@ -63,7 +63,10 @@ export function frontNotes(startup: readonly Pair[]): readonly { kind: "missing"
   }
   if (protocol.isAll || protocol.addresses.length > 0) {
     const advice = `let the load balancer in front send X-Forwarded-For instead, and run "${command(protocol.addresses)}"`;
-    notes.push({ kind: "missing", text: `Traefik accepts the PROXY protocol, but the proxy does not: ${advice}` });
+    notes.push({
+      kind: "missing",
+      text: `Traefik accepts the PROXY protocol, but the HTTPS proxy does not: ${advice}`,
+    });
   }
   return notes;
 }

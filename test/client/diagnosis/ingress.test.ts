@@ -113,14 +113,14 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   ],
   "one proxy of two with a problem": [
     { ...serving([WEB], { proxies: [SERVING, { nodeId: H2.id, problem: "install haproxy" }] }), nodes: [H1, H2] },
-    /^warning h2 \| its proxy does not serve the current routes \| install haproxy \|/,
+    /^warning h2 \| its HTTPS proxy does not serve the current routes \| install haproxy \|/,
   ],
   "the only proxy with a problem, for which a certificate waits": [
     serving([WEB], {
       proxies: [{ nodeId: H1.id, problem: "install haproxy" }],
       certificates: [certificate(undefined, { problem: { cause: Cause.CERTIFICATE_NO_PROXY, text: "no proxy" } })],
     }),
-    /^error h1 \| its proxy .* \| install haproxy \| ssh 192.0.2.1 tsctl doctor$/,
+    /^error h1 \| its HTTPS proxy .* \| install haproxy \| ssh 192.0.2.1 tsctl doctor$/,
   ],
   "a proxy on a node that is down": [
     {
@@ -135,7 +135,7 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
       proxies: [],
       certificates: [certificate(undefined, { problem: { cause: Cause.CERTIFICATE_NO_PROXY, text: "no proxy" } })],
     }),
-    /^error cluster \| the ingress is enabled, but .* \| no node satisfies its constraints: node.labels.edge==true/,
+    /^error cluster \| the HTTPS proxy is enabled, but .* \| no node satisfies its constraints: node.labels.edge==true/,
   ],
 };
 

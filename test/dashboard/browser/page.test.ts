@@ -111,7 +111,7 @@ test.serial("the ingress shows its routes, certificates and proxies, and a host 
   const labels = Object.fromEntries(Object.entries(route).map(([key, value]) => [`tswarm.http.${key}`, value]));
   const routed = await cluster.createService(processService("site", 0, { annotations: { name: "site", labels } }));
   await page.setViewportSize({ width: 360, height: 740 });
-  await page.getByText("The ingress is not enabled").waitFor();
+  await page.getByText("The HTTPS proxy is not enabled").waitFor();
   await page.getByRole("main").getByRole("link", { name: "ingress", exact: true }).click();
   await page.getByRole("row", { name: `${host} Not served site` }).waitFor();
   await page.getByText(`route old, redirect to https://${LONG_WORD}.test`).waitFor();

@@ -147,7 +147,12 @@ const CHANGES: readonly (readonly [string, readonly Setup[], IngressSettings, Re
     /^DNS-01 needs .* upgrade h3 first/,
   ],
   ["no ingress network", [(tx) => tx.remove("network", "in")], ON_EDGE, /needs the ingress network/],
-  ["constraints that would stop all proxies", [on], enabled({ constraints: ["node.id==x"] }), /every proxy would stop/],
+  [
+    "constraints that would stop all proxies",
+    [on],
+    enabled({ constraints: ["node.id==x"] }),
+    /proxy would stop on all nodes/,
+  ],
   ["constraints for nodes that are labeled later", [], enabled({ constraints: ["node.id==x"] })],
   [
     "disabling, whatever is wrong",
@@ -178,7 +183,7 @@ test("the proxy's ports cannot be newly published in the mesh while the ingress 
     store.view((read) =>
       checkProxyPorts(serviceWrite(store, spec, before && { ...Service.create(), spec: before }), read),
     );
-  t.throws(check(running, MESH, HOST), { message: /^port 443 is used by the ingress/ });
+  t.throws(check(running, MESH, HOST), { message: /^port 443 is used by the HTTPS proxy/ });
   t.notThrows(check(running, MESH, MESH));
   t.notThrows(check(running, HOST));
   t.notThrows(check(off, MESH));
@@ -201,7 +206,7 @@ test("neither an older node nor one of Docker's is promoted while the ingress is
         checkPromotion(read, read.get("node", "n3")!, FEATURES),
       );
     await t.notThrowsAsync(promote());
-    await t.throwsAsync(promote(on), { message: /^node h3 runs .*the ingress/ });
+    await t.throwsAsync(promote(on), { message: /^node h3 runs .*the HTTPS proxy/ });
   }
 });
 

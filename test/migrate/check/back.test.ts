@@ -53,7 +53,7 @@ const BUSY = /^refusal volume data: it is being backed up or restored/;
 const RETURNS: readonly (readonly [string, Survey, RegExp, RegExp])[] = [
   ["a route to the worker", using({ ...ROUTED, on: ["c"] }), ROUTE, ROUTE],
   ["a route to another host", using({ ...ROUTED, on: ["a"] }), ROUTE, NOTHING],
-  ["a proxy on the worker", having(ingressOn("c")), INGRESS, /^refusal host c: it is a proxy/],
+  ["a proxy on the worker", having(ingressOn("c")), INGRESS, /^refusal host c: it runs the HTTPS proxy/],
   ["a proxy on another host", having(ingressOn("a")), INGRESS, NOTHING],
   ["a restricted port of the worker's task", using({ ...RESTRICTED, on: ["c"] }), PORT, PORT],
   ["a restricted port of another task", using({ ...RESTRICTED, on: ["a"] }), PORT, /^warning service db: .*not open/],
@@ -95,7 +95,7 @@ test("the only host would lose what Docker's saved state has no place for", (t) 
   t.deepEqual(changes({}, { ingress: IngressStatus.fromPartial({ settings: {} }) }), []);
   t.deepEqual(changes(CRONJOB, { ...ingressOn("a"), ...backedUpOn("a") }), [
     "backup target s3",
-    "the ingress",
+    "the HTTPS proxy",
     "the switch for swarm-cronjob's labels",
   ]);
 });

@@ -60,7 +60,7 @@ export class HaproxyFolder {
 
   /** Writes what differs from the last call. A file is written before those that refer to it, and removed after them. */
   write(wanted: ProxyWanted, layout: Layout): void {
-    if (this.#isClosed) throw new HaproxyError("the proxy is being stopped");
+    if (this.#isClosed) throw new HaproxyError("the HTTPS proxy is being stopped");
     const before = this.#written;
     this.#written = undefined;
     if (!before) this.#makeFolders();

@@ -97,6 +97,6 @@ export class OutsideWatch {
 export async function resolveOnHost(name: string): Promise<readonly string[]> {
   const found = await lookup(name, { all: true, family: 4 });
   const addresses = found.map(({ address }) => address).filter((address) => !/^(?:127|0)\./.test(address));
-  if (addresses.length === 0) throw new Error("it is a loopback address, which the proxy cannot reach");
+  if (addresses.length === 0) throw new Error("it is a loopback address, which the HTTPS proxy cannot reach");
   return addresses;
 }

@@ -125,10 +125,10 @@ function NotOn({ state, advice, routes }: IngressData) {
   return (
     <>
       {state === "unknown" ? (
-        <Notice tone="warning">{capital(advice)}. Proxies that run go on serving.</Notice>
+        <Notice tone="warning">{capital(advice)}. Where the HTTPS proxy runs, it goes on serving.</Notice>
       ) : (
         <Card>
-          <Empty icon="ingress" title="The ingress is not enabled">
+          <Empty icon="ingress" title="The HTTPS proxy is not enabled">
             It routes ports 80 and 443 to services by host name, and obtains their certificates.
             <Command text={advice} />
           </Empty>
@@ -253,7 +253,7 @@ function Certificates() {
 
 function Proxies() {
   return (
-    <List<ProxyRow> part="proxies" none={<Empty icon="nodes" title="No node is chosen to run the proxy" />}>
+    <List<ProxyRow> part="proxies" none={<Empty icon="nodes" title="No node is chosen to run the HTTPS proxy" />}>
       {(rows) => (
         <Table
           label="Proxies"

@@ -90,7 +90,7 @@ export function judge(
     ? ""
     : "; behind a router without hairpin NAT, use 'tsctl ingress enable --skip-url-test'; for a private host, use --dns-provider";
   const remedy = isProxy
-    ? "open port 80 in that node's firewall, and check that its proxy runs"
+    ? "open port 80 in that node's firewall, and check that its HTTPS proxy runs"
     : `open or forward port 80 there, or ${correct}${hairpin}`;
   return problemOf(Cause.CERTIFICATE_PORT_CLOSED, text, remedy);
 }

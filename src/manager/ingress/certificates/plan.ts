@@ -72,7 +72,7 @@ const TEST_CAUSES: readonly (Cause | undefined)[] = [
 ];
 const TEST_VALID_MS = 5 * MINUTE_MS;
 const MAX_UNUSED_RECORDS = 2000;
-const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the ingress is off", "run 'tsctl ingress enable'");
+const OFF = problemOf(Cause.CERTIFICATE_NO_PROXY, "the HTTPS proxy is off", "run 'tsctl ingress enable'");
 const REHEARSED = problemOf(
   Cause.CERTIFICATE_OTHER,
   "a rehearsal orders no certificates",

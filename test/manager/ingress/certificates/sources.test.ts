@@ -108,7 +108,7 @@ test("without a proxy, no name is looked up and no CA is asked", async (t) => {
   const bed = await Bed.create(t, { settings: { acmeDirectory: "https://ca.test/dir" }, lookUp });
   bed.lead();
   await bed.route("shop.test");
-  t.truthy(await bed.untilProblem("shop.test", Cause.CERTIFICATE_NO_PROXY, /^no proxy runs/));
+  t.truthy(await bed.untilProblem("shop.test", Cause.CERTIFICATE_NO_PROXY, /^no HTTPS proxy runs/));
 });
 
 test("a host that waits for an HTTP-01 challenge is served a self-signed certificate, unless a wildcard covers it", async (t) => {
