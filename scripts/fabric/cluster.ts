@@ -111,10 +111,13 @@ export class Cluster {
     await this.untilReady();
   }
 
-  /** Returns whether all nodes are ready and all managers are members. */
+  /** Waits until all nodes are ready and all managers are members. @throws Error at once when a daemon has failed */
   async untilReady(): Promise<void> {
     const { managers } = this;
     await this.until("all nodes are ready", async () => {
+      for (const [name, { process: daemon }] of this.#daemons) {
+        if (daemon.exitCode) throw new Error(`the daemon on ${name} has ended with status ${daemon.exitCode}`);
+      }
       const nodes = await nodeStates(this.socket);
       const managing = nodes.filter((node) => node.isManager && node.isReachable);
       const ready = nodes.filter((node) => node.isReady).length;

@@ -163,7 +163,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
   }
 
   init(request: InitClusterRequest): Promise<InitClusterResponse> {
-    return this.#serialize(() => this.#ready(this.#init(request)));
+    return this.#serialize(() => this.#ready(this.#init(request).then((notes) => this.#initAnswer(notes))));
   }
 
   join(request: JoinRequest): Promise<JoinResponse> {
@@ -217,10 +217,14 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     return this.#serialize(() => this.#leave(isForced));
   }
 
-  async #init(request: InitClusterRequest): Promise<InitClusterResponse> {
+  /** @returns notes for the user. The join tokens are not read here: a manager that is slow to give them must not end a daemon with `--init`. */
+  async #init(request: InitClusterRequest): Promise<readonly string[]> {
     if (this.#node && !request.forceNewCluster) throw failedPrecondition(ALREADY_MEMBER);
     const loadBalancer = await checkedDriverChoice(request, this.#context.flags.loadBalancer);
-    if (request.forceNewCluster) return this.#forceNewCluster(request);
+    if (request.forceNewCluster) {
+      await this.#forceNewCluster(request);
+      return [];
+    }
     checkAddressPools(request.defaultAddrPool, request.defaultAddrPoolMaskLength);
     checkDataPathPort(request.dataPathPort);
     const addresses = addressesToInit(this.#requestedAddresses(request), hostInterfaces());
@@ -245,10 +249,10 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
           defaultAddrPool: pool ? [pool] : request.defaultAddrPool,
         }),
     );
-    return this.#initAnswer(notes);
+    return notes;
   }
 
-  async #forceNewCluster(request: InitClusterRequest): Promise<InitClusterResponse> {
+  async #forceNewCluster(request: InitClusterRequest): Promise<void> {
     const { listenAddr, advertiseAddr, dataPathAddr } = request;
     const node = this.#node;
     if (!node) throw failedPrecondition(NOT_MEMBER);
@@ -271,7 +275,6 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     }
     await unlockAfterRestart(this.#node!.manager.client, unlockKey);
     await applySettings(this.#node!.manager.client, node.membership.nodeId, request);
-    return this.#initAnswer();
   }
 
   async #join(request: JoinRequest): Promise<Omit<JoinResponse, "networkProblems">> {
@@ -340,7 +343,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
     }
   }
 
-  async #initAnswer(notes: readonly string[] = []): Promise<InitClusterResponse> {
+  async #initAnswer(notes: readonly string[]): Promise<InitClusterResponse> {
     const { manager, membership, advertiseAddress } = this.#node!;
     const cluster = await manager.client.cluster();
     const unlockKey = cluster.spec?.encryptionConfig?.autoLockManagers ? await manager.client.unlockKey() : "";
