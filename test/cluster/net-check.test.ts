@@ -73,7 +73,8 @@ test("net check passes on a healthy cluster, then detects a firewall that blocks
       halfClosed = (await found(cluster, "half-closed connections on network ingress")).join("\n");
       return halfClosed !== "";
     });
-    t.regex(halfClosed, /^host2 to : expire after (59 seconds|about a minute), so slower responses are lost/);
+    // The kernel tells what is left of the minute, and a probe may take ten seconds.
+    t.regex(halfClosed, /^host2 to : expire after (5\d seconds|about a minute), so slower responses are lost/);
     defaults.kill();
 
     // Adds a firewall rule on the second host, as an administrator would.
