@@ -26,7 +26,7 @@ test("a forced init, swap limits and 64-bit integers with an old and a new clien
   t.is(await user.docker("info --format", { rest: [`{{with .Swarm.Cluster.Spec}}${settings}{{end}}`] }), "7:true");
   await user.fails(
     "swarm init --force-new-cluster --data-path-port 4790",
-    "--force-new-cluster cannot change --data-path-port, which stays 4789: leave it out",
+    "--force-new-cluster cannot change --data-path-port, which stays 4789: omit the flag",
   );
   const engineVersion = await user.docker("version --format {{.Server.Version}}");
   t.is(await user.docker("node ls --format {{.Availability}}:{{.EngineVersion}}"), `Pause:${engineVersion}`);
