@@ -9,25 +9,25 @@ import { pairedIpv6 } from "../../overlay/paired-ipv6.js";
 import type { NativePort, NativePortChange } from "../api/generated/tswarm/v1/probe.js";
 import { scopeOf } from "../model/address.js";
 import { coversAddress } from "../model/host-address.js";
-import { closingRule, type Entrance, isMoreOpen, outcomeOf, type Path, rangesOn } from "./outcome.js";
+import { closingRule, type InterfaceAddress, isMoreOpen, outcomeOf, type Path, rangesOn } from "./outcome.js";
 
 export interface Ipv6Host {
   readonly firewalls: readonly ObservedFirewall[];
-  readonly entrances: readonly Entrance[];
+  readonly hostAddresses: readonly InterfaceAddress[];
   /** The gateway bridge, with an address that stands for those of its sandboxes. */
-  readonly bridge: Entrance;
+  readonly bridge: InterfaceAddress;
 }
 
 /** Reads the network namespace that the calling thread is in. @throws PacketFilterError, NetlinkError */
 export function observeIpv6Host(bridge: string): Ipv6Host {
   using socket = RouteSocket.open();
-  const entrances = hostEntrances(bridge).filter(({ address }) => address.includes(":"));
+  const hostAddresses = interfaceAddresses(bridge).filter(({ address }) => address.includes(":"));
   const index = socket.links().find(({ name }) => name === bridge)?.index;
   const own = socket.addresses().find(({ linkIndex }) => linkIndex === index)?.address ?? "0.0.0.1";
-  const rules = entrances.length > 0 ? readRuleset("ip6", bridge, ruleTexts) : undefined;
+  const rules = hostAddresses.length > 0 ? readRuleset("ip6", bridge, ruleTexts) : undefined;
   return {
     firewalls: rules ? firewallsOf(rules, (table) => withOurs(table, bridge)) : [],
-    entrances,
+    hostAddresses,
     bridge: { link: bridge, address: pairedIpv6(own) },
   };
 }
@@ -43,7 +43,7 @@ function ruleTexts(...table: Parameters<typeof nftRuleTexts>): ReturnType<typeof
 }
 
 /** Returns the addresses of both families at which other hosts reach this one. @throws NetlinkError */
-export function hostEntrances(bridge: string): readonly Entrance[] {
+export function interfaceAddresses(bridge: string): readonly InterfaceAddress[] {
   return [...outerAddresses(bridge, "ip"), ...outerAddresses(bridge, "ip6")].flatMap(({ link, address }) =>
     scopeOf(address) === "global" ? { link, address } : [],
   );
@@ -56,14 +56,14 @@ export async function nativePortChanges(host: Ipv6Host, ports: readonly NativePo
   return changes;
 }
 
-function changeOf({ firewalls, entrances, bridge }: Ipv6Host, native: NativePort): NativePortChange {
+function changeOf({ firewalls, hostAddresses, bridge }: Ipv6Host, native: NativePort): NativePortChange {
   const { publishedPort, targetPort, addresses } = native;
   const protocol = native.protocol as Path["port"]["protocol"];
-  const isOpenAt = ({ link, address }: Entrance) =>
+  const isOpenAt = ({ link, address }: InterfaceAddress) =>
     addresses.length === 0 || addresses.some((one) => coversAddress(one, { interfaceName: link, address }));
   const change = { bypassedRule: "", closingRule: "" };
-  for (const entrance of entrances.filter(isOpenAt)) {
-    const relayed: Path = { firewalls, entrance, port: { protocol, port: publishedPort }, target: undefined };
+  for (const hostAddress of hostAddresses.filter(isOpenAt)) {
+    const relayed: Path = { firewalls, hostAddress, port: { protocol, port: publishedPort }, target: undefined };
     const forwarded: Path = { ...relayed, target: { ...bridge, port: targetPort } };
     for (const { sample } of rangesOn([relayed, forwarded], []).all) {
       const before = outcomeOf(relayed, sample);

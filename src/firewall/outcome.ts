@@ -6,20 +6,20 @@ import type { IpFamily, IpRange } from "../model/address.js";
 import { addressesIn, type ClientRanges, clientRanges } from "./clients.js";
 
 /** An address of the host, with the interface by which clients reach it. */
-export interface Entrance {
+export interface InterfaceAddress {
   readonly link: string;
   readonly address: string;
 }
 
 /** Where the host forwards the connections to a published port. */
-export interface Target extends Entrance {
+export interface Target extends InterfaceAddress {
   readonly port: number;
 }
 
 /** The way to a port, at one time. */
 export interface Path {
   readonly firewalls: readonly ObservedFirewall[];
-  readonly entrance: Entrance;
+  readonly hostAddress: InterfaceAddress;
   readonly port: { readonly protocol: "tcp" | "udp" | "sctp"; readonly port: number };
   /** Undefined where a program of the host takes the connection. */
   readonly target: Target | undefined;
@@ -41,22 +41,22 @@ const MAX_ADDRESSES = 100;
 const ORDER: readonly Outcome["state"][] = ["closed", "unclear", "open"];
 
 /** @param source undefined for any client */
-export function outcomeOf({ firewalls, entrance, port, target }: Path, source: string | undefined): Outcome {
+export function outcomeOf({ firewalls, hostAddress, port, target }: Path, source: string | undefined): Outcome {
   const passages = firewalls.flatMap((firewall) => {
     const { hook, isBeforeNat } = firewall;
     if (hook === (target ? "input" : "forward")) return [];
     const translated = isBeforeNat ? undefined : target;
     const packet: ProbePacket = {
       hook,
-      family: familyOf(entrance) === 4 ? "ip" : "ip6",
-      inInterface: entrance.link,
+      family: familyOf(hostAddress) === 4 ? "ip" : "ip6",
+      inInterface: hostAddress.link,
       ...(hook === "forward" && { outInterface: target!.link }),
       protocol: port.protocol,
       ...(source !== undefined && { source }),
       sourcePort: CLIENT_PORT,
-      destination: (translated ?? entrance).address,
+      destination: (translated ?? hostAddress).address,
       destinationPort: (translated ?? port).port,
-      original: { address: entrance.address, port: port.port },
+      original: { address: hostAddress.address, port: port.port },
       state: "new",
       translated: translated !== undefined,
     };
@@ -66,7 +66,7 @@ export function outcomeOf({ firewalls, entrance, port, target }: Path, source: s
   return { state: passages.some(({ stops }) => stops.length > 0) ? "unclear" : "open", passages };
 }
 
-export function familyOf({ address }: Entrance): IpFamily {
+export function familyOf({ address }: InterfaceAddress): IpFamily {
   return address.includes(":") ? 6 : 4;
 }
 
@@ -92,14 +92,14 @@ export function unclearRules({ state, passages }: Outcome): readonly string[] {
 }
 
 /**
- * Divides the clients by the addresses in the rules on some paths to one entrance.
+ * Divides the clients by the addresses in the rules on some paths to one address of the host.
  * @returns the ranges, and the rules that were left out because they have too many addresses
  */
 export function rangesOn(
   paths: readonly Path[],
   bridges: readonly IpRange[],
 ): ClientRanges & { readonly tooLong: readonly string[] } {
-  const family = familyOf(paths[0]!.entrance);
+  const family = familyOf(paths[0]!.hostAddress);
   const rules = new Map<string, readonly IpRange[]>();
   for (const { firewall, undecided } of paths.flatMap((path) => outcomeOf(path, undefined).passages)) {
     // A verdict map by address may lead to any chain.

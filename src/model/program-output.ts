@@ -1,4 +1,4 @@
-/** Separates what a check, a hook or a dump command has printed from the sentence that quotes it. The output may hold a secret. This module is pure. */
+/** Separates what a check, a hook, a dump or a load command has printed from the sentence that quotes it. The output may hold a secret. This module is pure. */
 
 export interface Quoting {
   readonly text: string;
@@ -16,4 +16,15 @@ export function splitOutput(sentence: string): Quoting {
 
 export function withoutOutput(sentence: string): string {
   return splitOutput(sentence).text;
+}
+
+/** The error of a load quotes the output of a database, which may show its rows. Only the operator who restores gets that part. */
+const BEFORE_LOAD_OUTPUT = "; its output ends with: ";
+
+export function withLoadOutput(error: string, output: string): string {
+  return output === "" ? error : `${error}${BEFORE_LOAD_OUTPUT}${output}`;
+}
+
+export function withoutLoadOutput(error: string): string {
+  return error.split(BEFORE_LOAD_OUTPUT, 1)[0]!;
 }

@@ -169,7 +169,7 @@ export function readFailedTask(message: string): string | undefined {
 }
 
 /** Reads why a route is closed. */
-export function readClosure(reason: string): { readonly text: string; readonly command: string | undefined } {
+export function readClosedReason(reason: string): { readonly text: string; readonly command: string | undefined } {
   const [, text = reason, command] = WITH_COMMAND.exec(reason) ?? [];
   return { text, command };
 }

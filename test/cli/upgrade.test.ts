@@ -8,7 +8,7 @@ import {
 import { ManagerState, ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { timestampOf } from "../../src/api/time.js";
 import type { NodeFacts } from "../../src/cli/upgrade/cluster.js";
-import { managerUnmet, nodeUnmet, stoppedTask } from "../../src/cli/upgrade/health.js";
+import { pendingForManager, pendingForNode, stoppedTask } from "../../src/cli/upgrade/health.js";
 import { type HostFacts, readFacts } from "../../src/cli/upgrade/hosts.js";
 import { type PlannedHost, planUpgrade, type UpgradeOptions } from "../../src/cli/upgrade/plan.js";
 import { planText } from "../../src/cli/upgrade/plan-text.js";
@@ -208,7 +208,7 @@ test("the plan says what a restart of one of two managers costs, within 80 colum
 
 test("a node is healthy when it is ready with the build, and its manager, engine and proxy work", (t) => {
   const goal = (now: Partial<NodeFacts>, before: Partial<NodeFacts> = {}) =>
-    nodeUnmet(node("m2", before), node("m2", { version: NEW, ...now }), NEW)?.goal;
+    pendingForNode(node("m2", before), node("m2", { version: NEW, ...now }), NEW)?.goal;
   t.is(goal({ proxy: { isCurrent: true, problem: "" } }), undefined);
   t.is(goal(DOWN), "the node to be ready");
   t.is(goal({ version: EARLIER_BUILD }), "the new agent");
@@ -220,7 +220,7 @@ test("a node is healthy when it is ready with the build, and its manager, engine
 
 test("a manager is healthy when it is unlocked and has caught up", (t) => {
   const goal = (more: object) =>
-    managerUnmet(
+    pendingForManager(
       ManagerStatusResponse.fromPartial({ state: ManagerState.MANAGER_RUNNING, commit: 9, applied: 9, ...more }),
     )?.goal;
   t.is(goal({}), undefined);

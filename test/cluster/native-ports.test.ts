@@ -54,7 +54,7 @@ kernelTest("a service gets native ports and keeps them, without a failed request
       cluster.run(name, ["ip", "address", "add", `${address6(cluster.host(name))}/64`, "dev", "eth0", "nodad"]);
     }
     const own = address6(cluster.host("client"));
-    const entrance = address6(cluster.host("host1"));
+    const hostAddress = address6(cluster.host("host1"));
     const update = (...flags: readonly string[]) => cluster.controlMeanwhile(["service", "update", ...flags, "web"]);
     cluster.control([
       ...["service", "create", "--name", "web", "--replicas", "2", "-p", "8080:80", "-p", "8080:80/udp"],
@@ -73,7 +73,7 @@ kernelTest("a service gets native ports and keeps them, without a failed request
       const before = running(cluster, "web").map(({ id }) => id);
       using client = openNamespace(cluster.host("client").namespace);
       for (let round = 0; round < rounds(1, 10); round++) {
-        const open = connectTcp(client, { address: entrance, port: 8080 });
+        const open = connectTcp(client, { address: hostAddress, port: 8080 });
         await once(open, "connect");
         for (const name of HOSTS) {
           await cluster.stopDaemon(name, round % 2 === 0 ? "SIGKILL" : "SIGTERM");

@@ -83,17 +83,25 @@ function setUpHosts({ cluster }: Rehearsal): void {
 }
 
 /** Gives production all that reaches outside, and backs it up. */
-function setUpProduction(the: Rehearsal): void {
-  const { cluster } = the;
+function setUpProduction(rehearsal: Rehearsal): void {
+  const { cluster } = rehearsal;
   const tsctl = (...args: readonly string[]) => cluster.control(args);
   const outside = cluster.host("outside").address;
   const create = (name: string, ...more: readonly string[]) =>
     tsctl("service", "create", "--detach", "--name", name, ...more);
-  mkdirSync(the.file("share"));
-  writeFileSync(the.file("recovery.key"), "0123456789abcdef".repeat(4));
-  writeFileSync(the.file("url"), `http://${outside}/beat`);
-  for (const name of ["recovery.key", "url"]) tsctl("secret", "create", name, the.file(name));
-  tsctl("backup-target", "create", "main", "--repository", the.file("share"), "--password-secret", "recovery.key");
+  mkdirSync(rehearsal.file("share"));
+  writeFileSync(rehearsal.file("recovery.key"), "0123456789abcdef".repeat(4));
+  writeFileSync(rehearsal.file("url"), `http://${outside}/beat`);
+  for (const name of ["recovery.key", "url"]) tsctl("secret", "create", name, rehearsal.file(name));
+  tsctl(
+    "backup-target",
+    "create",
+    "main",
+    "--repository",
+    rehearsal.file("share"),
+    "--password-secret",
+    "recovery.key",
+  );
   tsctl("notify", "add", "beat", "--kind", "heartbeat", "--url-secret", "url", "--no-test");
   tsctl("network", "create", "--ipv6", "both");
   const call = `curl -s -m 2 http://${outside}/; true`;
@@ -107,44 +115,46 @@ function setUpProduction(the: Rehearsal): void {
   tsctl("ingress", "enable", "--detach", ...acme);
   const route = ["tswarm.http.host=nas.example.net", `tswarm.http.upstream=http://${outside}`];
   create("nas", "--replicas", "0", ...route.flatMap((label) => ["--label", label]), "--", "true");
-  tsctl("cluster", "client-certificate", "laptop", "--output", the.file("laptop"));
+  tsctl("cluster", "client-certificate", "laptop", "--output", rehearsal.file("laptop"));
   tsctl("cluster", "update", "--autolock");
-  writeFileSync(the.file("unlock.key"), tsctl("unlock-key", "--quiet"));
+  writeFileSync(rehearsal.file("unlock.key"), tsctl("unlock-key", "--quiet"));
 }
 
-async function restore(t: ExecutionContext, the: Rehearsal): Promise<void> {
-  const { cluster } = the;
-  const from = ["--repository", the.file("share"), "--key-file", the.file("recovery.key")];
-  const command = [DAEMON, "restore", "-d", the.file("copy1"), ...from, "--rehearsal"];
+async function restore(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
+  const { cluster } = rehearsal;
+  const from = ["--repository", rehearsal.file("share"), "--key-file", rehearsal.file("recovery.key")];
+  const command = [DAEMON, "restore", "-d", rehearsal.file("copy1"), ...from, "--rehearsal"];
   const run = (...more: readonly string[]) => cluster.run("copy1", [...command, ...more]);
-  writeFileSync(the.file("wrong.key"), formatUnlockKey(makeKek()));
+  writeFileSync(rehearsal.file("wrong.key"), formatUnlockKey(makeKek()));
   t.throws(() => run(), { message: /the backup is locked.*add --unlock-key-file/ });
-  t.throws(() => run("--unlock-key-file", the.file("wrong.key")), { message: /not the unlock key that was valid/ });
-  t.false(existsSync(the.file("copy1/manager")));
-  t.regex(run("--unlock-key-file", the.file("unlock.key")), /This is a rehearsal.*tsctl unlock/s);
+  t.throws(() => run("--unlock-key-file", rehearsal.file("wrong.key")), {
+    message: /not the unlock key that was valid/,
+  });
+  t.false(existsSync(rehearsal.file("copy1/manager")));
+  t.regex(run("--unlock-key-file", rehearsal.file("unlock.key")), /This is a rehearsal.*tsctl unlock/s);
 
   await cluster.startWaiting("copy1");
   await cluster.until("it is locked", () => /Swarm: +locked/.test(cluster.outcome(["info"], "copy1").stdout));
-  const input = readFileSync(the.file("unlock.key"));
+  const input = readFileSync(rehearsal.file("unlock.key"));
   execFileSync(process.execPath, [CONTROL, "-s", cluster.socketOf("copy1"), "unlock"], { input });
   await cluster.until("it has a leader", () => cluster.outcome(["node", "ls"], "copy1").stdout.includes("Leader"));
   await cluster.startWaiting("copy2");
 }
 
-function checkIdentity(t: ExecutionContext, the: Rehearsal): void {
-  const { cluster } = the;
-  const both = (...args: readonly string[]) => [cluster.control(args).trim(), the.tsctl(...args).trim()] as const;
+function checkIdentity(t: ExecutionContext, rehearsal: Rehearsal): void {
+  const { cluster } = rehearsal;
+  const both = (...args: readonly string[]) => [cluster.control(args).trim(), rehearsal.tsctl(...args).trim()] as const;
   const ids = both("info", "--format", "{{.Swarm.Cluster.ID}}");
   t.not(...ids);
   t.not(...both("ca"));
-  t.regex(the.tsctl("info"), new RegExp(`Rehearsal Of: +${ids[0]}`));
+  t.regex(rehearsal.tsctl("info"), new RegExp(`Rehearsal Of: +${ids[0]}`));
   t.notRegex(cluster.control(["info"]), /Rehearsal/);
   t.deepEqual(
     both("cluster", "client-certificate").map((list) => list.includes("laptop")),
     [true, false],
   );
-  t.deepEqual(the.tsctl("node", "ls", "--format", "{{.Hostname}}"), "copy1\n");
-  t.false(cluster.control(["node", "ls", "--quiet"]).includes(the.tsctl("node", "ls", "--quiet").trim()));
+  t.deepEqual(rehearsal.tsctl("node", "ls", "--format", "{{.Hostname}}"), "copy1\n");
+  t.false(cluster.control(["node", "ls", "--quiet"]).includes(rehearsal.tsctl("node", "ls", "--quiet").trim()));
 
   const [theirs, own] = both("join-token", "--quiet", "worker");
   const join = (token: string) => cluster.outcome(["join", "--token", token, cluster.remoteAddress("copy1")], "copy2");
@@ -158,16 +168,16 @@ function checkIdentity(t: ExecutionContext, the: Rehearsal): void {
   t.regex(refusal("copy1", "notify", "test", "beat"), /is a rehearsal, which sends no notifications/);
 }
 
-async function checkConfinement(t: ExecutionContext, the: Rehearsal): Promise<void> {
-  const { cluster } = the;
+async function checkConfinement(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
+  const { cluster } = rehearsal;
   const address = (host: string) => cluster.host(host).address;
-  await cluster.until("web runs on both nodes", () => the.running("web").length === 2);
+  await cluster.until("web runs on both nodes", () => rehearsal.running("web").length === 2);
   // This runs the pre-start step and a job, which call the outside.
-  the.tsctl("service", "update", "--force", "--env-add", "VERSION=2", "web");
-  t.is(the.tasks("once").length, 1, "a job that had completed does not run again");
-  the.tsctl("service", "update", "--force", "once");
-  for (const task of the.running("web")) {
-    const answers = the.ask(
+  rehearsal.tsctl("service", "update", "--force", "--env-add", "VERSION=2", "web");
+  t.is(rehearsal.tasks("once").length, 1, "a job that had completed does not run again");
+  rehearsal.tsctl("service", "update", "--force", "once");
+  for (const task of rehearsal.running("web")) {
+    const answers = rehearsal.ask(
       task,
       ...["outside", "host1"].map((host) => ["get", address(host), 4]),
       ["get", address("copy1"), 4, 2377],
@@ -177,11 +187,11 @@ async function checkConfinement(t: ExecutionContext, the: Rehearsal): Promise<vo
       ["PTR", "192.0.2.1"],
     );
     t.deepEqual(answers, [...Array(5).fill(REFUSED), "error ENOTFOUND", "error ENOTFOUND"], task.node);
-    t.regex(String(the.ask(task, ["udp", SIX.outside!])), /^error/);
-    t.regex(String(the.ask(task, ["get", "web", 4])), /^web /, "tasks reach each other");
+    t.regex(String(rehearsal.ask(task, ["udp", SIX.outside!])), /^error/);
+    t.regex(String(rehearsal.ask(task, ["get", "web", 4])), /^web /, "tasks reach each other");
     t.regex(cluster.run("operator", ["curl", "-sS", `http://${address(task.node)}:8080/`]), /^web /);
   }
-  const waits = the.tasks("beacon").find(({ desiredState }) => desiredState === "running")!;
+  const waits = rehearsal.tasks("beacon").find(({ desiredState }) => desiredState === "running")!;
   t.regex(waits.error, /a rehearsal does not allow the capability NET_ADMIN, unless the service has the label/);
   const why = cluster.outcome(["why"], "copy1").stdout.replace(/[\s\\]+/g, " ");
   t.regex(why, /this cluster is a rehearsal/);
@@ -190,20 +200,23 @@ async function checkConfinement(t: ExecutionContext, the: Rehearsal): Promise<vo
   t.regex(why, /does not allow the capability NET_ADMIN.*--label-add tswarm.rehearsal.allow=\w+ beacon/);
 }
 
-async function checkAllowance(t: ExecutionContext, the: Rehearsal): Promise<void> {
-  const { cluster } = the;
-  const label = `tswarm.rehearsal.allow=${the.tsctl("info", "--format", "{{.Swarm.Cluster.ID}}").trim()}`;
+async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
+  const { cluster } = rehearsal;
+  const label = `tswarm.rehearsal.allow=${rehearsal.tsctl("info", "--format", "{{.Swarm.Cluster.ID}}").trim()}`;
   const questions = [
     ["get", cluster.host("outside").address, 4],
     ["get", SIX.outside!, 6],
   ];
-  the.tsctl("service", "update", "--label-add", label, "web");
-  for (const answer of the.ask(the.running("web")[0]!, ...questions)) t.regex(String(answer), /^outside /);
-  the.tsctl("service", "update", "--label-rm", "tswarm.rehearsal.allow", "web");
-  t.deepEqual(the.ask(the.running("web")[0]!, ...questions), [REFUSED, REFUSED]);
-  const before = the.packets().at(-1)!;
-  the.tsctl("service", "update", "--detach", "--label-add", label, "beacon");
-  await cluster.until("the beacon runs", () => the.running("beacon").length === 1 && the.packets().at(-1)! > before);
+  rehearsal.tsctl("service", "update", "--label-add", label, "web");
+  for (const answer of rehearsal.ask(rehearsal.running("web")[0]!, ...questions)) t.regex(String(answer), /^outside /);
+  rehearsal.tsctl("service", "update", "--label-rm", "tswarm.rehearsal.allow", "web");
+  t.deepEqual(rehearsal.ask(rehearsal.running("web")[0]!, ...questions), [REFUSED, REFUSED]);
+  const before = rehearsal.packets().at(-1)!;
+  rehearsal.tsctl("service", "update", "--detach", "--label-add", label, "beacon");
+  await cluster.until(
+    "the beacon runs",
+    () => rehearsal.running("beacon").length === 1 && rehearsal.packets().at(-1)! > before,
+  );
 }
 
 kernelTest(
@@ -214,9 +227,9 @@ kernelTest(
     const clients = [...COPIES, "outside", "operator"];
     const setting = { hosts: PRODUCTION, managers: PRODUCTION, clients, ownMounts: true, daemonArguments };
     await withCluster(t, "rh", setting, async (cluster) => {
-      const the = new Rehearsal(cluster);
-      setUpHosts(the);
-      setUpProduction(the);
+      const rehearsal = new Rehearsal(cluster);
+      setUpHosts(rehearsal);
+      setUpProduction(rehearsal);
       const listed = () => cluster.control(["service", "ls"]);
       await cluster.until(
         "production runs",
@@ -225,15 +238,16 @@ kernelTest(
       cluster.control(["backup", "create", "--cluster"]);
       const before = cluster.control(["service", "ps", "--quiet", "web"]);
 
-      await restore(t, the);
-      checkIdentity(t, the);
-      await checkConfinement(t, the);
+      await restore(t, rehearsal);
+      checkIdentity(t, rehearsal);
+      await checkConfinement(t, rehearsal);
       await cluster.stopDaemon("copy2");
       await cluster.startWaiting("copy2");
-      for (const task of the.running("web")) t.deepEqual(the.ask(task, ["A", "example.net"]), ["error ENOTFOUND"]);
-      t.deepEqual(the.packets(), [0, 0, 0], WATCHERS.join());
-      await checkAllowance(t, the);
-      t.deepEqual(the.packets().slice(0, 2), [0, 0]);
+      for (const task of rehearsal.running("web"))
+        t.deepEqual(rehearsal.ask(task, ["A", "example.net"]), ["error ENOTFOUND"]);
+      t.deepEqual(rehearsal.packets(), [0, 0, 0], WATCHERS.join());
+      await checkAllowance(t, rehearsal);
+      t.deepEqual(rehearsal.packets().slice(0, 2), [0, 0]);
       t.is(cluster.control(["service", "ps", "--quiet", "web"]), before);
     });
   },

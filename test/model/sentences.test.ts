@@ -22,7 +22,7 @@ const CASES: readonly (readonly [read: (sentence: string) => unknown, sentence: 
   [sentences.readHold, "waits for task abc to stop", { volume: undefined, taskId: "abc", hostname: undefined, isNodeRemoved: false, isPassing: true }],
   [sentences.readShortage, "no available IP addresses in network back (10.0.0.0/29)", { network: "back", isOfPort: false }],
   [(err) => [...sentences.readRefusal(err).filters], "no suitable node (insufficient resources on 2 nodes; host-mode port already in use on 1 node)", ["hostPort", "resources"]],
-  [sentences.readClosure, 'there is no policy a: create it with "tsctl ingress policy set a"', { text: "there is no policy a", command: "tsctl ingress policy set a" }],
+  [sentences.readClosedReason, 'there is no policy a: create it with "tsctl ingress policy set a"', { text: "there is no policy a", command: "tsctl ingress policy set a" }],
   [splitOutput, "the check exited with status 1: a: exited with status 2: b", { text: "the check exited with status 1", output: "a: exited with status 2: b" }],
   [splitOutput, "the dump command wrote nothing to its standard output: a", { text: "the dump command wrote nothing to its standard output", output: "a" }],
   [splitOutput, "image a cannot be pulled: no such host", { text: "image a cannot be pulled: no such host" }],

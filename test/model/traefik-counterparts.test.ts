@@ -2,7 +2,7 @@
 import test from "ava";
 import { Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import type { HttpSettings } from "../../src/model/http-settings.js";
-import { lackingMiddlewares, surroundingsOf } from "../../src/model/traefik/counterparts.js";
+import { lackingMiddlewares, middlewareLookUp } from "../../src/model/traefik/counterparts.js";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -61,7 +61,7 @@ function lacking(traefik: Labels, own: Labels): string | undefined {
   const web = Service.fromPartial({ spec: { annotations: { labels: Object.fromEntries(pairs) } } });
   return lackingMiddlewares(
     web.spec,
-    surroundingsOf(
+    middlewareLookUp(
       () => [web, TRAEFIK],
       (name) => POLICIES[name],
     ),

@@ -2,9 +2,9 @@
 import { once } from "node:events";
 import { isRefusal } from "../../migrate/check/findings.js";
 import type { MigrationFolder, MigrationRecord } from "../../migrate/move/move-folder.js";
+import type { MoveStrategy } from "../../migrate/move/move-strategy.js";
 import { checkStillReady, type PreparedMigration, prepareMigration } from "../../migrate/move/prepare.js";
 import { describeStep, otherSide, SIDE_NAMES, stepsOf } from "../../migrate/move/steps.js";
-import type { Way } from "../../migrate/move/way.js";
 import type { Side } from "../../migrate/survey.js";
 import type { ThisHost } from "../../migrate/this-host.js";
 import { CommandError } from "../failure.js";
@@ -17,34 +17,34 @@ export interface Proposal {
   readonly goal: Side;
   readonly folder: MigrationFolder;
   /** Reaches a cluster of several hosts. */
-  readonly way: Way;
+  readonly strategy: MoveStrategy;
   readonly signal: AbortSignal;
 }
 
 /** @throws ClientError when the move is refused or declined; the reason of the signal */
 export async function agreedMigration(invocation: Invocation, proposal: Proposal): Promise<MigrationRecord> {
-  const { host, way, signal } = proposal;
+  const { host, strategy, signal } = proposal;
   const interrupted = once(signal, "abort").then(() => Promise.reject(signal.reason));
   try {
     return await Promise.race([ask(invocation, proposal), interrupted]);
   } catch (error) {
     // A move that is under way keeps its temporary manager.
-    for (const line of host.record ? [] : await way.end()) invocation.terminal.writeError(`warning: ${line}\n`);
+    for (const line of host.record ? [] : await strategy.end()) invocation.terminal.writeError(`warning: ${line}\n`);
     throw error;
   }
 }
 
-async function ask(invocation: Invocation, { host, goal, folder, way }: Proposal): Promise<MigrationRecord> {
+async function ask(invocation: Invocation, { host, goal, folder, strategy }: Proposal): Promise<MigrationRecord> {
   const { terminal, flags } = invocation;
   const request = { goal, discardsChanges: flags.discardChanges === true, mayOpenPorts: flags.allowOpenPorts === true };
-  const prepared = await prepareMigration(host, request, folder, way);
+  const prepared = await prepareMigration(host, request, folder, strategy);
   const { record, findings } = prepared;
   const isRefused = findings.some(isRefusal);
   const lines = isRefused ? findingLines(findings, terminal.columns()) : planLines(host, prepared, terminal.columns());
   terminal.writeError(`${lines.join("\n")}\n\n`);
   if (isRefused) throw new CommandError(`this host cannot move to ${SIDE_NAMES[goal]} now; nothing was changed`);
   if (host.record?.goal !== goal) await confirm(invocation);
-  if (!host.record && !record.isOnlyHost) await checkStillReady(host, record, way);
+  if (!host.record && !record.isOnlyHost) await checkStillReady(host, record, strategy);
   return record;
 }
 

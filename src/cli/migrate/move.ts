@@ -4,10 +4,10 @@ import type { Command } from "commander";
 import { ClientError } from "../../client/failure.js";
 import { HostByHost } from "../../migrate/move/host-by-host.js";
 import { MigrationFolder, type MigrationRecord } from "../../migrate/move/move-folder.js";
+import type { MoveStrategy } from "../../migrate/move/move-strategy.js";
 import { HostMigrator, type MigrationOutcome } from "../../migrate/move/mover.js";
 import { OnlyHost } from "../../migrate/move/only-host.js";
 import { commandFor, otherSide, SIDE_NAMES } from "../../migrate/move/steps.js";
-import type { Way } from "../../migrate/move/way.js";
 import { checkUnlocked } from "../../migrate/own-manager.js";
 import type { Side } from "../../migrate/survey.js";
 import type { ThisHost } from "../../migrate/this-host.js";
@@ -76,14 +76,16 @@ async function move(invocation: Invocation, goal: Side): Promise<number | undefi
   });
   try {
     const { signal } = interrupted;
-    const record = await agreedMigration(invocation, { host, goal, folder, way: hostByHost, signal });
+    const record = await agreedMigration(invocation, { host, goal, folder, strategy: hostByHost, signal });
     const askForUnlockKey = unlockKeySource(invocation);
-    const way: Way = record.isOnlyHost ? new OnlyHost({ daemon, folder, secretFolder, askForUnlockKey }) : hostByHost;
+    const strategy: MoveStrategy = record.isOnlyHost
+      ? new OnlyHost({ daemon, folder, secretFolder, askForUnlockKey })
+      : hostByHost;
     const display = new StepDisplay(terminal, record);
     const progress = { reporter: display.reporter, signal, limitMs: settings.waitTimeoutMs, now: terminal.now };
     terminal.outlastHangUp?.();
     folder.saveRecord(record);
-    const mover = new HostMigrator({ ...progress, record, folder, way, daemon, engine: host.engine });
+    const mover = new HostMigrator({ ...progress, record, folder, strategy, daemon, engine: host.engine });
     const outcome = await mover.run().catch((error: unknown) => {
       display.closeLine();
       throw withAdvice(error, goal);

@@ -15,7 +15,15 @@ import type { Invocation } from "../invocation.js";
 import { LocalConnections } from "../local-connections.js";
 import { announceRestart, withdrawAnnouncement } from "./announce.js";
 import { type NodeFacts, operationsOn, readNodes, unlinkedNodes } from "./cluster.js";
-import { AGENT_LOG, MANAGER_LOG, managerUnmet, nodeUnmet, stoppedTask, type Unmet, type Workload } from "./health.js";
+import {
+  AGENT_LOG,
+  MANAGER_LOG,
+  type PendingCondition,
+  pendingForManager,
+  pendingForNode,
+  stoppedTask,
+  type Workload,
+} from "./health.js";
 import { quorumProblem } from "./plan.js";
 
 const HEALTH_TIMEOUT_MS = 120_000;
@@ -43,7 +51,7 @@ export async function upgradeHost(given: HostUpgrade): Promise<void> {
   try {
     const local = node.manager ? await own.manager() : undefined;
     if (given.package) await install(given, given.package, local);
-    else await waitUntil(given, () => healthUnmet(given, local, [node]));
+    else await waitUntil(given, () => pendingForHealth(given, local, [node]));
     await untilDone(given, () => withdrawAnnouncement(connection, node.id));
     show(given.package ? "upgraded" : "has the version");
   } catch (error) {
@@ -62,7 +70,7 @@ async function install(
 ): Promise<void> {
   const { invocation, connection, node, login, show } = work;
   let nodes: readonly NodeFacts[] = [];
-  const mayRestart = async (): Promise<Unmet | undefined> => {
+  const mayRestart = async (): Promise<PendingCondition | undefined> => {
     nodes = await readNodes(connection);
     const problem = quorumProblem(node, nodes);
     return problem === undefined ? undefined : { goal: "the other managers", problem };
@@ -75,7 +83,7 @@ async function install(
   const unlinked = await unlinkedNodes(connection, others);
   const linked = others.filter((one) => !unlinked.includes(one));
   if (local) await passLeadership(work, local, nodes, linked);
-  await waitUntil(work, () => operationUnmet(work), OPERATION_TIMEOUT_MS);
+  await waitUntil(work, () => pendingForOperation(work), OPERATION_TIMEOUT_MS);
   await untilDone(work, () => announceRestart(connection, node.id, show));
   await waitUntil(work, mayRestart);
 
@@ -88,8 +96,8 @@ async function install(
   await waitUntil(work, async () => {
     const since = healthySinceMs ?? invocation.terminal.now();
     healthySinceMs = undefined;
-    const unmet = await healthUnmet(work, local, [node, ...linked]);
-    if (unmet) return unmet;
+    const pending = await pendingForHealth(work, local, [node, ...linked]);
+    if (pending) return pending;
     healthySinceMs = since;
     const problem = stoppedTask(before, await readWorkload(connection, node), Date.now());
     if (problem !== undefined) throw new StoppedTaskError(problem);
@@ -118,33 +126,36 @@ async function passLeadership(
   work.show(`making ${next.name} the leader`);
   // Should it fail, the manager passes its leadership on when it stops.
   await unlessFailed(local.call(LocalManagerService.transferLeadership, { nodeId: next.id }));
-  await waitUntil(work, () => linkUnmet(work, work.node.isReady ? [work.node, ...linked] : linked));
+  await waitUntil(work, () => pendingForLinks(work, work.node.isReady ? [work.node, ...linked] : linked));
 }
 
-async function operationUnmet({ connection, node }: HostUpgrade): Promise<Unmet | undefined> {
+async function pendingForOperation({ connection, node }: HostUpgrade): Promise<PendingCondition | undefined> {
   const [goal] = await operationsOn(connection, node.id);
   if (goal === undefined) return undefined;
   return { goal, problem: `${goal} has not ended, and a restart would make it fail: wait for it, or cancel it` };
 }
 
-async function healthUnmet(
+async function pendingForHealth(
   work: HostUpgrade,
   local: Connection | undefined,
   linked: readonly NodeFacts[],
-): Promise<Unmet | undefined> {
+): Promise<PendingCondition | undefined> {
   const { connection, node, version } = work;
   try {
-    const unmet = local && managerUnmet(await readManagerStatus(local));
-    if (unmet) return unmet;
+    const pending = local && pendingForManager(await readManagerStatus(local));
+    if (pending) return pending;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     return { goal: "its manager", problem: `its manager does not answer (${error.message}): ${MANAGER_LOG}` };
   }
   const now = (await readNodes(local ?? connection)).find(({ id }) => id === node.id);
-  return nodeUnmet(node, now, version) ?? linkUnmet(work, linked);
+  return pendingForNode(node, now, version) ?? pendingForLinks(work, linked);
 }
 
-async function linkUnmet({ connection }: HostUpgrade, nodes: readonly NodeFacts[]): Promise<Unmet | undefined> {
+async function pendingForLinks(
+  { connection }: HostUpgrade,
+  nodes: readonly NodeFacts[],
+): Promise<PendingCondition | undefined> {
   const [node] = await unlinkedNodes(connection, nodes);
   if (!node) return undefined;
   return {
@@ -166,20 +177,20 @@ function untilDone(work: HostUpgrade, change: () => Promise<void>): Promise<void
 /** Polls until nothing is unmet. Calls fail while a manager restarts, so a failure is one more reason to wait. @throws ClientError */
 async function waitUntil(
   { invocation: { terminal, settings }, show }: HostUpgrade,
-  check: () => Promise<Unmet | undefined>,
+  check: () => Promise<PendingCondition | undefined>,
   limitMs = HEALTH_TIMEOUT_MS,
 ): Promise<void> {
   // A short --timeout must leave time for the host to stay healthy.
   const waitTimeoutMs = settings.waitTimeoutMs === undefined ? limitMs : settings.waitTimeoutMs + STEADY_MS;
-  let unmet: Unmet | undefined;
+  let pending: PendingCondition | undefined;
   await poll({ now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs }, async () => {
-    unmet = await check().catch((error: unknown) => {
+    pending = await check().catch((error: unknown) => {
       if (!(error instanceof ClientError) || error instanceof StoppedTaskError) throw error;
       return { goal: "the managers", problem: error.message };
     });
-    if (!unmet) return true;
-    show(`waiting for ${unmet.goal}`);
+    if (!pending) return true;
+    show(`waiting for ${pending.goal}`);
     return undefined;
   });
-  if (unmet) throw new ClientError(unmet.problem);
+  if (pending) throw new ClientError(pending.problem);
 }

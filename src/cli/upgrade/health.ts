@@ -9,7 +9,7 @@ import { compareVersions } from "../../packages/version.js";
 import type { NodeFacts } from "./cluster.js";
 
 /** What is not true yet. */
-export interface Unmet {
+export interface PendingCondition {
   /** Follows "waiting for". */
   readonly goal: string;
   /** What is wrong, and what to do, once the wait is over. */
@@ -30,7 +30,7 @@ export const AGENT_LOG = 'see "journalctl -u tswarmd" on the host';
 export const MANAGER_LOG = 'see "journalctl -u tswarm-manager" on the host';
 
 /** @param status the manager's own; undefined when it does not have the call */
-export function managerUnmet(status: ManagerStatusResponse | undefined): Unmet | undefined {
+export function pendingForManager(status: ManagerStatusResponse | undefined): PendingCondition | undefined {
   if (!status) return undefined;
   if (status.state === ManagerState.MANAGER_LOCKED) {
     return { goal: "its manager to be unlocked", problem: 'its manager is locked: run "tsctl unlock" on the host' };
@@ -42,7 +42,11 @@ export function managerUnmet(status: ManagerStatusResponse | undefined): Unmet |
 }
 
 /** @param before the node before the upgrade */
-export function nodeUnmet(before: NodeFacts, node: NodeFacts | undefined, version: string): Unmet | undefined {
+export function pendingForNode(
+  before: NodeFacts,
+  node: NodeFacts | undefined,
+  version: string,
+): PendingCondition | undefined {
   if (!node?.isReady) return { goal: "the node to be ready", problem: `the node is not ready: ${AGENT_LOG}` };
   if (compareVersions(node.version, version) !== 0) {
     const restart = `systemctl try-restart tswarm-manager tswarmd`;

@@ -116,16 +116,16 @@ function problemOf(snapshot: ClusterSnapshot, status: BackupStatus, nowMs: numbe
 }
 
 /** Says of each volume of a service when it was backed up. */
-export function backupFindings(the: ServiceCase): readonly Finding[] {
-  const without = new Set(the.snapshot.backups?.volumesWithoutBackups);
-  const missing = (the.snapshot.pins?.uses ?? [])
-    .filter(({ serviceId, volume }) => serviceId === the.service.id && without.has(volume))
+export function backupFindings(serviceCase: ServiceCase): readonly Finding[] {
+  const without = new Set(serviceCase.snapshot.backups?.volumesWithoutBackups);
+  const missing = (serviceCase.snapshot.pins?.uses ?? [])
+    .filter(({ serviceId, volume }) => serviceId === serviceCase.service.id && without.has(volume))
     .map(
       ({ volume }): Finding => ({ source: "backups", isWrong: true, text: `${volume} has no backup, and no schedule` }),
     );
-  const known = statusesOf(the).map((status): Finding => {
+  const known = statusesOf(serviceCase).map((status): Finding => {
     const { volume, target, run, last, next, checks } = status;
-    const ago = last && humanDuration(Math.max(0, the.nowMs - timestampMs(last.time)));
+    const ago = last && humanDuration(Math.max(0, serviceCase.nowMs - timestampMs(last.time)));
     const facts = [
       last ? `${volume} was backed up to ${target} ${ago} ago` : `${volume} has no backup yet`,
       checks?.verified ? `all data was verified at ${utcText(timestampMs(checks.verified))}` : "",

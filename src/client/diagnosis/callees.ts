@@ -23,8 +23,8 @@ const words = new WeakMap<Service, ReadonlySet<string>>();
  * Completes the cause of a failure that may be another service's fault.
  * @param rollBack the command for a version that has never been well. Only a service that is known to be used and has a problem goes before it
  */
-export function withCallees(the: ServiceCase, cause: Cause, rollBack: string | undefined): Cause {
-  const { snapshot, service } = the;
+export function withCallees(serviceCase: ServiceCase, cause: Cause, rollBack: string | undefined): Cause {
+  const { snapshot, service } = serviceCase;
   const peers = [...snapshot.services.values()].filter(
     (one) => one !== service && namesFor(service, one).length > 0 && !hasRuns(one),
   );
@@ -32,7 +32,7 @@ export function withCallees(the: ServiceCase, cause: Cause, rollBack: string | u
   const guessed = peers.filter((one) => stackOf(one) === stackOf(service) && !uses(snapshot, one, service));
   const candidates = named.length > 0 ? named : guessed.length <= MAX_NEIGHBOURS ? guessed : [];
   const callees = candidates
-    .map((one) => ({ one, slots: surveySlots({ ...the, service: one }) }))
+    .map((one) => ({ one, slots: surveySlots({ ...serviceCase, service: one }) }))
     .filter(({ slots }) => slots.length === 0 || slots.some(({ state }) => state !== "done"));
   const unwell = callees.find(({ slots }) => slots.some(({ symptom }) => symptom))?.one;
   const isToBlame = unwell !== undefined && named.length > 0 && !uses(snapshot, unwell, service);

@@ -51,9 +51,9 @@ export function describeHost(snapshot: ClusterSnapshot, name: string, nowMs: num
   }
   const services = servicesOf(routes);
   const diagnoses = services.slice(0, MAX_SERVICES).map((service) => {
-    const the = { snapshot, service, nowMs };
-    const diagnosis = diagnoseService(the);
-    return [...diagnosis.problems.map(({ problem }) => problem), ...routeProblems(the, diagnosis)];
+    const serviceCase = { snapshot, service, nowMs };
+    const diagnosis = diagnoseService(serviceCase);
+    return [...diagnosis.problems.map(({ problem }) => problem), ...routeProblems(serviceCase, diagnosis)];
   });
   const certificate = all.certificates.get(routes[0]!.host);
   const hasCertificate = !certificate || certificateState(certificate, nowMs) === "valid";
@@ -118,7 +118,7 @@ function rivalClaims(snapshot: ClusterSnapshot, routes: readonly HttpRoute[], no
     })
     .slice(0, MAX_SERVICES)
     .map((service) => ({ snapshot, service, nowMs }))
-    .flatMap((the) => routeProblems(the, diagnoseService(the)));
+    .flatMap((serviceCase) => routeProblems(serviceCase, diagnoseService(serviceCase)));
 }
 
 function summaryOf(routes: readonly HttpRoute[], isOn: boolean, hasCertificate: boolean): string {

@@ -77,8 +77,8 @@ function clusterProblemsOf(rules: RuleRunner, id: string): readonly Problem[] {
 function describeService(rules: RuleRunner, service: Service): Description {
   const { snapshot, nowMs } = rules;
   const { id } = service;
-  const the = { snapshot, service, nowMs };
-  const diagnosis = diagnoseService(the);
+  const serviceCase = { snapshot, service, nowMs };
+  const diagnosis = diagnoseService(serviceCase);
   const { slots, summary, isComplete, problems } = diagnosis;
   const { byService, certificates } = routesOf(snapshot);
   const routes = byService.get(id) ?? [];
@@ -95,12 +95,12 @@ function describeService(rules: RuleRunner, service: Service): Description {
     summary,
     problems: [
       ...problems.map(({ problem }) => problem),
-      ...rules.inService(the, diagnosis),
+      ...rules.inService(serviceCase, diagnosis),
       ...routeWayProblems(snapshot, routes, nowMs),
       ...clusterProblemsOf(rules, id),
       ...(isInMesh ? paths.slice(0, MAX_PATHS) : problemsOf(paths, id).slice(0, MAX_PATHS)),
     ],
-    findings: serviceFindings(the, slots),
+    findings: serviceFindings(serviceCase, slots),
     isChanging: !isComplete || isUpdating(service) || awaitsCertificate,
     driftScope: running.length > 0 ? { serviceId: id } : undefined,
     historyOf: { serviceId: id },
@@ -120,11 +120,11 @@ function describeTask(snapshot: ClusterSnapshot, task: Task, nowMs: number): Des
     .sort((a, b) => createdMs(b) - createdMs(a));
   const problems: Problem[] = [];
   if (service) {
-    const the = { snapshot, service, nowMs };
-    const ofSlot = diagnoseService(the, task).problems.map(({ problem }) => problem);
+    const serviceCase = { snapshot, service, nowMs };
+    const ofSlot = diagnoseService(serviceCase, task).problems.map(({ problem }) => problem);
     if (isWanted(task) || slot[0] === task) problems.push(...ofSlot);
     else if (isFailure(task)) {
-      const { text: cause, output, command } = failureCause(the, task);
+      const { text: cause, output, command } = failureCause(serviceCase, task);
       // A failure from which the slot has recovered calls for no change.
       const help =
         ofSlot.length > 0

@@ -16,19 +16,19 @@ const SHOWN_MS = 3_600_000;
 const MAX_SHOWN_MS = 48 * SHOWN_MS;
 
 /** A rollback that somebody has asked for keeps the specification that it has left as the previous one. An automatic one keeps none. */
-export function rollbackProblems(the: ServiceCase): readonly Problem[] {
-  const { service, snapshot, nowMs } = the;
+export function rollbackProblems(serviceCase: ServiceCase): readonly Problem[] {
+  const { service, snapshot, nowMs } = serviceCase;
   const { updateStatus: status, previousSpec, previousSpecVersion } = service;
   if (status?.state !== UpdateState.ROLLBACK_COMPLETED || previousSpec || previousSpecVersion) return [];
   const completedMs = timestampMs(status.completedAt);
   if (nowMs - completedMs >= SHOWN_MS) return [];
-  const [last] = newestFirst(the, (task) => task.specVersion?.index !== service.specVersion?.index);
+  const [last] = newestFirst(serviceCase, (task) => task.specVersion?.index !== service.specVersion?.index);
   const version = last && nowMs - changedMs(last) < 2 * SHOWN_MS ? last.specVersion?.index : undefined;
   const [failed] = newestFirst(
-    the,
+    serviceCase,
     (task) => version !== undefined && task.specVersion?.index === version && isFailure(task),
   );
-  const cause = failed && failureCause(the, failed);
+  const cause = failed && failureCause(serviceCase, failed);
   return [
     {
       kind: "update-rolled-back",
@@ -47,11 +47,11 @@ export function rollbackProblems(the: ServiceCase): readonly Problem[] {
 }
 
 /** Kills that are too far apart to be a crash loop are one problem, which ends with a change of the service. */
-export function memoryKillProblems(the: ServiceCase, { problems }: ServiceDiagnosis): readonly Problem[] {
-  const { service, snapshot, nowMs } = the;
+export function memoryKillProblems(serviceCase: ServiceCase, { problems }: ServiceDiagnosis): readonly Problem[] {
+  const { service, snapshot, nowMs } = serviceCase;
   if (hasRuns(service) || problems.some(({ problem }) => problem.taskId !== undefined)) return [];
   const kills = newestFirst(
-    the,
+    serviceCase,
     (task) =>
       isFailure(task) &&
       !!readExit(errorText(snapshot, task))?.outOfMemory &&
@@ -64,7 +64,7 @@ export function memoryKillProblems(the: ServiceCase, { problems }: ServiceDiagno
   // A leak that takes hours has not ended after one of them.
   const lifetimeMs = kills.length > 1 ? changedMs(last) - createdMs(last) : 0;
   if (ageMs >= Math.min(Math.max(SHOWN_MS, 2 * lifetimeMs), MAX_SHOWN_MS)) return [];
-  const { text, command } = failureCause(the, last);
+  const { text, command } = failureCause(serviceCase, last);
   const often = kills.length > 1 ? `at least ${kills.length} times, last ` : "";
   return [
     {

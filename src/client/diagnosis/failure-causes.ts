@@ -59,8 +59,8 @@ const STATUS_MEANINGS: Readonly<Record<string, string>> = {
 };
 
 /** Explains the end of a task that has failed, was rejected, or has completed although it should run. */
-export function failureCause(the: ServiceCase, task: Task): Cause {
-  const { snapshot, service } = the;
+export function failureCause(serviceCase: ServiceCase, task: Task): Cause {
+  const { snapshot, service } = serviceCase;
   const name = serviceName(service);
   const err = errorText(snapshot, task);
   const host = hostOf(snapshot, task.nodeId);
@@ -69,41 +69,45 @@ export function failureCause(the: ServiceCase, task: Task): Cause {
   const command = tsctl("service logs --tail 50", name);
   if (stateOf(task) === TaskState.COMPLETE) {
     const text = `${program} exits with status 0 and is started again: a server has to stay in the foreground, and a program that finishes needs the mode replicated-job`;
-    return { text, command: rollBackCommand(the) ?? command };
+    return { text, command: rollBackCommand(serviceCase) ?? command };
   }
   if (endedFromOutside(task)) return { text: `its task on ${host} was ended from outside: ${err}`, command };
   const checkResult = readUnhealthy(err);
-  if (checkResult !== undefined) return healthCause(the, task, "fails", checkResult);
+  if (checkResult !== undefined) return healthCause(serviceCase, task, "fails", checkResult);
   const { status, detail, outOfMemory } = readExit(err) ?? {};
-  if (status === undefined) return quotingStartCause(the, task, err);
-  if (outOfMemory) return memoryCause(the, task, outOfMemory === "probably");
+  if (status === undefined) return quotingStartCause(serviceCase, task, err);
+  if (outOfMemory) return memoryCause(serviceCase, task, outOfMemory === "probably");
   const meaning = detail ?? STATUS_MEANINGS[status];
   const exit = `${program} exits with status ${status}${meaning ? ` (${meaning})` : ""}`;
   const when = ranMs(task) < EARLY_MS ? "right after the start" : `after ${humanDuration(ranMs(task))}`;
   const text = `${isJob(service.spec) || task.jobIteration ? "" : "it crashes: "}${exit} ${when}`;
-  return withCallees(the, { text, command }, rollBackCommand(the));
+  return withCallees(serviceCase, { text, command }, rollBackCommand(serviceCase));
 }
 
 /** Explains a health check that does not pass. Its output is not in the task's log, which may well be empty. */
-function healthCause(the: ServiceCase, task: Task, verb: string, result: string): Cause {
-  const name = serviceName(the.service);
+function healthCause(serviceCase: ServiceCase, task: Task, verb: string, result: string): Cause {
+  const name = serviceName(serviceCase.service);
   const program = readMissingProgram(result);
   if (program === undefined) {
     // The specification shows the check's command and times, unless they are the image's.
     const isOwn = readWorkload(task.spec).settings.healthcheck?.test.length;
     const { text, output } = splitOutput(result);
     const command = tsctl(isOwn ? "service inspect --pretty" : "service ps --no-trunc", name);
-    return withCallees(the, { text: `its health check ${verb}: ${text}`, output, command }, rollBackCommand(the));
+    return withCallees(
+      serviceCase,
+      { text: `its health check ${verb}: ${text}`, output, command },
+      rollBackCommand(serviceCase),
+    );
   }
   const image = containerOf(task.spec)?.image;
-  const where = image ? `in image ${shortReference(image)}` : `on ${hostOf(the.snapshot, task.nodeId)}`;
+  const where = image ? `in image ${shortReference(image)}` : `on ${hostOf(serviceCase.snapshot, task.nodeId)}`;
   const needsOtherForm = program === "/bin/sh" || program.includes(" ");
   const remedy = needsOtherForm
     ? 'write its test as ["CMD", "PROGRAM", "ARGUMENT"]'
     : "install it, set another check with --health-cmd";
   return {
     text: `its health check cannot run: ${program ? `the program "${program}"` : "its program"} is missing ${where}; ${remedy}, or turn the check off`,
-    command: rollBackCommand(the) ?? tsctl("service update --no-healthcheck", name),
+    command: rollBackCommand(serviceCase) ?? tsctl("service update --no-healthcheck", name),
   };
 }
 
@@ -127,14 +131,14 @@ function memoryCause({ snapshot, service }: ServiceCase, task: Task, isGuess: bo
 }
 
 /** The error of a hook that fails quotes its output. */
-function quotingStartCause(the: ServiceCase, task: Task, err: string): Cause {
+function quotingStartCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
   const { text, output } = splitOutput(err);
-  return { ...startCause(the, task, text), output };
+  return { ...startCause(serviceCase, task, text), output };
 }
 
 /** Explains why a node cannot prepare or start a task. */
-function startCause(the: ServiceCase, task: Task, err: string): Cause {
-  const { snapshot, service } = the;
+function startCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
+  const { snapshot, service } = serviceCase;
   const name = serviceName(service);
   const node = snapshot.nodes.get(task.nodeId);
   const image = containerOf(task.spec)?.image ?? "";
@@ -145,7 +149,7 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
   }
   const restore = restoreAdvice(snapshot, readMissingVolume(err));
   if (restore) return { text: `${text}; ${restore.backup} can be restored`, command: restore.command };
-  const rollBack = rollBackCommand(the);
+  const rollBack = rollBackCommand(serviceCase);
   if (lacksRegistryLogin(err)) {
     return { text, command: tsctl("service update --with-registry-auth", name) };
   }
@@ -159,36 +163,39 @@ function startCause(the: ServiceCase, task: Task, err: string): Cause {
 }
 
 /** Explains a server that has exited with status 0, which its restart policy takes for the end of its work. */
-export function exitedCause(the: ServiceCase, task: Task): Cause {
+export function exitedCause(serviceCase: ServiceCase, task: Task): Cause {
   const condition = task.spec?.restart?.condition === Restart.NONE ? "none" : "on-failure";
-  const exit = `${shownTaskName(the.snapshot, task)} has exited with status 0, and the restart condition ${condition} does not start it again`;
+  const exit = `${shownTaskName(serviceCase.snapshot, task)} has exited with status 0, and the restart condition ${condition} does not start it again`;
   return {
-    text: `${exit}; it seems to be a server, because ${signOfServer(the, task)}`,
-    command: rollBackCommand(the) ?? tsctl("service update --restart-condition any", serviceName(the.service)),
+    text: `${exit}; it seems to be a server, because ${signOfServer(serviceCase, task)}`,
+    command:
+      rollBackCommand(serviceCase) ?? tsctl("service update --restart-condition any", serviceName(serviceCase.service)),
   };
 }
 
 /** Explains a slot whose last task is not replaced. */
-export function givenUpCause(the: ServiceCase, task: Task): Cause {
+export function givenUpCause(serviceCase: ServiceCase, task: Task): Cause {
   const said = readNotRestarted(task.status?.message);
   const why = task.annotations?.labels[NOT_RESTARTED_LABEL] ?? said ?? "its restart policy does not allow that";
-  const restart = tsctl("service update --force", serviceName(the.service));
+  const restart = tsctl("service update --force", serviceName(serviceCase.service));
   const state = stateOf(task);
   const isOwn = state >= TaskState.COMPLETE && state <= TaskState.REJECTED && state !== TaskState.SHUTDOWN;
-  const stopped: Cause = { text: `${shownTaskName(the.snapshot, task)} was stopped`, command: restart };
-  const { text, output, command } = isOwn ? failureCause(the, task) : stopped;
+  const stopped: Cause = { text: `${shownTaskName(serviceCase.snapshot, task)} was stopped`, command: restart };
+  const { text, output, command } = isOwn ? failureCause(serviceCase, task) : stopped;
   // A pre-start step has no restart policy of the user's.
-  const policy = the.service.spec?.annotations?.labels[PRE_START_OF_LABEL] ? "" : `; it is not restarted: ${why}`;
+  const policy = serviceCase.service.spec?.annotations?.labels[PRE_START_OF_LABEL]
+    ? ""
+    : `; it is not restarted: ${why}`;
   return { text: text + policy, output, command: endedFromOutside(task) ? restart : command };
 }
 
 /** Explains a task that makes no progress towards running. */
-export function stuckCause(the: ServiceCase, task: Task): Cause {
-  const { snapshot } = the;
+export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
+  const { snapshot } = serviceCase;
   const err = errorText(snapshot, task);
   const checkResult = readNotHealthyYet(err);
-  if (checkResult !== undefined) return healthCause(the, task, "has not passed yet", checkResult);
-  if (err) return quotingStartCause(the, task, err);
+  if (checkResult !== undefined) return healthCause(serviceCase, task, "has not passed yet", checkResult);
+  if (err) return quotingStartCause(serviceCase, task, err);
   const node = snapshot.nodes.get(task.nodeId);
   const state = formatEnum(TaskState, stateOf(task));
   const said = readable(snapshot, task.status?.message ?? "");

@@ -45,8 +45,8 @@ const MAX_LINES = 4;
 /** For how long a finished update is worth a line. */
 const UPDATE_SHOWN_MS = 3_600_000;
 
-export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): readonly Finding[] {
-  const { snapshot, service, nowMs } = the;
+export function serviceFindings(serviceCase: ServiceCase, slots: readonly Slot[]): readonly Finding[] {
+  const { snapshot, service, nowMs } = serviceCase;
   const wanted = slots.flatMap(({ tasks }) => tasks.filter(isWanted));
   const nodes = [...new Set(wanted.flatMap((task) => (isPlaced(task) && snapshot.nodes.get(task.nodeId)) || []))];
   const hosts = nodes.filter((node) => !isDown(node)).map(({ id }) => hostOf(snapshot, id));
@@ -68,12 +68,12 @@ export function serviceFindings(the: ServiceCase, slots: readonly Slot[]): reado
     return task ? taskFinding(snapshot, task, nowMs, symptom !== undefined) : [];
   });
   return limited([
-    ...updateFindings(the),
+    ...updateFindings(serviceCase),
     ...fine("scheduler", hosts.length > 0 && `its tasks are on ${nameList(hosts)}`),
     ...fine("allocator", allocated.join("; ")),
     ...fine("agent", primaries.length > 0 && `the primary check passes in ${nameList(primaries)}`),
-    ...volumeFindings(the),
-    ...backupFindings(the),
+    ...volumeFindings(serviceCase),
+    ...backupFindings(serviceCase),
     ...unwell.sort((a, b) => Number(b.isWrong) - Number(a.isWrong)),
     ...limitFindings(snapshot, wanted),
     ...engineFindings(snapshot, containerOf(service.spec?.task)?.image, nodes),

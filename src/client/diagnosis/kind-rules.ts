@@ -5,7 +5,7 @@ import type { Problem } from "./problem.js";
 import type { ServiceDiagnosis } from "./service-problems.js";
 
 export type ClusterRule = (snapshot: ClusterSnapshot, nowMs: number) => readonly Problem[];
-export type ServiceRule = (the: ServiceCase, diagnosis: ServiceDiagnosis) => readonly Problem[];
+export type ServiceRule = (serviceCase: ServiceCase, diagnosis: ServiceDiagnosis) => readonly Problem[];
 
 export interface KindRules {
   /** A rule that looks at the whole cluster. One that finds several kinds is named by the first of them, as are the next two. */

@@ -37,18 +37,18 @@ export function matchingNodes(nodes: Iterable<Node>, expressions: readonly strin
 }
 
 /** Explains a pending task. @param before the slot's previous task */
-export function placementCause(the: ServiceCase, task: Task, before: Task | undefined): Cause {
-  const confined = rehearsalCause(the, task);
+export function placementCause(serviceCase: ServiceCase, task: Task, before: Task | undefined): Cause {
+  const confined = rehearsalCause(serviceCase, task);
   if (confined) return confined;
-  const { snapshot } = the;
+  const { snapshot } = serviceCase;
   const expressions = task.spec?.placement?.constraints ?? [];
   const bound = snapshot.nodes.get(task.nodeId);
   const allowed = matchingNodes(bound ? [bound] : snapshot.nodes.values(), expressions);
-  if (allowed.length === 0 && expressions.length > 0) return constraintCause(the, expressions);
+  if (allowed.length === 0 && expressions.length > 0) return constraintCause(serviceCase, expressions);
   const lacksEngine = (node: Node) => containerOf(task.spec) !== undefined && engineProblem(node) !== undefined;
   const usable = allowed.filter((node) => isOpen(node) && !lacksEngine(node));
   const isClosed = usable.length === 0 && allowed.length > 0;
-  const cause = isClosed ? closedCause(the, allowed, lacksEngine) : refusalCause(the, task, usable);
+  const cause = isClosed ? closedCause(serviceCase, allowed, lacksEngine) : refusalCause(serviceCase, task, usable);
   const left = snapshot.nodes.get(before?.nodeId ?? "");
   if (!left || !allowed.includes(left) || !(isDown(left) || lacksEngine(left))) return cause;
   const effect = isClosed ? NO_OTHER_NODE : "fits on no other node";
@@ -91,8 +91,8 @@ function closedCause({ snapshot }: ServiceCase, allowed: readonly Node[], lacksE
 }
 
 /** Explains the refusal that is nearest to success, which is that of the scheduler's last filter. */
-function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Cause {
-  const { snapshot, service } = the;
+function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Node[]): Cause {
+  const { snapshot, service } = serviceCase;
   const name = serviceName(service);
   const { filters, advice, finding } = readRefusal(readable(snapshot, task.status?.err ?? ""));
   const inspect = usable[0] ? tsctl("node inspect", nodeArgument(snapshot, usable[0])) : "tsctl node ls";
@@ -105,7 +105,7 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
       command: tsctl("service update --replicas-max-per-node", String(Math.max(needed, limit + 1)), name),
     };
   }
-  if (filters.has("hostPort")) return hostPortCause(the, task, usable);
+  if (filters.has("hostPort")) return hostPortCause(serviceCase, task, usable);
   if (filters.has("proxyPorts")) {
     const text = "it publishes port 80 or 443 in host mode, which the HTTPS proxy has on every node that may run it";
     return { text: `${text}: give it a route instead, or keep the two apart by constraints`, command: LIST_INGRESS };
@@ -117,9 +117,9 @@ function refusalCause(the: ServiceCase, task: Task, usable: readonly Node[]): Ca
     return { text: readable(snapshot, text), command: tsctl("service inspect", name) };
   }
   if (advice) return { text: advice, command: inspect };
-  const plugin = filters.has("plugin") ? pluginCause(the, task, usable) : undefined;
+  const plugin = filters.has("plugin") ? pluginCause(serviceCase, task, usable) : undefined;
   if (plugin) return { text: readable(snapshot, plugin), command: inspect };
-  const short = filters.has("resources") ? resourceCause(the, task, usable) : undefined;
+  const short = filters.has("resources") ? resourceCause(serviceCase, task, usable) : undefined;
   return short ?? { text: `the scheduler finds ${finding}`, command: inspect };
 }
 

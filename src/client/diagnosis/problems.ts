@@ -51,10 +51,10 @@ function serviceProblems(rules: RuleRunner, outages: ReadonlySet<string>) {
   for (const service of snapshot.services.values()) {
     // The fault of a pre-start step is that of its service.
     if (service.pendingDelete || stepOwnerId(service) !== undefined) continue;
-    const the = { snapshot, service, nowMs };
-    const diagnosis = rules.attempt("service", () => diagnoseService(the), serviceSubject(service));
+    const serviceCase = { snapshot, service, nowMs };
+    const diagnosis = rules.attempt("service", () => diagnoseService(serviceCase), serviceSubject(service));
     if (!diagnosis) continue;
-    own.push(...rules.inService(the, diagnosis));
+    own.push(...rules.inService(serviceCase, diagnosis));
     for (const found of diagnosis.problems) {
       const { blames } = found;
       if (blames && (blames.kind === "network" || outages.has(blames.id)))

@@ -18,20 +18,20 @@ export function takesTraffic({ state, tasks }: Slot): boolean {
   return state === "running" && tasks.some((task) => isWanted(task) && runsWithTraffic(task));
 }
 
-export function unhealthyCause(the: ServiceCase, task: Task): Cause {
-  const { snapshot } = the;
+export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
+  const { snapshot } = serviceCase;
   const { text, output } = taskError(snapshot, task);
   const cause = {
-    text: `${placed(the, task)} gets no traffic while its health check fails: ${readUnhealthy(text) ?? text}`,
+    text: `${placed(serviceCase, task)} gets no traffic while its health check fails: ${readUnhealthy(text) ?? text}`,
     output,
     command: tsctl("task logs --tail 50", task.id),
   };
-  return withCallees(the, cause, undefined);
+  return withCallees(serviceCase, cause, undefined);
 }
 
 /** Finds a service that has standbys, and no task that gets its traffic. */
-export function primaryProblems(the: ServiceCase, slots: readonly Slot[], summary: string): readonly Problem[] {
-  const { snapshot, service, nowMs } = the;
+export function primaryProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary: string): readonly Problem[] {
+  const { snapshot, service, nowMs } = serviceCase;
   const tasks = slots.flatMap((slot) => slot.tasks);
   const running = tasks.filter((task) => snapshot.nodes.has(task.nodeId) && !isDown(snapshot.nodes.get(task.nodeId)));
   const standbys = running.filter((task) => readinessOf(task) === "standby");
@@ -51,7 +51,7 @@ export function primaryProblems(the: ServiceCase, slots: readonly Slot[], summar
       subject: serviceSubject(service),
       summary: `${summary}, but none is the primary`,
       cause: faulty
-        ? `no task gets its traffic: in ${placed(the, faulty)}, ${error?.text}`
+        ? `no task gets its traffic: in ${placed(serviceCase, faulty)}, ${error?.text}`
         : "no task gets its traffic, because no running one passes its primary check",
       output: error?.output,
       command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),

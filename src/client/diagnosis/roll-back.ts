@@ -19,17 +19,20 @@ const RECENT_UPDATE_MS = 3_600_000;
 const COUNTS_LAG_MS = 15_000;
 
 /** Returns the command that undoes an update of which no task has ever run well; otherwise undefined. */
-export function rollBackCommand(the: ServiceCase): string | undefined {
-  const { snapshot, service, nowMs } = the;
+export function rollBackCommand(serviceCase: ServiceCase): string | undefined {
+  const { snapshot, service, nowMs } = serviceCase;
   const hasBeenWell = snapshot.tasksByService
     .get(service.id)
     ?.some((task) => task.specVersion?.index === service.specVersion?.index && hasRunWell(task, nowMs));
-  return hasBeenWell ? undefined : undoCommand(the);
+  return hasBeenWell ? undefined : undoCommand(serviceCase);
 }
 
 /** Returns the command that undoes an update whose tasks run, and have never answered requests well; otherwise undefined. */
-export function rollBackForErrors(the: ServiceCase, { lastWell, lastTenSeconds }: BackendStatus): string | undefined {
-  const { snapshot, service, nowMs } = the;
+export function rollBackForErrors(
+  serviceCase: ServiceCase,
+  { lastWell, lastTenSeconds }: BackendStatus,
+): string | undefined {
+  const { snapshot, service, nowMs } = serviceCase;
   const completedMs = timestampMs(service.updateStatus?.completedAt);
   const countedMs = completedMs + COUNTS_LAG_MS;
   if (!lastWell || timestampMs(lastWell) > countedMs || nowMs < countedMs || !lastTenSeconds?.serverErrors)
@@ -39,7 +42,7 @@ export function rollBackForErrors(the: ServiceCase, { lastWell, lastTenSeconds }
   const areUpdates = wanted.every(
     (task) => createdMs(task) <= completedMs && snapshot.nodes.get(task.nodeId)?.status?.state === NodeState.READY,
   );
-  return areUpdates ? undoCommand(the) : undefined;
+  return areUpdates ? undoCommand(serviceCase) : undefined;
 }
 
 /** @returns undefined when the tasks had no recent update, or the earlier image is lost */

@@ -37,29 +37,34 @@ const COUNTED_MS = 60_000;
 const UPDATE_GRACE_MS = 5000;
 
 /** @param diagnosis what is wrong with the service's tasks, whose effects are not repeated */
-export function routeProblems(the: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
-  const { snapshot, service } = the;
+export function routeProblems(serviceCase: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
+  const { snapshot, service } = serviceCase;
   if (service.spec?.annotations?.labels[HTTP_HOST_LABEL] === undefined) return [];
   const routing = routingOf(service);
   const routes = routesOf(snapshot);
   const own = routes.byService.get(service.id) ?? [];
   const isExplained = diagnosis.problems.some(({ problem }) => problem.severity === "error");
   const whileOn = () => {
-    const closed = closedRoutes(the, own);
-    const login = withoutLogin(the, own);
+    const closed = closedRoutes(serviceCase, own);
+    const login = withoutLogin(serviceCase, own);
     const traffic = isExplained
       ? undefined
-      : (withoutTasks(the, own, diagnosis) ?? (closed || login ? undefined : serverErrors(the, own)));
-    return { closed, login, claim: unmetClaims(the, own), bypass: bypassedRoutes(the, own), traffic };
+      : (withoutTasks(serviceCase, own, diagnosis) ?? (closed || login ? undefined : serverErrors(serviceCase, own)));
+    return { closed, login, claim: unmetClaims(serviceCase, own), bypass: bypassedRoutes(serviceCase, own), traffic };
   };
   const faults: Partial<Record<(typeof FAULTS)[number], RouteFault | undefined>> = routing
-    ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(the) }
-    : { labels: unreadableLabels(the) };
+    ? { ...(routes.state === "on" && whileOn()), middlewares: lostMiddlewares(serviceCase) }
+    : { labels: unreadableLabels(serviceCase) };
   return FAULTS.flatMap((what): Problem | [] => {
     const fault = faults[what];
     if (!fault) return [];
     const about = { key: `ingress/${what}/${service.id}`, subject: serviceSubject(service), sinceMs: undefined };
-    return { ...about, kind: `route-${what}`, ...(what === "traffic" && { dependsOn: globalNodes(the) }), ...fault };
+    return {
+      ...about,
+      kind: `route-${what}`,
+      ...(what === "traffic" && { dependsOn: globalNodes(serviceCase) }),
+      ...fault,
+    };
   });
 }
 
@@ -102,12 +107,12 @@ function unmetClaims({ snapshot, service }: ServiceCase, own: readonly HttpRoute
 }
 
 function withoutTasks(
-  the: ServiceCase,
+  serviceCase: ServiceCase,
   own: readonly HttpRoute[],
   diagnosis: ServiceDiagnosis,
 ): RouteFault | undefined {
-  const dead = own.filter((route) => lacksTasks(route) && isAnswerable(route, the.service));
-  const why = dead.length > 0 && inactiveCause(the, dead[0]!, diagnosis);
+  const dead = own.filter((route) => lacksTasks(route) && isAnswerable(route, serviceCase.service));
+  const why = dead.length > 0 && inactiveCause(serviceCase, dead[0]!, diagnosis);
   if (!why) return undefined;
   return { severity: "error", summary: `no task takes the requests for ${nameList(dead.map(siteName))}`, ...why };
 }
@@ -142,19 +147,19 @@ function inactiveCause(
   return { cause: "its tasks were started before it had a route", command: tsctl("service update --force", name) };
 }
 
-function serverErrors(the: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
-  const backend = own[0]?.shares.find(({ service }) => service === the.service)?.backend;
+function serverErrors(serviceCase: ServiceCase, own: readonly HttpRoute[]): RouteFault | undefined {
+  const backend = own[0]?.shares.find(({ service }) => service === serviceCase.service)?.backend;
   const counts = backend?.lastMinute;
   if (!backend || !counts || !hasManyErrors(counts)) return undefined;
   const { requests, serverErrors: errors } = counts;
   const text = `${errors} of ${requests} responses in the last minute had a status of 500 or more, from its tasks or from the HTTPS proxy when it got no answer from them`;
   const isPast = backend.lastTenSeconds?.serverErrors === 0;
   const { text: cause, command } =
-    (isPast && afterRestart(the, text)) ||
+    (isPast && afterRestart(serviceCase, text)) ||
     withCallees(
-      the,
-      { text, command: tsctl("service logs --tail 50", serviceName(the.service)) },
-      rollBackForErrors(the, backend),
+      serviceCase,
+      { text, command: tsctl("service logs --tail 50", serviceName(serviceCase.service)) },
+      rollBackForErrors(serviceCase, backend),
     );
   return {
     severity: errors >= requests / 2 ? "error" : "warning",

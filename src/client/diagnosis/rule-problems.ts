@@ -2,8 +2,8 @@
 
 import { getOrAdd } from "../../async/get-or-add.js";
 import { bypassOf } from "../../model/route-bypass.js";
-import { readClosure } from "../../model/sentences.js";
-import { lackingMiddlewares, type Surroundings, surroundingsOf } from "../../model/traefik/counterparts.js";
+import { readClosedReason } from "../../model/sentences.js";
+import { lackingMiddlewares, type MiddlewareLookUp, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
 import { nameList } from "../name-list.js";
 import { serviceName } from "../objects.js";
@@ -20,7 +20,7 @@ export function closedRoutes({ snapshot, service }: ServiceCase, own: readonly H
     return cause ? { name: siteName(route), cause } : [];
   });
   if (closed.length === 0) return undefined;
-  const { text, command } = readClosure(closed[0]!.cause);
+  const { text, command } = readClosedReason(closed[0]!.cause);
   return {
     severity: "error",
     summary: `${nameList(closed.map(({ name }) => name))} ${closed.length > 1 ? "are closed and answer" : "is closed and answers"} 503`,
@@ -71,14 +71,14 @@ export function withoutLogin({ snapshot, service }: ServiceCase, own: readonly H
   };
 }
 
-const SURROUNDINGS = new WeakMap<ClusterSnapshot, Surroundings>();
+const SURROUNDINGS = new WeakMap<ClusterSnapshot, MiddlewareLookUp>();
 
 export function lostMiddlewares({ snapshot, service }: ServiceCase): RouteFault | undefined {
   // Without the leader's answer the policies are not known.
   const policies = snapshot.ingress?.policies;
   if (!policies) return undefined;
   const around = getOrAdd(SURROUNDINGS, snapshot, () =>
-    surroundingsOf(
+    middlewareLookUp(
       () => [...snapshot.services.values()],
       (name) => policies.find(({ policy }) => policy?.name === name)?.policy?.settings,
     ),

@@ -50,9 +50,11 @@ export class RuleRunner {
     return this.#ofCluster("inReports");
   }
 
-  inService(the: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
-    const subject = serviceSubject(the.service);
-    return SERVICE_RULES.flatMap(([kind, rule]) => this.attempt(kind, () => rule(the, diagnosis), subject) ?? []);
+  inService(serviceCase: ServiceCase, diagnosis: ServiceDiagnosis): readonly Problem[] {
+    const subject = serviceSubject(serviceCase.service);
+    return SERVICE_RULES.flatMap(
+      ([kind, rule]) => this.attempt(kind, () => rule(serviceCase, diagnosis), subject) ?? [],
+    );
   }
 
   #ofCluster(place: "inCluster" | "inReports"): readonly Problem[] {

@@ -46,8 +46,8 @@ export function restoredScheduleProblems({ schedules, services }: ClusterSnapsho
   ];
 }
 
-export function scheduleProblems(the: ServiceCase): readonly Problem[] {
-  const { snapshot, service } = the;
+export function scheduleProblems(serviceCase: ServiceCase): readonly Problem[] {
+  const { snapshot, service } = serviceCase;
   const status = snapshot.schedules.get(service.id);
   if (!status) return [];
   const { last, problem, skipped, active, overlap } = status;
@@ -71,7 +71,7 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
       ...about("run", last.ended),
       severity: "error",
       summary: "its last run failed",
-      ...failureOf(the, last),
+      ...failureOf(serviceCase, last),
     });
   }
   if (last?.state === RunState.MISSED) {
@@ -88,8 +88,8 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
     });
   }
   const oldest = active.at(-1);
-  const beganMs = timestampMs(oldest?.started ?? oldest?.scheduled) || the.nowMs;
-  if (oldest && skipped >= (the.nowMs - beganMs < LONG_RUN_MS ? MIN_SKIPPED : 1)) {
+  const beganMs = timestampMs(oldest?.started ?? oldest?.scheduled) || serviceCase.nowMs;
+  if (oldest && skipped >= (serviceCase.nowMs - beganMs < LONG_RUN_MS ? MIN_SKIPPED : 1)) {
     const cause = `run ${oldest.number} has not ended, and the job's overlap setting is ${overlap}; ${timeLimitAdvice(status)}`;
     const command = tsctl("job stop", name, String(oldest.number));
     problems.push({ ...about("skipped", oldest.started), summary: skippedText(skipped), cause, command });
@@ -99,15 +99,15 @@ export function scheduleProblems(the: ServiceCase): readonly Problem[] {
 
 /** The run's own reason is not used, because it may quote values that a viewer must not see. */
 function failureOf(
-  the: ServiceCase,
+  serviceCase: ServiceCase,
   { number, exceededMs }: JobRun,
 ): Pick<Problem, "cause" | "output" | "taskId"> & { command?: string } {
-  const logs = tsctl("job logs", serviceName(the.service), String(number));
+  const logs = tsctl("job logs", serviceName(serviceCase.service), String(number));
   if (exceededMs) return { cause: `run ${number} ${timeoutText(exceededMs)}`, command: logs };
-  const [task] = (the.snapshot.tasksByService.get(the.service.id) ?? [])
+  const [task] = (serviceCase.snapshot.tasksByService.get(serviceCase.service.id) ?? [])
     .filter((one) => one.jobIteration?.index === number && isFailure(one))
     .sort((a, b) => createdMs(b) - createdMs(a));
   if (!task) return { cause: `the tasks of run ${number} did not complete` };
-  const { text, output, command } = failureCause(the, task);
+  const { text, output, command } = failureCause(serviceCase, task);
   return { cause: text, output, command: command.startsWith("tsctl service logs") ? logs : command, taskId: task.id };
 }

@@ -46,39 +46,45 @@ export interface ServiceDiagnosis {
 const MAX_PROBLEMS = 5;
 
 /** @param only limits the problems to those of this task's slot */
-export function diagnoseService(the: ServiceCase, only?: Task): ServiceDiagnosis {
-  const { service } = the;
-  if (isScheduled(service)) return diagnoseScheduled(the, only);
-  const slots = surveySlots(the);
+export function diagnoseService(serviceCase: ServiceCase, only?: Task): ServiceDiagnosis {
+  const { service } = serviceCase;
+  if (isScheduled(service)) return diagnoseScheduled(serviceCase, only);
+  const slots = surveySlots(serviceCase);
   const count = (state: Slot["state"]) => slots.filter((slot) => slot.state === state).length;
   const running = count("running");
   const done = count("done");
   const wanted = wantedSlots(service) ?? slots.length;
   const isComplete = (isJob(service.spec) ? done : running + done) >= wanted;
-  const backedUp = isComplete ? undefined : stoppedForBackup(the);
+  const backedUp = isComplete ? undefined : stoppedForBackup(serviceCase);
   const pause = backedUp === undefined ? "" : `, while volume ${backedUp} is backed up`;
   const counts = { summary: summaryOf(service, running, done, wanted) + pause, isComplete };
   if (only) {
     const own = slots.filter(({ tasks }) => tasks.includes(only));
-    return { ...counts, slots, problems: slotProblems(the, own, counts.summary) };
+    return { ...counts, slots, problems: slotProblems(serviceCase, own, counts.summary) };
   }
   const ofSlots =
-    slots.length > 0 ? slotProblems(the, slots, counts.summary) : emptyGlobalProblems(the, counts.summary);
-  const ofPrimary = primaryProblems(the, slots, counts.summary).map((problem) => ({ problem }));
-  return { ...counts, slots, problems: [...withUpdate(the, ofSlots, counts), ...ofPrimary, ...ofSchedule(the)] };
+    slots.length > 0
+      ? slotProblems(serviceCase, slots, counts.summary)
+      : emptyGlobalProblems(serviceCase, counts.summary);
+  const ofPrimary = primaryProblems(serviceCase, slots, counts.summary).map((problem) => ({ problem }));
+  return {
+    ...counts,
+    slots,
+    problems: [...withUpdate(serviceCase, ofSlots, counts), ...ofPrimary, ...ofSchedule(serviceCase)],
+  };
 }
 
 /** Of a scheduled job's slots only those count that are under way. How its last run has ended is the leader's to say. */
-function diagnoseScheduled(the: ServiceCase, only: Task | undefined): ServiceDiagnosis {
+function diagnoseScheduled(serviceCase: ServiceCase, only: Task | undefined): ServiceDiagnosis {
   const counts = (task: Task) => (only ? task === only : isWanted(task) && !hasEnded(task));
-  const slots = surveySlots(the).filter(({ tasks }) => tasks.some(counts));
-  const summary = scheduleSummary(the);
-  const problems = [...slotProblems(the, slots, summary), ...(only ? [] : ofSchedule(the))];
+  const slots = surveySlots(serviceCase).filter(({ tasks }) => tasks.some(counts));
+  const summary = scheduleSummary(serviceCase);
+  const problems = [...slotProblems(serviceCase, slots, summary), ...(only ? [] : ofSchedule(serviceCase))];
   return { slots, summary, isComplete: true, problems };
 }
 
-function ofSchedule(the: ServiceCase): readonly ServiceProblem[] {
-  return scheduleProblems(the).map((problem) => ({ problem }));
+function ofSchedule(serviceCase: ServiceCase): readonly ServiceProblem[] {
+  return scheduleProblems(serviceCase).map((problem) => ({ problem }));
 }
 
 /** Returns the id of the service whose pre-start steps a job runs; undefined for any other service. */
@@ -99,13 +105,13 @@ function summaryOf(service: Service, running: number, done: number, wanted: numb
   return `${running} of ${wanted} ${noun} run${done > 0 ? `, ${done} completed` : ""}`;
 }
 
-function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string): readonly ServiceProblem[] {
+function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary: string): readonly ServiceProblem[] {
   const groups = new Map<string, Slot[]>();
   for (const slot of slots) if (slot.symptom) getOrAdd(groups, groupKey(slot.symptom), () => []).push(slot);
   return [...groups].slice(0, MAX_PROBLEMS).map(([key, group]) => {
     const slot = group.reduce((a, b) => (changedMs(b.symptom!.task) > changedMs(a.symptom!.task) ? b : a));
     const { kind, task } = slot.symptom!;
-    const { text, output, command, blames, isTotal = true } = causeOf(the, slot);
+    const { text, output, command, blames, isTotal = true } = causeOf(serviceCase, slot);
     const isCovered = group.every(hasOlderTaskServing);
     const isServed = kind === "unhealthy" ? slots.some(takesTraffic) : kind === "silent" && !isTotal;
     const isOutage = !isCovered && !isServed;
@@ -122,9 +128,9 @@ function slotProblems(the: ServiceCase, slots: readonly Slot[], summary: string)
     };
     const problem: Problem = {
       kind: `tasks-${kind}`,
-      key: `service/${the.service.id}/${key}`,
+      key: `service/${serviceCase.service.id}/${key}`,
       severity: isOutage ? "error" : "warning",
-      subject: serviceSubject(the.service),
+      subject: serviceSubject(serviceCase.service),
       summary: summary + (but[kind] ?? ""),
       cause: text,
       output,
@@ -148,29 +154,29 @@ function groupKey({ kind, task }: Symptom): string {
   return kind === "lost" ? `${kind}/${task.nodeId}` : kind;
 }
 
-function causeOf(the: ServiceCase, { symptom, tasks }: Slot): Cause & { readonly isTotal?: boolean } {
+function causeOf(serviceCase: ServiceCase, { symptom, tasks }: Slot): Cause & { readonly isTotal?: boolean } {
   const { kind, task } = symptom!;
   switch (kind) {
     case "failing":
-      return failureCause(the, task);
+      return failureCause(serviceCase, task);
     case "given-up":
-      return givenUpCause(the, task);
+      return givenUpCause(serviceCase, task);
     case "exited":
-      return exitedCause(the, task);
+      return exitedCause(serviceCase, task);
     case "held":
-      return heldCause(the, task);
+      return heldCause(serviceCase, task);
     case "unallocated":
-      return allocationCause(the, task);
+      return allocationCause(serviceCase, task);
     case "unplaced":
-      return placementCause(the, task, tasks[tasks.indexOf(task) + 1]);
+      return placementCause(serviceCase, task, tasks[tasks.indexOf(task) + 1]);
     case "stuck":
-      return stuckCause(the, task);
+      return stuckCause(serviceCase, task);
     case "silent":
-      return silentPortCause(the, task);
+      return silentPortCause(serviceCase, task);
     case "unhealthy":
-      return unhealthyCause(the, task);
+      return unhealthyCause(serviceCase, task);
     case "lost":
-      return lostCause(the, task);
+      return lostCause(serviceCase, task);
   }
 }
 
@@ -184,30 +190,30 @@ function lostCause({ snapshot, service }: ServiceCase, { nodeId }: Task): Cause 
 }
 
 /** A global service gets no pending task for constraints that no node satisfies, so nothing else shows them. */
-function emptyGlobalProblems(the: ServiceCase, summary: string): readonly ServiceProblem[] {
-  const { service, snapshot } = the;
+function emptyGlobalProblems(serviceCase: ServiceCase, summary: string): readonly ServiceProblem[] {
+  const { service, snapshot } = serviceCase;
   const constraints = service.spec?.task?.placement?.constraints ?? [];
   if (wantedSlots(service) !== undefined || constraints.length === 0) return [];
   if (matchingNodes(snapshot.nodes.values(), constraints).length > 0) return [];
-  const { text: cause, command } = constraintCause(the, constraints);
+  const { text: cause, command } = constraintCause(serviceCase, constraints);
   const about = { key: `service/${service.id}/unplaced`, subject: serviceSubject(service), sinceMs: undefined };
   return [{ problem: { ...about, kind: "tasks-unplaced", severity: "warning", summary, cause, command } }];
 }
 
 /** Joins an update that is paused, or that waits for a failing pre-start step or a routed port, with its cause. */
 function withUpdate(
-  the: ServiceCase,
+  serviceCase: ServiceCase,
   ofSlots: readonly ServiceProblem[],
   { summary, isComplete }: Pick<ServiceDiagnosis, "summary" | "isComplete">,
 ): readonly ServiceProblem[] {
-  const { service } = the;
+  const { service } = serviceCase;
   const state = service.updateStatus?.state;
   const isPaused = state === UpdateState.PAUSED || state === UpdateState.ROLLBACK_PAUSED;
-  const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(the) : undefined;
+  const step = isPausedByStep(service) || awaitedStep(service) ? stepProblem(serviceCase) : undefined;
   const isAwaited = ({ problem }: ServiceProblem) => waitsForRoute(service) && problem.kind === "tasks-silent";
   if (!isPaused && !step && !ofSlots.some(isAwaited)) return ofSlots;
   const own = step ? undefined : (ofSlots.find(isAwaited) ?? ofSlots.find(({ blames }) => !blames));
-  const { cause, output, command, taskId } = step ?? own?.problem ?? pausedCause(the);
+  const { cause, output, command, taskId } = step ?? own?.problem ?? pausedCause(serviceCase);
   const what = state === UpdateState.ROLLBACK_PAUSED ? "rollback" : "update";
   const problem: Problem = {
     kind: "update-stalled",
@@ -224,26 +230,26 @@ function withUpdate(
   return [{ problem }, ...ofSlots.filter((one) => one !== own)];
 }
 
-function stepProblem(the: ServiceCase): Problem | undefined {
-  const job = [...the.snapshot.services.values()].find((one) => stepOwnerId(one) === the.service.id);
-  const problem = job && diagnoseService({ ...the, service: job }).problems[0]?.problem;
+function stepProblem(serviceCase: ServiceCase): Problem | undefined {
+  const job = [...serviceCase.snapshot.services.values()].find((one) => stepOwnerId(one) === serviceCase.service.id);
+  const problem = job && diagnoseService({ ...serviceCase, service: job }).problems[0]?.problem;
   if (!problem) return undefined;
   // The job's specification is the cluster's to write, so only its logs are of use.
   const command = problem.command.startsWith("tsctl service update")
-    ? tsctl("service inspect", serviceName(the.service))
+    ? tsctl("service inspect", serviceName(serviceCase.service))
     : problem.command;
   return { ...problem, command };
 }
 
 /** Explains a paused update of a service whose slots show nothing wrong any more. */
-function pausedCause(the: ServiceCase): Pick<Problem, "cause" | "output" | "command" | "taskId"> {
-  const { service, snapshot } = the;
+function pausedCause(serviceCase: ServiceCase): Pick<Problem, "cause" | "output" | "command" | "taskId"> {
+  const { service, snapshot } = serviceCase;
   const name = serviceName(service);
   const message = service.updateStatus?.message ?? "";
   const task = snapshot.tasks.get(readFailedTask(message) ?? "");
-  const command = rollBackCommand(the) ?? tsctl("service update --force", name);
+  const command = rollBackCommand(serviceCase) ?? tsctl("service update --force", name);
   if (task && isFailure(task)) {
-    const { text, output } = failureCause(the, task);
+    const { text, output } = failureCause(serviceCase, task);
     return { cause: `a new task failed: ${text}`, output, command, taskId: task.id };
   }
   const { text, output } = splitOutput(readable(snapshot, withoutValues(message, service.spec?.task, name)));

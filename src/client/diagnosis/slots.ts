@@ -61,8 +61,8 @@ const MAX_RECOVERY_MS = 600_000;
 const LISTEN_GRACE_MS = 10_000;
 
 /** Returns the slots that should have a task; those of a job are of its present run. */
-export function surveySlots(the: ServiceCase): readonly Slot[] {
-  const { service, snapshot } = the;
+export function surveySlots(serviceCase: ServiceCase): readonly Slot[] {
+  const { service, snapshot } = serviceCase;
   const mode = service.spec?.mode?.$case;
   const isGlobal = mode === "global" || mode === "globalJob";
   const iteration = hasRuns(service) ? (service.jobStatus?.jobIteration?.index ?? 0) : undefined;
@@ -73,11 +73,11 @@ export function surveySlots(the: ServiceCase): readonly Slot[] {
     if (iteration !== undefined && (task.jobIteration?.index ?? 0) !== iteration) continue;
     getOrAdd(bySlot, isGlobal ? task.nodeId : task.slot, () => []).push(task);
   }
-  const makesRoom = isUpdating(service) && all.some((task) => isStopping(task) && isReachable(the, task));
+  const makesRoom = isUpdating(service) && all.some((task) => isStopping(task) && isReachable(serviceCase, task));
   const slots: Slot[] = [];
   for (const tasks of bySlot.values()) {
     tasks.sort((a, b) => createdMs(b) - createdMs(a));
-    if (!isGlobal || belongsOnNode(the, tasks)) slots.push(surveySlot(the, tasks, makesRoom));
+    if (!isGlobal || belongsOnNode(serviceCase, tasks)) slots.push(surveySlot(serviceCase, tasks, makesRoom));
   }
   return slots;
 }
@@ -88,32 +88,42 @@ export function hasRuns(service: Service): boolean {
 }
 
 /** Whether a global service should have a task on the node of these. */
-function belongsOnNode(the: ServiceCase, tasks: readonly Task[]): boolean {
+function belongsOnNode(serviceCase: ServiceCase, tasks: readonly Task[]): boolean {
   const newest = tasks[0]!;
-  if (!isReachable(the, newest)) return false;
-  return tasks.some(isWanted) || (isOpen(the.snapshot.nodes.get(newest.nodeId)) && hasEndedByItself(newest));
+  if (!isReachable(serviceCase, newest)) return false;
+  return tasks.some(isWanted) || (isOpen(serviceCase.snapshot.nodes.get(newest.nodeId)) && hasEndedByItself(newest));
 }
 
-function surveySlot(the: ServiceCase, tasks: readonly Task[], makesRoom: boolean): Slot {
+function surveySlot(serviceCase: ServiceCase, tasks: readonly Task[], makesRoom: boolean): Slot {
   const newest = tasks[0]!;
   const current = tasks.find(isWanted);
-  const isDone = hasRuns(the.service)
+  const isDone = hasRuns(serviceCase.service)
     ? tasks.some((task) => stateOf(task) === TaskState.COMPLETE)
     : stateOf(newest) === TaskState.COMPLETE && !isFailure(newest);
-  if (isDone && !hasRuns(the.service) && !tasks.some(isRunningWanted) && signOfServer(the, newest) !== undefined) {
+  if (
+    isDone &&
+    !hasRuns(serviceCase.service) &&
+    !tasks.some(isRunningWanted) &&
+    signOfServer(serviceCase, newest) !== undefined
+  ) {
     return { tasks, state: "missing", symptom: since("exited", newest) };
   }
   if (isDone) return { tasks, state: "done", symptom: undefined };
-  const runs = tasks.some((task) => isRunningWanted(task) && isReachable(the, task));
+  const runs = tasks.some((task) => isRunningWanted(task) && isReachable(serviceCase, task));
   const state = runs ? "running" : "missing";
-  if (current) return { tasks, state, symptom: symptomOf(the, tasks, current, makesRoom) };
+  if (current) return { tasks, state, symptom: symptomOf(serviceCase, tasks, current, makesRoom) };
   return { tasks, state, symptom: isGivenUp(newest) ? since("given-up", newest) : undefined };
 }
 
-function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, makesRoom: boolean): Symptom | undefined {
+function symptomOf(
+  serviceCase: ServiceCase,
+  tasks: readonly Task[],
+  current: Task,
+  makesRoom: boolean,
+): Symptom | undefined {
   const state = stateOf(current);
-  if (state === TaskState.RUNNING) return runningSymptom(the, tasks, current);
-  const waitedMs = the.nowMs - createdMs(current);
+  if (state === TaskState.RUNNING) return runningSymptom(serviceCase, tasks, current);
+  const waitedMs = serviceCase.nowMs - createdMs(current);
   const waiting = (kind: Symptom["kind"], graceMs: number) =>
     waitedMs >= graceMs ? { kind, task: current, sinceMs: createdMs(current) } : undefined;
   const held = whyHeldBack(current);
@@ -131,13 +141,13 @@ function symptomOf(the: ServiceCase, tasks: readonly Task[], current: Task, make
   }
   if (err) return waiting("stuck", WAIT_GRACE_MS);
   const isDue = state < TaskState.RUNNING && !(state === TaskState.READY && current.desiredState === TaskState.READY);
-  return isDue && the.nowMs - changedMs(current) >= STUCK_MS ? since("stuck", current) : undefined;
+  return isDue && serviceCase.nowMs - changedMs(current) >= STUCK_MS ? since("stuck", current) : undefined;
 }
 
-function runningSymptom(the: ServiceCase, tasks: readonly Task[], current: Task): Symptom | undefined {
-  if (!isReachable(the, current)) return since("lost", current);
+function runningSymptom(serviceCase: ServiceCase, tasks: readonly Task[], current: Task): Symptom | undefined {
+  if (!isReachable(serviceCase, current)) return since("lost", current);
   if (readinessOf(current) === "unhealthy") return { kind: "unhealthy", task: current, sinceMs: notedMs(current) };
-  const upMs = the.nowMs - changedMs(current);
+  const upMs = serviceCase.nowMs - changedMs(current);
   // A task that a node has rejected says nothing about the one that runs.
   const crashes =
     upMs < MAX_RECOVERY_MS ? failuresInRow(tasks, current).filter((one) => stateOf(one) !== TaskState.REJECTED) : [];

@@ -25,8 +25,8 @@ import { hostOf, nodeArgument, serviceSubject, shownTaskName, tsctl } from "./wo
 
 type Crowding = Pick<Problem, "summary" | "cause" | "command">;
 
-export function spreadProblems(the: ServiceCase): readonly Problem[] {
-  const { snapshot, service } = the;
+export function spreadProblems(serviceCase: ServiceCase): readonly Problem[] {
+  const { snapshot, service } = serviceCase;
   const { mode, annotations } = service.spec ?? {};
   if (mode?.$case !== "replicated") return [];
   const group = budgetServices(service, { services: () => snapshot.services.values() });
@@ -41,15 +41,16 @@ export function spreadProblems(the: ServiceCase): readonly Problem[] {
   const local = volumeUses(tasks[0]!).filter((use) => volumeBinding(use, service.spec) !== "free");
   // Replicas that have one volume in common may be together on purpose.
   if (group.length < 2 && local.some(({ isPerSlot }) => !isPerSlot)) return [];
-  const crowding = local.length > 0 || group.length > 1 ? sharingMembers(the, tasks) : gatheredReplicas(the, tasks);
+  const crowding =
+    local.length > 0 || group.length > 1 ? sharingMembers(serviceCase, tasks) : gatheredReplicas(serviceCase, tasks);
   if (!crowding) return [];
   const about = { key: `service/${service.id}/spread`, subject: serviceSubject(service), sinceMs: undefined };
   return [{ ...about, kind: "replicas-together", severity: "warning", ...crowding }];
 }
 
 /** Describes replicas with volumes of their own, two or more of which are on one node. */
-function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
-  const { snapshot } = the;
+function sharingMembers(serviceCase: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
+  const { snapshot } = serviceCase;
   const byNode = new Map<string, Task[]>();
   const inOrder = [...tasks].sort((a, b) => a.slot - b.slot || byName(taskLabel(a), taskLabel(b)));
   for (const task of inOrder) getOrAdd(byNode, task.nodeId, () => []).push(task);
@@ -57,7 +58,7 @@ function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | un
   if (members.length < 2) return undefined;
   const last = members.at(-1)!;
   // In a group, it is the problem of the service that is to move.
-  if (last.serviceId !== the.service.id) return undefined;
+  if (last.serviceId !== serviceCase.service.id) return undefined;
   const pinsOf = ({ name }: VolumeUse) => snapshot.pins?.pins.find((pin) => pin.name === name && pin.nodeId) ?? [];
   const [pin] = volumeUses(last).flatMap(pinsOf);
   const isMoving = members.some((task) =>
@@ -65,7 +66,7 @@ function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | un
       .flatMap(pinsOf)
       .some(({ moveId }) => moveId !== ""),
   );
-  const free = pin && !isMoving ? freeNode(the, last, new Set(byNode.keys())) : undefined;
+  const free = pin && !isMoving ? freeNode(serviceCase, last, new Set(byNode.keys())) : undefined;
   if (!pin || !free) return undefined;
   const host = hostOf(snapshot, last.nodeId);
   const target = nodeArgument(snapshot, free);
@@ -79,15 +80,15 @@ function sharingMembers(the: ServiceCase, tasks: readonly Task[]): Crowding | un
 }
 
 /** Describes replicas that are all on one node, unless a rebalancing would leave them there or part them from their data. */
-function gatheredReplicas(the: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
-  const { snapshot, service } = the;
+function gatheredReplicas(serviceCase: ServiceCase, tasks: readonly Task[]): Crowding | undefined {
+  const { snapshot, service } = serviceCase;
   const { nodeId } = tasks[0]!;
   if (tasks.some((task) => task.nodeId !== nodeId) || unpinnedBinds(service.spec).length > 0) return undefined;
   if (tasks.every((task) => anonymousData(task, snapshot.nodes.get(nodeId), service).length > 0)) return undefined;
   const name = serviceName(service);
   if (snapshot.tasksByNode.get(nodeId)!.some((task) => isWanted(task) && ownerName(task.spec) === name))
     return undefined;
-  const free = freeNode(the, tasks[0]!, new Set([nodeId]));
+  const free = freeNode(serviceCase, tasks[0]!, new Set([nodeId]));
   if (!free) return undefined;
   const host = hostOf(snapshot, nodeId);
   return {

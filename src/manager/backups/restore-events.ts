@@ -1,7 +1,7 @@
 /** Derives the events of a restore from the changes of its record. The module is pure. */
 import { VolumeRestore_Phase as Phase, type VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
 import { timestampMs, utcText } from "../../api/time.js";
-import { withoutLoadOutput } from "../../model/backups/load-output.js";
+import { withoutLoadOutput } from "../../model/program-output.js";
 import type { NewEvent } from "../../store/cause.js";
 import { clipped } from "../events/wording.js";
 
@@ -26,7 +26,7 @@ export function restoreEvents(before: VolumeRestore | undefined, restore: Volume
   if (phase === before.phase) return [];
   if (phase === Phase.FAILED) return events("failed", `was not restored: ${clipped(withoutLoadOutput(restore.error))}`);
   if (phase !== Phase.SWITCHED) return [];
-  const keepers = restore.oldCopies.filter(({ isRenamed }) => isRenamed).map((copy) => copy.nodeName);
-  const kept = keepers.length > 0 ? `; the previous data is ${restore.oldCopyName} on ${keepers.join(", ")}` : "";
+  const nodeNames = restore.oldCopies.filter(({ isRenamed }) => isRenamed).map((copy) => copy.nodeName);
+  const kept = nodeNames.length > 0 ? `; the previous data is ${restore.oldCopyName} on ${nodeNames.join(", ")}` : "";
   return events("completed", `was restored ${origin}${kept}`);
 }

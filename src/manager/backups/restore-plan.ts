@@ -159,13 +159,13 @@ function neighboursOf(volume: string, slots: readonly SlotUses[], read: StoreRea
   return [...new Set(names)].flatMap((name) => PINS.get(read, name) ?? []).filter(({ nodeId }) => nodeId !== "");
 }
 
-interface Ties {
+interface NodeConstraints {
   readonly fromNodeId: string;
   readonly slots: readonly SlotUses[];
   readonly neighbours: readonly VolumePin[];
 }
 
-function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: Ties, read: StoreReader): Node {
+function chooseNode(order: RestoreOrder, { fromNodeId, slots, neighbours }: NodeConstraints, read: StoreReader): Node {
   const { source, volume, nodeId, loader, survey, nowMs } = order;
   const { state, placement } = trialPlacement(read, nowMs);
   // A new volume has no users yet, but its node has to run the service that loads the dump.

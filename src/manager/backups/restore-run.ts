@@ -11,8 +11,8 @@ import {
 } from "../../api/generated/tswarm/v1/restores.js";
 import { VolumeTransferService } from "../../api/generated/tswarm/v1/volume_transfer.js";
 import { timestampMs } from "../../api/time.js";
-import { withoutLoadOutput } from "../../model/backups/load-output.js";
 import { taskName } from "../../model/labels/task-label.js";
+import { withoutLoadOutput } from "../../model/program-output.js";
 import { StatusError } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { NodeCaller } from "../access/own-call.js";

@@ -19,7 +19,7 @@ import { noteRestored } from "./lineage.js";
 import { isReady, whyNoSwitch } from "./restore-plan.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
-export interface Moment {
+export interface WriteContext {
   readonly random: RandomBytes;
   readonly nowMs: number;
 }
@@ -49,7 +49,7 @@ export function writeRestore(
   tx: Transaction,
   seen: VolumeRestore,
   change: Pick<VolumeRestore, "phase"> & Partial<VolumeRestore>,
-  moment: Moment,
+  moment: WriteContext,
 ): void {
   if (RESTORES.get(tx, seen.id)?.phase !== seen.phase) return;
   const error = isRestoring(seen) && change.phase !== Phase.FAILED ? obstacle(tx, seen, change.phase) : undefined;
@@ -67,14 +67,14 @@ export function writeRestore(
 }
 
 /** Tasks on a lost node are left alone until the switch, so that they run on if the restore fails and the node returns. */
-export function stopUsers(tx: Transaction, restore: VolumeRestore, { random, nowMs }: Moment): void {
+export function stopUsers(tx: Transaction, restore: VolumeRestore, { random, nowMs }: WriteContext): void {
   for (const task of usersOf(tx, restore)) {
     if (isGivenUp(tx, restore, task)) continue;
     restartElsewhere(tx, task.id, `its volume ${restore.volume} is being restored`, random, nowMs);
   }
 }
 
-function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, moment: Moment): void {
+function switchPin(tx: Transaction, restore: VolumeRestore, pin: VolumePin, moment: WriteContext): void {
   const { volume, source, target, snapshot, nodeId, lostNodeIds, oldCopies } = restore;
   stopUsers(tx, restore, moment);
   const lost = usersOf(tx, restore).filter((task) => isGivenUp(tx, restore, task));

@@ -10,7 +10,7 @@ export const REPLACE_AFTER_MS = 5 * 60_000;
 export const UNKNOWN_BLOB_MS = 60 * 60_000;
 
 /** What a node has answered. */
-export interface Stock {
+export interface BlobInventory {
   readonly digests: ReadonlySet<string>;
   readonly freeBytes: number;
 }
@@ -24,7 +24,7 @@ export interface Place {
   /** "silent" is a node that is up, and whose last answer was a failure. */
   readonly state: "up" | "silent" | "down";
   /** Undefined unless the node is up and has answered. */
-  readonly stock: Stock | undefined;
+  readonly inventory: BlobInventory | undefined;
 }
 
 export interface Facts {
@@ -49,9 +49,9 @@ export function chooseHolders(
   unfitSince: ReadonlyMap<string, number>,
 ): { readonly holders: readonly string[]; readonly unfitSince: ReadonlyMap<string, number> } {
   const present = holders.flatMap((id) => places.find((place) => place.id === id) ?? []);
-  const lacked = ({ stock }: Place) => bytesOf(blobs.filter(({ digest }) => !stock?.digests.has(digest)));
+  const lacked = ({ inventory }: Place) => bytesOf(blobs.filter(({ digest }) => !inventory?.digests.has(digest)));
   const isFit = (place: Place) =>
-    place.state === "up" && !place.isDrained && (!place.stock || place.stock.freeBytes >= lacked(place));
+    place.state === "up" && !place.isDrained && (!place.inventory || place.inventory.freeBytes >= lacked(place));
   const since = new Map(present.filter((one) => !isFit(one)).map(({ id }) => [id, unfitSince.get(id) ?? nowMs]));
   // Without any holder nothing can be pushed, so there is nothing to wait for.
   const areAllDown = present.every(({ state }) => state === "down");
@@ -74,20 +74,20 @@ export function chooseHolders(
 /** Lists the nodes that have a blob, holders first. */
 export function sourcesOf({ places, holders }: Pick<Facts, "places" | "holders">, digest: string): readonly Place[] {
   const isHolder = ({ id }: Place) => holders.includes(id);
-  return places.filter(({ stock }) => stock?.digests.has(digest)).sort((a, b) => +isHolder(b) - +isHolder(a));
+  return places.filter(({ inventory }) => inventory?.digests.has(digest)).sort((a, b) => +isHolder(b) - +isHolder(a));
 }
 
 /** Lists the copies that holders lack and that can be made now, those of the rarest blobs first. */
 export function planCopies({ places, holders, blobs }: Facts): readonly Copy[] {
-  const stocked = places.filter(({ stock }) => stock && stock.digests.size > 0);
-  const targets = places.filter(({ id, stock }) => stock && holders.includes(id));
+  const withBlobs = places.filter(({ inventory }) => inventory && inventory.digests.size > 0);
+  const targets = places.filter(({ id, inventory }) => inventory && holders.includes(id));
   return blobs
-    .map((blob) => ({ blob, count: stocked.filter(({ stock }) => stock!.digests.has(blob.digest)).length }))
+    .map((blob) => ({ blob, count: withBlobs.filter(({ inventory }) => inventory!.digests.has(blob.digest)).length }))
     .filter(({ count }) => count > 0)
     .sort((a, b) => a.count - b.count)
     .flatMap(({ blob }) =>
       targets
-        .filter(({ stock }) => !stock!.digests.has(blob.digest) && stock!.freeBytes >= blob.sizeBytes)
+        .filter(({ inventory }) => !inventory!.digests.has(blob.digest) && inventory!.freeBytes >= blob.sizeBytes)
         .map(({ id }) => ({ blob, to: id })),
     );
 }
@@ -102,12 +102,13 @@ export function planRemovals(
   recorded: ReadonlySet<string>,
   dueMs: ReadonlyMap<string, number>,
 ): { readonly removals: ReadonlyMap<string, readonly string[]>; readonly dueMs: ReadonlyMap<string, number> } {
-  const stocks = holders.map((id) => places.find((place) => place.id === id)?.stock);
-  const isSafe = (digest: string) => stocks.length > 0 && stocks.every((stock) => stock?.digests.has(digest));
+  const inventories = holders.map((id) => places.find((place) => place.id === id)?.inventory);
+  const isSafe = (digest: string) =>
+    inventories.length > 0 && inventories.every((inventory) => inventory?.digests.has(digest));
   const due = new Map<string, number>();
   const removals = new Map<string, readonly string[]>();
-  for (const { id, stock } of places) {
-    const digests = [...(stock?.digests ?? [])].filter((digest) => {
+  for (const { id, inventory } of places) {
+    const digests = [...(inventory?.digests ?? [])].filter((digest) => {
       if (recorded.has(digest)) return !holders.includes(id) && isSafe(digest);
       due.set(digest, dueMs.get(digest) ?? nowMs + UNKNOWN_BLOB_MS);
       return due.get(digest)! <= nowMs;
@@ -131,8 +132,8 @@ export function describeCopies(
   failureOf: (copy: Copy) => string | undefined,
 ): Copies {
   const { places, holders, blobs } = facts;
-  const lackedBy = ({ stock }: Place) => blobs.filter(({ digest }) => !stock?.digests.has(digest));
-  const holderIds = places.filter((place) => place.stock && lackedBy(place).length === 0).map(({ id }) => id);
+  const lackedBy = ({ inventory }: Place) => blobs.filter(({ digest }) => !inventory?.digests.has(digest));
+  const holderIds = places.filter((place) => place.inventory && lackedBy(place).length === 0).map(({ id }) => id);
   const lacking = places.filter(({ id }) => holders.includes(id) && !holderIds.includes(id));
   const away = lacking.flatMap(({ name, state }) =>
     state === "up" ? [] : `node ${name} ${state === "down" ? "is down" : "does not answer"}`,
@@ -142,9 +143,10 @@ export function describeCopies(
     return { holderIds, problem: `${problem}: ${PHRASE.pushAgain}`, isLost: true };
   }
   const failures = lacking.flatMap((place) => {
-    const { id, name, stock } = place;
-    if (!stock) return [];
-    if (lackedBy(place).some(({ sizeBytes }) => sizeBytes > stock.freeBytes)) return `node ${name} lacks disk space`;
+    const { id, name, inventory } = place;
+    if (!inventory) return [];
+    if (lackedBy(place).some(({ sizeBytes }) => sizeBytes > inventory.freeBytes))
+      return `node ${name} lacks disk space`;
     const [failure] = lackedBy(place).flatMap((blob) => failureOf({ blob, to: id }) ?? []);
     return failure === undefined ? [] : `the copy to node ${name} failed: ${failure}`;
   });

@@ -3,14 +3,14 @@ import { ClusterImagesService, ImageContentService } from "../../api/generated/t
 import { CLUSTER_IMAGE } from "../../model/docker-limits.js";
 import type { Feature } from "../feature.js";
 import { refuseMissingImage, withImagePlatform } from "./admission.js";
+import { BlobReplicator } from "./blob-replicator.js";
 import { imageEvents } from "./image-events.js";
 import { referencesOf } from "./image-uses.js";
 import { imagesService } from "./images-service.js";
-import { Keeper } from "./keeper.js";
 import { NAMES } from "./records.js";
 import { contentService, uploadHandler } from "./transfers.js";
 
-export const CLUSTER_IMAGES: Feature<Keeper> = {
+export const CLUSTER_IMAGES: Feature<BlobReplicator> = {
   use: { capability: "cluster-images", byService: ({ spec }) => referencesOf(spec).length > 0 && CLUSTER_IMAGE },
   admission: [
     {
@@ -20,7 +20,7 @@ export const CLUSTER_IMAGES: Feature<Keeper> = {
     // An image that nothing needs yet may be removed while a write is prepared.
     { paths: ["create", "update"], verify: refuseMissingImage },
   ],
-  leader: (context) => new Keeper(context),
+  leader: (context) => new BlobReplicator(context),
   imageNames: (read) => NAMES.all(read),
   events: imageEvents,
   rpcs: [
@@ -29,7 +29,10 @@ export const CLUSTER_IMAGES: Feature<Keeper> = {
       callers: "users",
       reads: ["list"],
       purpose: "keeping images in the cluster",
-      onLeader: (keeper, context) => ({ ...imagesService(keeper, context), upload: uploadHandler(keeper, context) }),
+      onLeader: (replicator, context) => ({
+        ...imagesService(replicator, context),
+        upload: uploadHandler(replicator, context),
+      }),
     },
     { definition: ImageContentService, callers: "nodes", onLeader: contentService },
   ],

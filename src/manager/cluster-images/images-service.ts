@@ -20,9 +20,9 @@ import { checkManagers } from "../manager-support.js";
 import { serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { unaryService } from "../unary-service.js";
+import type { BlobReplicator } from "./blob-replicator.js";
 import { bytesOf, type Place } from "./copy-plan.js";
 import { referencesOf, servicesByImage } from "./image-uses.js";
-import type { Keeper } from "./keeper.js";
 import { checkPush, storedName } from "./push-checks.js";
 import { blobsOf, findImage, IMAGES, NAMES } from "./records.js";
 
@@ -33,16 +33,16 @@ const MAX_NAMES = 2000;
 const MAX_IMAGES = 4000;
 const MAX_UNFINISHED = 100;
 
-export function imagesService(keeper: Keeper, context: FeatureContext): UntypedServiceImplementation {
+export function imagesService(replicator: BlobReplicator, context: FeatureContext): UntypedServiceImplementation {
   const { store } = context;
   return unaryService(ClusterImagesService, context, {
-    prepare: async (push, cause) => ({ missingDigests: await prepare(keeper, context, push, cause) }),
-    commit: (push, cause) => commit(keeper, context, push, cause),
+    prepare: async (push, cause) => ({ missingDigests: await prepare(replicator, context, push, cause) }),
+    commit: (push, cause) => commit(replicator, context, push, cause),
     async list({ names }) {
       const find = (read: StoreReader) => (names.length === 0 ? IMAGES.all(read) : named(read, names));
       // Clients ask by name before each deployment, which must not wait for a holder that hangs.
-      if (store.view(find).length > 0) await keeper.listHolders(names.length === 0);
-      return { images: store.view((read) => describe(keeper, read, find(read))) };
+      if (store.view(find).length > 0) await replicator.listHolders(names.length === 0);
+      return { images: store.view((read) => describe(replicator, read, find(read))) };
     },
     async remove({ name }, cause) {
       await store.update((tx) => removeName(tx, storedName(name)), cause);
@@ -52,17 +52,17 @@ export function imagesService(keeper: Keeper, context: FeatureContext): UntypedS
 }
 
 /** Returns the holders that have answered. @throws StatusError (UNAVAILABLE) when there is none */
-export function answeringHolders(keeper: Keeper, read: StoreReader): readonly Place[] {
-  const { places, holders } = keeper.where(read);
+export function answeringHolders(replicator: BlobReplicator, read: StoreReader): readonly Place[] {
+  const { places, holders } = replicator.where(read);
   const all = places.filter(({ id }) => holders.includes(id));
-  const answering = all.filter(({ stock }) => stock);
+  const answering = all.filter(({ inventory }) => inventory);
   if (answering.length > 0) return answering;
   const names = all.map(({ name }) => name).join(", ");
   throw unavailable(`no node that keeps images answers${names && ` (${names})`}: check "tsctl node ls", and try again`);
 }
 
 async function prepare(
-  keeper: Keeper,
+  replicator: BlobReplicator,
   { store, nodeId }: FeatureContext,
   push: ImagePush,
   cause: Cause | undefined,
@@ -71,8 +71,8 @@ async function prepare(
     checkPush(push, IMAGES.all(tx));
     checkManagers(tx, nodeId, "cluster-images", CLUSTER_IMAGE.what);
     checkNameCount(tx, storedName(push.name));
-    keeper.updateHolders(tx);
-    if (keeper.where(tx).holders.length === 0) throw unavailable("no node that can keep images is up: try again");
+    replicator.updateHolders(tx);
+    if (replicator.where(tx).holders.length === 0) throw unavailable("no node that can keep images is up: try again");
     const digest = manifestDigest(push.parts!);
     const known = IMAGES.get(tx, digest);
     if (!known) makeRoom(tx);
@@ -80,12 +80,12 @@ async function prepare(
     const image = known?.pushedAt ? known : { digest, parts: push.parts, platform: push.platform, pushedAt: undefined };
     IMAGES.put(tx, { ...image, isPrepared: true, keptUntil: timestampOf(store.clock.now() + KEEP_MS) });
   }, cause);
-  await keeper.listHolders(true);
-  return store.view((read) => missingDigests(keeper, read, push));
+  await replicator.listHolders(true);
+  return store.view((read) => missingDigests(replicator, read, push));
 }
 
 async function commit(
-  keeper: Keeper,
+  replicator: BlobReplicator,
   { store }: FeatureContext,
   push: ImagePush,
   cause: Cause | undefined,
@@ -93,11 +93,11 @@ async function commit(
   store.view((read) => checkPush(push, IMAGES.all(read)));
   const name = storedName(push.name);
   const digest = manifestDigest(push.parts!);
-  await keeper.listHolders(true);
+  await replicator.listHolders(true);
   await store.update((tx) => {
     const image = IMAGES.get(tx, digest);
     if (!image) throw failedPrecondition(`the push of image ${name} has expired: push it again`);
-    const { length } = missingDigests(keeper, tx, push);
+    const { length } = missingDigests(replicator, tx, push);
     if (length > 0)
       throw failedPrecondition(`the cluster lacks ${counted(length, "layer")} of image ${name}: push it again`);
     checkNameCount(tx, name);
@@ -110,7 +110,7 @@ async function commit(
     });
     NAMES.put(tx, { name, digest, isLimited: isLimited(tx, cause) });
   }, cause);
-  return store.view((read) => describe(keeper, read, named(read, [digest])))[0]!;
+  return store.view((read) => describe(replicator, read, named(read, [digest])))[0]!;
 }
 
 /** Whether a push was made with a client certificate that lacks full rights. A read-only one does not get this far. */
@@ -120,10 +120,10 @@ function isLimited(read: StoreReader, cause: Cause | undefined): boolean {
   return all.find(({ name }) => name === cause.author!.name)?.isReadOnly ?? true;
 }
 
-function missingDigests(keeper: Keeper, read: StoreReader, push: ImagePush): readonly string[] {
-  const holders = answeringHolders(keeper, read);
+function missingDigests(replicator: BlobReplicator, read: StoreReader, push: ImagePush): readonly string[] {
+  const holders = answeringHolders(replicator, read);
   const digests = new Set(blobsOf(push).map(({ digest }) => digest));
-  return [...digests].filter((digest) => !holders.some(({ stock }) => stock!.digests.has(digest)));
+  return [...digests].filter((digest) => !holders.some(({ inventory }) => inventory!.digests.has(digest)));
 }
 
 function checkNameCount(read: StoreReader, name: string): void {
@@ -163,11 +163,18 @@ function named(read: StoreReader, names: readonly string[]): readonly StoredImag
 }
 
 /** Describes those of the images that were pushed, the newest first. */
-function describe(keeper: Keeper, read: StoreReader, images: readonly StoredImage[]): readonly ClusterImage[] {
+function describe(
+  replicator: BlobReplicator,
+  read: StoreReader,
+  images: readonly StoredImage[],
+): readonly ClusterImage[] {
   const pushed = images.filter(({ pushedAt }) => pushedAt).sort((a, b) => compareTimes(b.pushedAt, a.pushedAt));
   if (pushed.length === 0) return [];
-  const { places, holders } = keeper.where(read);
-  const where = { holders, places: places.filter(({ id, stock }) => holders.includes(id) || stock?.digests.size) };
+  const { places, holders } = replicator.where(read);
+  const where = {
+    holders,
+    places: places.filter(({ id, inventory }) => holders.includes(id) || inventory?.digests.size),
+  };
   const services = servicesByImage(read);
   const allNames = NAMES.all(read).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return pushed.map((image) => {
@@ -177,7 +184,7 @@ function describe(keeper: Keeper, read: StoreReader, images: readonly StoredImag
       digest,
       platform,
       pushedAt,
-      ...keeper.copiesOf(image, where),
+      ...replicator.copiesOf(image, where),
       names: names.map(({ name }) => name),
       limitedNames: names.filter(({ isLimited }) => isLimited).map(({ name }) => name),
       sizeBytes: bytesOf(blobsOf(image)),

@@ -9,7 +9,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { LeaderContext } from "../feature.js";
 import { hostnameOf } from "../names.js";
 import { isDrained } from "../task-life.js";
-import type { Place, Stock } from "./copy-plan.js";
+import type { BlobInventory, Place } from "./copy-plan.js";
 
 /** A node that is up answers in milliseconds. After an election its link takes a few seconds. */
 const LIST_TIMEOUT_MS = 8000;
@@ -23,7 +23,7 @@ const LOST: readonly status[] = [status.NOT_FOUND, status.DATA_LOSS];
 interface Answer {
   readonly atMs: number;
   /** Undefined when the call has failed. */
-  readonly stock: (Stock & { readonly digests: Set<string> }) | undefined;
+  readonly inventory: (BlobInventory & { readonly digests: Set<string> }) | undefined;
 }
 
 export class NodeBlobs {
@@ -49,10 +49,10 @@ export class NodeBlobs {
       .filter(({ description }) => hasFeature(description, "cluster-images"))
       .map((node): Place => {
         const answer = this.#answers.get(node.id);
-        const state = node.status?.state === NodeState.DOWN ? "down" : answer && !answer.stock ? "silent" : "up";
-        const stock = state === "up" ? answer?.stock : undefined;
+        const state = node.status?.state === NodeState.DOWN ? "down" : answer && !answer.inventory ? "silent" : "up";
+        const inventory = state === "up" ? answer?.inventory : undefined;
         const isManager = node.role === NodeRole.MANAGER;
-        return { id: node.id, name: hostnameOf(node), isManager, isDrained: isDrained(node), state, stock };
+        return { id: node.id, name: hostnameOf(node), isManager, isDrained: isDrained(node), state, inventory };
       })
       .sort((a, b) => +isOwn(b) - +isOwn(a) || +b.isManager - +a.isManager);
   }
@@ -73,7 +73,7 @@ export class NodeBlobs {
 
   /** Chooses the node for an upload: one with room, and after a failure another one than before. */
   chooseFor({ sizeBytes }: Blob, holders: readonly Place[]): Place {
-    const lacked = ({ stock }: Place) => Math.max(0, sizeBytes - (stock?.freeBytes ?? 0));
+    const lacked = ({ inventory }: Place) => Math.max(0, sizeBytes - (inventory?.freeBytes ?? 0));
     const failedMs = ({ id }: Place) => this.#failedMs.get(id) ?? 0;
     return holders.toSorted((a, b) => lacked(a) - lacked(b) || failedMs(a) - failedMs(b))[0]!;
   }
@@ -86,8 +86,8 @@ export class NodeBlobs {
         this.#nextLists.delete(nodeId);
         const { caller, store } = this.#context;
         const answer = await caller.ask(ImageBlobsService.list, { nodeId }, LIST_TIMEOUT_MS).catch(() => undefined);
-        const stock = answer && { digests: new Set(answer.digests), freeBytes: answer.freeBytes };
-        this.#answers.set(nodeId, { atMs: store.clock.now(), stock });
+        const inventory = answer && { digests: new Set(answer.digests), freeBytes: answer.freeBytes };
+        this.#answers.set(nodeId, { atMs: store.clock.now(), inventory });
         this.#onChange();
       });
     this.#nextLists.set(nodeId, next);
@@ -97,7 +97,7 @@ export class NodeBlobs {
   /** Removes blobs in the background. They count as removed at once; after a failure the next list shows them again. */
   remove(nodeId: string, digests: readonly string[]): void {
     const drop = () => {
-      for (const digest of digests) this.#answers.get(nodeId)?.stock?.digests.delete(digest);
+      for (const digest of digests) this.#answers.get(nodeId)?.inventory?.digests.delete(digest);
     };
     drop();
     this.#nextLists.delete(nodeId);
@@ -127,7 +127,7 @@ export class NodeBlobs {
     }
     this.#failedMs.delete(nodeId);
     // A list that is on its way may lack the blob, so this comes after it.
-    await this.#queue.run(nodeId, async () => this.#answers.get(nodeId)?.stock?.digests.add(blob.digest));
+    await this.#queue.run(nodeId, async () => this.#answers.get(nodeId)?.inventory?.digests.add(blob.digest));
     this.#onChange();
   }
 
@@ -148,7 +148,7 @@ export class NodeBlobs {
         return;
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
-        if (LOST.includes(error.code)) this.#answers.get(nodeId)?.stock?.digests.delete(blob.digest);
+        if (LOST.includes(error.code)) this.#answers.get(nodeId)?.inventory?.digests.delete(blob.digest);
         void this.list(nodeId);
         failure = unavailable(`cannot read the layer from node ${name}: ${error.message}`);
         if (hasBegun) break;

@@ -17,10 +17,10 @@ import type { StoreReader } from "../../store/tables.js";
 import { sendAll } from "../access/send-all.js";
 import type { FeatureContext } from "../feature.js";
 import { writing } from "../write-error.js";
+import type { BlobReplicator } from "./blob-replicator.js";
 import { describeCopies, sourcesOf } from "./copy-plan.js";
 import { digestsOfNode, neededImages } from "./image-uses.js";
 import { answeringHolders, KEEP_MS } from "./images-service.js";
-import type { Keeper } from "./keeper.js";
 import { STALL_MS } from "./node-blobs.js";
 import { blobsOf, IMAGES } from "./records.js";
 import { TransferLimit } from "./transfer-limit.js";
@@ -34,7 +34,7 @@ const MAX_PART_BYTES = 256 * 1024;
 /** How long an upload may take to say which blob it sends. */
 const FIRST_PART_MS = 60_000;
 
-export function uploadHandler(keeper: Keeper, context: FeatureContext): UntypedHandleCall {
+export function uploadHandler(replicator: BlobReplicator, context: FeatureContext): UntypedHandleCall {
   const limit = new TransferLimit(UPLOADS_AT_ONCE, PER_CALLER);
   return (call: ServerDuplexStream<BlobPart, BlobStored>) => {
     const stream = new ResponseStream<BlobStored>(call as never, context.log);
@@ -46,7 +46,7 @@ export function uploadHandler(keeper: Keeper, context: FeatureContext): UntypedH
       cancelTimeout();
       const caller = JSON.stringify(context.causeOf?.(stream.context).author ?? "");
       await limit.enter(caller, (leave) => stream.onClose(leave));
-      if (stream.open) await store(keeper, context, first, parts);
+      if (stream.open) await store(replicator, context, first, parts);
       stream.send({});
     };
     writing(upload).then(
@@ -59,7 +59,7 @@ export function uploadHandler(keeper: Keeper, context: FeatureContext): UntypedH
 const NO_BLOB = "the upload does not say which layer it sends";
 
 async function store(
-  keeper: Keeper,
+  replicator: BlobReplicator,
   { store }: FeatureContext,
   first: BlobPart,
   rest: AsyncIterator<BlobPart>,
@@ -71,12 +71,12 @@ async function store(
   if (!store.view((read) => IMAGES.all(read).some((image) => hasBlob(image, blob)))) {
     throw failedPrecondition("the layer belongs to no push in progress: push the image again");
   }
-  await keeper.listHolders(false);
-  const holders = store.view((read) => answeringHolders(keeper, read));
-  const holder = keeper.nodes.chooseFor(blob, holders);
-  keeper.uploads.add(blob);
+  await replicator.listHolders(false);
+  const holders = store.view((read) => answeringHolders(replicator, read));
+  const holder = replicator.nodes.chooseFor(blob, holders);
+  replicator.uploads.add(blob);
   try {
-    await keeper.nodes.write(holder.id, blob, contentOf(first, rest));
+    await replicator.nodes.write(holder.id, blob, contentOf(first, rest));
     await store.update((tx) => {
       const nowMs = store.clock.now();
       for (const image of prepared(tx).filter(({ keptUntil }) => timestampMs(keptUntil) < nowMs + KEEP_MS / 2)) {
@@ -87,7 +87,7 @@ async function store(
     if (!(error instanceof StatusError)) throw error;
     throw new StatusError(error.code, `cannot store a layer on node ${holder.name}: ${error.message}`);
   } finally {
-    keeper.uploads.delete(blob);
+    replicator.uploads.delete(blob);
   }
 }
 
@@ -106,7 +106,7 @@ async function nextPart(parts: AsyncIterator<BlobPart>): Promise<BlobPart> {
 }
 
 export function contentService(
-  keeper: Keeper,
+  replicator: BlobReplicator,
   { store, identity, features, log, nodeId: ownId }: FeatureContext,
 ): UntypedServiceImplementation {
   const limit = new TransferLimit(READS_AT_ONCE, PER_CALLER);
@@ -129,28 +129,28 @@ export function contentService(
       throw notFound("the cluster has no such layer for a task of this node");
     }
     await limit.enter(identity.identify(stream.context).nodeId, (leave) => stream.onClose(leave));
-    const sources = () => store.view((one) => sourcesOf(keeper.where(one), blob.digest));
-    if (stream.open && sources().length === 0) await keeper.listHolders(true);
+    const sources = () => store.view((one) => sourcesOf(replicator.where(one), blob.digest));
+    if (stream.open && sources().length === 0) await replicator.listHolders(true);
     if (sources().length === 0) {
-      const where = store.view((one) => keeper.where(one));
+      const where = store.view((one) => replicator.where(one));
       throw unavailable(describeCopies({ ...where, blobs: [blob] }, () => undefined).problem);
     }
     const stall = { clock: store.clock, stallMs: STALL_MS, stalled: "the node has stopped reading the layer" };
-    if (stream.open) await sendAll(partsOf(keeper.nodes.read(sources(), blob)), stream, stall);
+    if (stream.open) await sendAll(partsOf(replicator.nodes.read(sources(), blob)), stream, stall);
   };
   const listNeeded = async (_request: unknown, stream: ResponseStream<NeededImage>) => {
     if (identity.identify(stream.context).nodeId !== ownId) {
       throw failedPrecondition("only the leader's node backs up images, and this node does not lead");
     }
-    await keeper.listHolders(true);
-    for (const image of store.view((one) => describeNeeded(keeper, one))) stream.send(image);
+    await replicator.listHolders(true);
+    for (const image of store.view((one) => describeNeeded(replicator, one))) stream.send(image);
     stream.end();
   };
   return { describe: unary(describe, log), read: serverStream(read, log), listNeeded: serverStream(listNeeded, log) };
 }
 
-function describeNeeded(keeper: Keeper, read: StoreReader): readonly NeededImage[] {
-  const where = keeper.where(read);
+function describeNeeded(replicator: BlobReplicator, read: StoreReader): readonly NeededImage[] {
+  const where = replicator.where(read);
   return [...neededImages(read)].map(([reference, image]) => ({
     name: shortReference(reference),
     parts: image.parts,

@@ -46,7 +46,7 @@ interface Update {
   readonly previous: Task;
 }
 
-interface Happening {
+interface TaskAction {
   readonly action: string;
   /** The cluster's reason, where it is the cluster that acts. */
   readonly reason?: string;
@@ -54,10 +54,10 @@ interface Happening {
 
 /** @param changes the created and updated tasks */
 export function taskEvents(changes: readonly TaskChange[], read: StoreReader): readonly NewEvent[] {
-  const groups = new Map<string, Happening & { readonly tasks: Update[] }>();
-  const add = (task: Task, previous: Task, happening: Happening) => {
-    const key = `${task.serviceId} ${happening.action} ${happening.reason ?? task.status?.err}`;
-    getOrAdd(groups, key, () => ({ ...happening, tasks: [] })).tasks.push({ task, previous });
+  const groups = new Map<string, TaskAction & { readonly tasks: Update[] }>();
+  const add = (task: Task, previous: Task, taskAction: TaskAction) => {
+    const key = `${task.serviceId} ${taskAction.action} ${taskAction.reason ?? task.status?.err}`;
+    getOrAdd(groups, key, () => ({ ...taskAction, tasks: [] })).tasks.push({ task, previous });
   };
   let refilled: ReadonlySet<string> | undefined;
   for (const { object: task, previous } of changes) {
@@ -69,10 +69,10 @@ export function taskEvents(changes: readonly TaskChange[], read: StoreReader): r
     const decision = decisionOn(task, refilled.has(taskSlotKey(task)), read);
     if (decision) add(task, previous, decision);
   }
-  return [...groups.values()].flatMap(({ tasks, ...happening }) =>
+  return [...groups.values()].flatMap(({ tasks, ...taskAction }) =>
     tasks.length > MAX_UNFOLDED
-      ? { ...taskEvent(tasks[0]!, happening, read), count: tasks.length }
-      : tasks.map((update) => taskEvent(update, happening, read)),
+      ? { ...taskEvent(tasks[0]!, taskAction, read), count: tasks.length }
+      : tasks.map((update) => taskEvent(update, taskAction, read)),
   );
 }
 
@@ -80,7 +80,7 @@ export function taskEvents(changes: readonly TaskChange[], read: StoreReader): r
  * Tells why a task is no longer wanted, from the state on which the orchestrator has decided that.
  * @param isRefilled whether the transaction creates a task in its slot
  */
-function decisionOn(task: Task, isRefilled: boolean, read: StoreReader): Happening | undefined {
+function decisionOn(task: Task, isRefilled: boolean, read: StoreReader): TaskAction | undefined {
   const message = task.status?.message ?? "";
   if (message.startsWith(NOT_RESTARTED)) return { action: "abandon", reason: message.slice(NOT_RESTARTED.length) };
   if (hasEnded(task)) return isRefilled ? { action: "replace", reason: endText(task, read) } : undefined;
@@ -116,7 +116,7 @@ function nodeProblem({ nodeId, spec }: Task, read: StoreReader): string | undefi
   return nodeMatches(constraints, node) ? undefined : "its node no longer meets the constraints";
 }
 
-function taskEvent({ task, previous }: Update, { action, reason }: Happening, read: StoreReader): NewEvent {
+function taskEvent({ task, previous }: Update, { action, reason }: TaskAction, read: StoreReader): NewEvent {
   const { id, serviceId, nodeId } = task;
   const error = reason === undefined ? taskError(task, read) : "";
   const why = reason ?? (error || (action === "orphaned" ? task.status?.message : ""));

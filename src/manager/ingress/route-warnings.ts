@@ -2,7 +2,7 @@
 import type { ProxyRoute } from "../../api/generated/tswarm/v1/ingress.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { bypassOf } from "../../model/route-bypass.js";
-import { lackingMiddlewares, surroundingsOf } from "../../model/traefik/counterparts.js";
+import { lackingMiddlewares, middlewareLookUp } from "../../model/traefik/counterparts.js";
 import type { StoreReader } from "../../store/tables.js";
 import { serviceName } from "../names.js";
 import { POLICIES } from "./policy-records.js";
@@ -42,7 +42,7 @@ export function policyWarnings(tx: StoreReader, change: () => void): readonly st
 
 /** Finds the services that would lose a password, or another middleware, in a move from Traefik. */
 function lostMiddlewares(read: StoreReader, serviceIds: readonly string[]): readonly UnmetClaim[] {
-  const around = surroundingsOf(
+  const around = middlewareLookUp(
     () => read.all("service"),
     (name) => POLICIES.get(read, name)?.settings,
   );

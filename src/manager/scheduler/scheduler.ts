@@ -49,7 +49,7 @@ export interface SchedulerOptions {
   readonly features: TaskHooks;
   /** Decides the order of nodes that are otherwise equal. */
   readonly seed?: number;
-  /** Whether a task waits until the nodes have been asked about its volumes, which a PinKeeper does. Otherwise a volume without a pin is new. */
+  /** Whether a task waits until the nodes have been asked about its volumes, which a PinReconciler does. Otherwise a volume without a pin is new. */
   readonly awaitsSurveys?: boolean;
   /** Given when the term may follow a cold start, because this manager has known no leader since it started. */
   readonly backSince?: BackSince | undefined;

@@ -4,8 +4,8 @@ import { ownerName, SIDECAR_LABELS } from "../../model/sidecars.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature } from "../feature.js";
 import { checkSharing } from "./checks.js";
-import { SidecarKeeper } from "./keeper.js";
 import { COMPANIONS } from "./placement.js";
+import { SidecarReconciler } from "./sidecar-reconciler.js";
 
 export const SIDECARS: Feature = {
   labels: SIDECAR_LABELS,
@@ -16,5 +16,5 @@ export const SIDECARS: Feature = {
   },
   admission: [{ paths: CHOSEN, verify: checkSharing }],
   tasks: { companions: COMPANIONS },
-  leader: (context) => ({ reconcilers: [new SidecarKeeper(context)] }),
+  leader: (context) => ({ reconcilers: [new SidecarReconciler(context)] }),
 };

@@ -3,7 +3,7 @@
 import type { NodeCaller } from "../access/own-call.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { adoptCluster } from "./adoption.js";
-import { PinKeeper } from "./pin-keeper.js";
+import { PinReconciler } from "./pin-reconciler.js";
 import { Surveyor } from "./survey.js";
 import { VolumeMover } from "./volume-mover.js";
 import type { VolumePinsOptions } from "./volume-pins-service.js";
@@ -25,7 +25,7 @@ export class LeaderVolumes {
     const { store, caller, log } = options;
     this.surveyor = new Surveyor(store, caller);
     this.mover = new VolumeMover(options);
-    this.loop = new ControlLoop(store, store.clock, [new PinKeeper(store, this.surveyor)], log);
+    this.loop = new ControlLoop(store, store.clock, [new PinReconciler(store, this.surveyor)], log);
     this.pins = new VolumePins({ ...options, surveyor: this.surveyor, mover: this.mover });
     this.adopt = () => adoptCluster(store);
   }

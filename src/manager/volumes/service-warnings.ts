@@ -86,7 +86,7 @@ interface TriedVolume {
   readonly survey: VolumeSurvey;
 }
 
-/** Decides on a volume's pin as the keeper will. @returns what the user would not expect of it */
+/** Decides on a volume's pin as the PinReconciler will. @returns what the user would not expect of it */
 function tryOut(use: VolumeUse, slot: number, proposal: Proposal, trial: RecordWriter): readonly string[] {
   const { service, stored } = proposal;
   const { name } = use;

@@ -18,8 +18,8 @@ import { knownManagers, type ThisHost, trustedRoots } from "../this-host.js";
 import { dockerIdentity, joinDocker, leaveDocker } from "./docker-side.js";
 import { managerAddresses } from "./first-record.js";
 import type { MigrationFolder, MigrationRecord } from "./move-folder.js";
+import type { MoveStrategy } from "./move-strategy.js";
 import { DAEMON_TIMEOUT_MS, leaveTswarm } from "./tswarm-side.js";
-import type { Way } from "./way.js";
 
 export interface HostByHostOptions {
   readonly nodeId: string;
@@ -34,7 +34,7 @@ export interface HostByHostOptions {
 /** The last step of a move may have changed the leader, so the removal of its temporary node outlasts an election. */
 const END_LIMIT_MS = 30_000;
 
-export class HostByHost implements Way {
+export class HostByHost implements MoveStrategy {
   readonly #store: CertificateStore;
   #access: { readonly pool: ManagerPool; readonly ownId: string } | undefined;
   #entries = 0;

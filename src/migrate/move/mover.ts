@@ -18,18 +18,18 @@ import { dockerManages } from "./docker-side.js";
 import { renewDockerSnapshot } from "./docker-snapshot.js";
 import { withFinalRole } from "./first-record.js";
 import type { MigrationFolder, MigrationRecord } from "./move-folder.js";
+import type { MoveStrategy } from "./move-strategy.js";
 import { type Action, type ClusterFacts, enter, type HostFacts, isReachableManager, nextStep } from "./next-step.js";
 import { Progress, type ProgressOptions, StepTimeoutError } from "./progress.js";
 import { missingServices } from "./returning-services.js";
 import type { Step } from "./steps.js";
 import { runningTaskContainers, stopTaskContainers } from "./task-containers.js";
 import { tswarmManages } from "./tswarm-side.js";
-import type { Way } from "./way.js";
 
 export interface HostMigratorOptions extends ProgressOptions {
   readonly record: MigrationRecord;
   readonly folder: MigrationFolder;
-  readonly way: Way;
+  readonly strategy: MoveStrategy;
   readonly daemon: Connection;
   readonly engine: ThisHost["engine"];
 }
@@ -61,7 +61,7 @@ export class HostMigrator {
 
   /** @throws ClientError when a step fails or takes too long; the record stays, so that the move can be continued or reversed */
   async run(): Promise<MigrationOutcome> {
-    const { record, folder, way } = this.options;
+    const { record, folder, strategy } = this.options;
     if (!record.isOnlyHost && (await this.#host()).side !== record.goal) await this.#hold();
     await this.#until(() => this.#advance());
     // The next manager to join may be one that the operator promotes.
@@ -77,11 +77,11 @@ export class HostMigrator {
     this.#progress.end();
     await folder.finish();
     if (record.isOnlyHost && record.goal === "docker") folder.removeSwarm();
-    return { missing, leftovers: this.#leftovers, warnings: [...this.#warnings, ...(await way.end())] };
+    return { missing, leftovers: this.#leftovers, warnings: [...this.#warnings, ...(await strategy.end())] };
   }
 
   #until(attempt: () => Promise<string | undefined>): Promise<void> {
-    return this.#progress.until(attempt, () => this.options.way.reconnect());
+    return this.#progress.until(attempt, () => this.options.strategy.reconnect());
   }
 
   /** Does the work of a step with a manager, again where it fails. */
@@ -113,25 +113,25 @@ export class HostMigrator {
   }
 
   async #perform(action: Action, host: ThisHost): Promise<void> {
-    const { way, record, engine, folder } = this.options;
+    const { strategy, record, engine, folder } = this.options;
     switch (action.kind) {
       case "update-node": {
-        const connection = await way.connect(host);
+        const connection = await strategy.connect(host);
         if (action.change.desiredRole === NodeRole.MANAGER) await renewDockerSnapshot(connection, folder);
         return updateNode(connection, action.node, action.change);
       }
       case "stop-containers":
         return stopTaskContainers(engine, record.nodeId);
       case "leave":
-        return way.leave(host, record);
+        return strategy.leave(host, record);
       case "enter":
-        return way.enter(host, record);
+        return strategy.enter(host, record);
     }
   }
 
   async #facts(host: ThisHost): Promise<[HostFacts, ClusterFacts]> {
-    const { way, record, engine, daemon } = this.options;
-    const connection = await way.connect(host);
+    const { strategy, record, engine, daemon } = this.options;
+    const connection = await strategy.connect(host);
     const isLeaving = host.side !== record.goal;
     const [nodes, tasks, containers] = await Promise.all([
       listNodes(connection),
@@ -156,7 +156,7 @@ export class HostMigrator {
   /** Only Docker's followers answer from their own store. */
   async #replaying(node: Node | undefined): Promise<ReadonlySet<string>> {
     const isFollower = node && isReachableManager(node) && !node.managerStatus?.leader && sideOf(node) === "docker";
-    return new Set(isFollower && !(await this.options.way.hasApplied(node)) ? [node.id] : []);
+    return new Set(isFollower && !(await this.options.strategy.hasApplied(node)) ? [node.id] : []);
   }
 
   async #waitForServices(): Promise<readonly string[]> {
@@ -209,7 +209,7 @@ export class HostMigrator {
   }
 
   async #connect(): Promise<Connection> {
-    return this.options.way.connect(await this.#host());
+    return this.options.strategy.connect(await this.#host());
   }
 
   /** @throws ClientError while tswarmd does not answer, since it may be the node all the same */

@@ -18,9 +18,9 @@ import { takeSurvey } from "../survey.js";
 import type { ThisHost } from "../this-host.js";
 import { copyDockerState, leaveDocker, restoreDocker } from "./docker-side.js";
 import type { MigrationFolder, MigrationRecord } from "./move-folder.js";
+import type { MoveStrategy } from "./move-strategy.js";
 import { objectDigests, serviceContents } from "./object-digests.js";
 import { DAEMON_TIMEOUT_MS, leaveTswarm } from "./tswarm-side.js";
-import type { Way } from "./way.js";
 
 export interface OnlyHostOptions {
   readonly daemon: Connection;
@@ -31,7 +31,7 @@ export interface OnlyHostOptions {
   readonly askForUnlockKey: () => Promise<string>;
 }
 
-export class OnlyHost implements Way {
+export class OnlyHost implements MoveStrategy {
   #open: { readonly side: ThisHost["side"]; readonly connection: Connection } | undefined;
 
   constructor(private readonly options: OnlyHostOptions) {}

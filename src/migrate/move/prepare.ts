@@ -11,8 +11,8 @@ import { type Side, type Survey, sideOf, takeSurvey } from "../survey.js";
 import { type ThisHost, trustedRoots } from "../this-host.js";
 import { firstRecord, withFinalRole } from "./first-record.js";
 import type { MigrationFolder, MigrationRecord } from "./move-folder.js";
+import type { MoveStrategy } from "./move-strategy.js";
 import { lostChanges } from "./object-digests.js";
-import type { Way } from "./way.js";
 
 export interface PreparedMigration {
   readonly record: MigrationRecord;
@@ -32,7 +32,7 @@ export async function prepareMigration(
   host: ThisHost,
   request: MigrationRequest,
   folder: MigrationFolder,
-  hostByHost: Way,
+  hostByHost: MoveStrategy,
 ): Promise<PreparedMigration> {
   const { goal } = request;
   if (host.record && !needsAssessment(host.record, host.side, goal))
@@ -66,7 +66,7 @@ export function needsAssessment(
 export async function checkStillReady(
   host: ThisHost,
   { goal, nodeId }: MigrationRecord,
-  hostByHost: Way,
+  hostByHost: MoveStrategy,
 ): Promise<void> {
   const survey = await takeSurvey(await hostByHost.connect(host));
   const node = survey.nodes.find(({ id }) => id === nodeId);
@@ -74,7 +74,7 @@ export async function checkStillReady(
   if (found) throw new ClientError(`${found.subject}: ${found.text}; nothing was changed`);
 }
 
-async function surveyFrom(host: ThisHost, hostByHost: Way): Promise<Survey> {
+async function surveyFrom(host: ThisHost, hostByHost: MoveStrategy): Promise<Survey> {
   const own: Connection | undefined = await connectAsManager(host);
   if (!own && host.record?.isOnlyHost)
     throw new ClientError('the manager on this host does not answer: see "tsctl info"');

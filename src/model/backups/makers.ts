@@ -2,7 +2,7 @@
 import { Maker, type Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import { timestampMs, utcText } from "../../api/time.js";
 
-export interface Made {
+export interface BackupOrigin {
   /** Undefined for a backup of an earlier release. */
   readonly maker?: Maker | undefined;
   readonly timeMs: number;
@@ -15,11 +15,11 @@ export const UNNAMED: Maker = Maker.fromPartial({ unnamedUntilMs: ALWAYS_MS });
 /** A restored cluster may be a copy that runs beside the original, which shows that by its next backup. With a weekly schedule it has done so by then. */
 const SUCCESSION_MS = 8 * 86_400_000;
 
-export function made({ maker, time }: Snapshot): Made {
+export function made({ maker, time }: Snapshot): BackupOrigin {
   return { maker, timeMs: timestampMs(time) };
 }
 
-export function makerId({ maker }: Pick<Made, "maker">): string {
+export function makerId({ maker }: Pick<BackupOrigin, "maker">): string {
   return maker?.id ?? "";
 }
 
@@ -27,14 +27,14 @@ export function shortMakerId(id: string): string {
   return id.slice(0, 12);
 }
 
-export function makerText({ maker }: Pick<Made, "maker">): string {
+export function makerText({ maker }: Pick<BackupOrigin, "maker">): string {
   if (!maker) return "an earlier release";
   const restoredMs = maker.predecessors.at(-1)?.untilMs;
   return `cluster ${shortMakerId(maker.id)}${restoredMs ? `, restored at ${utcText(restoredMs)}` : ""}`;
 }
 
 /** Whether a cluster has made a backup, or has since taken the place of the one that did. */
-export function isOwn(self: Maker, { maker, timeMs }: Made): boolean {
+export function isOwn(self: Maker, { maker, timeMs }: BackupOrigin): boolean {
   if (!maker) return timeMs <= self.unnamedUntilMs;
   const inheritedMs = self.predecessors.find(({ id }) => id === maker.id)?.untilMs ?? -1;
   return maker.id === self.id || timeMs <= Math.max(inheritedMs, self.takeOverMs || -1);
@@ -47,7 +47,7 @@ export function isOwn(self: Maker, { maker, timeMs }: Made): boolean {
  * @param self undefined under a leader of an earlier release
  * @returns also the last snapshot of a cluster that keeps it from removing inherited ones
  */
-export function removable<T extends Made>(
+export function removable<T extends BackupOrigin>(
   snapshots: readonly T[],
   self: Maker = UNNAMED,
   nowMs = Infinity,
@@ -62,13 +62,13 @@ export function removable<T extends Made>(
   return { own, rival: claimed.map(rivalOf).find(Boolean) };
 }
 
-export function rivalText(rival: Made): string {
+export function rivalText(rival: BackupOrigin): string {
   const remedy = 'once it is gone, run "tsctl backup-target update --take-over TARGET"';
   return `inherited backups do not expire, because the target is also used by ${makerText(rival)}: ${remedy}`;
 }
 
 /** Returns the last backup of each maker. @param backups the oldest first, as is the result */
-export function lastOfEach<T extends Pick<Made, "maker">>(backups: readonly T[]): readonly T[] {
+export function lastOfEach<T extends Pick<BackupOrigin, "maker">>(backups: readonly T[]): readonly T[] {
   const last = new Map(backups.map((one) => [makerId(one), one]));
   return backups.filter((one) => last.get(makerId(one)) === one);
 }
@@ -83,7 +83,7 @@ export function openLines<T extends Snapshot>(backups: readonly T[]): readonly T
 }
 
 /** Compares the last backups of two makers. */
-function hasReplaced({ maker, timeMs }: Made, earlier: Made): boolean {
+function hasReplaced({ maker, timeMs }: BackupOrigin, earlier: BackupOrigin): boolean {
   if (!maker) return false;
   if (earlier.timeMs <= maker.takeOverMs) return true;
   const restoredMs = maker.predecessors.at(-1)?.untilMs;

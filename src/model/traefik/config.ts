@@ -153,7 +153,7 @@ export function readBoolean(text: string): boolean | undefined {
 }
 
 /** Where a router takes requests, and what applies to them there. */
-export interface Entrance {
+export interface EntryPointSettings {
   /** "other" is neither port 80 nor 443 of all addresses, and so may be reachable only from a private network. */
   readonly kind: "https" | "http" | "other";
   /** Those of the entry points, and then the router's own. */
@@ -163,7 +163,7 @@ export interface Entrance {
   readonly redirects: boolean;
 }
 
-export function entranceOf({ entryPoints }: TraefikConfig, { options, source }: Part): Entrance {
+export function entryPointSettingsOf({ entryPoints }: TraefikConfig, { options, source }: Part): EntryPointSettings {
   const named = listOf(options.get("entrypoints")?.toLowerCase());
   const names = named.length > 0 ? named : [...entryPoints.keys()];
   const best = (["https", "http"] as const).find((kind) => names.some((name) => kindOf(name, entryPoints) === kind));
@@ -180,7 +180,7 @@ export function entranceOf({ entryPoints }: TraefikConfig, { options, source }: 
 }
 
 /** Entry points are often defined in a file that is not at hand, or on ports that Docker maps, so their usual names count too. */
-function kindOf(name: string, entryPoints: TraefikConfig["entryPoints"]): Entrance["kind"] {
+function kindOf(name: string, entryPoints: TraefikConfig["entryPoints"]): EntryPointSettings["kind"] {
   const options = entryPoints.get(name) ?? new Map<string, string>();
   const addresses = listOf(options.get("address"));
   if (addresses.some((address) => !/^(?:0\.0\.0\.0|\[::\])?:/.test(address))) return "other";

@@ -6,17 +6,20 @@ import { DEFAULT_POLICY } from "../http-labels.js";
 import { type HttpRoute, policiesOf, serviceRouting } from "../http-routes.js";
 import { HEADER_PREFIX, type HttpSettings, NONE } from "../http-settings.js";
 import { barePath, routeOfRequest } from "../route-paths.js";
-import { entranceOf, readConfig, sourceOfSpec, type TraefikConfig } from "./config.js";
+import { entryPointSettingsOf, readConfig, sourceOfSpec, type TraefikConfig } from "./config.js";
 import { ACCESS_KEYS, type Middleware, policyName, readMiddleware } from "./middlewares.js";
 import { covers, type Match, readRule } from "./rule.js";
 
-export interface Surroundings {
+export interface MiddlewareLookUp {
   /** Any service may define a middleware. It is called only for a routed service that has Traefik's labels. */
   config(): TraefikConfig;
   policy(name: string): HttpSettings | undefined;
 }
 
-export function surroundingsOf(services: () => readonly Service[], policy: Surroundings["policy"]): Surroundings {
+export function middlewareLookUp(
+  services: () => readonly Service[],
+  policy: MiddlewareLookUp["policy"],
+): MiddlewareLookUp {
   let config: TraefikConfig | undefined;
   return { config: () => (config ??= readConfig(services().map(({ spec }) => sourceOfSpec(spec)))), policy };
 }
@@ -34,7 +37,7 @@ const MAX_CHECKED = 50;
 const GUARDS_OF_VERSION_1 = /^(?:[\w-]+\.)?frontend\.(auth|whitelist)/i;
 
 /** @returns a text such as "shop.example.com has no counterpart of Traefik's middleware auth"; undefined if nothing is lacking */
-export function lackingMiddlewares(spec: ServiceSpec | undefined, around: Surroundings): string | undefined {
+export function lackingMiddlewares(spec: ServiceSpec | undefined, around: MiddlewareLookUp): string | undefined {
   const routes = serviceRouting(spec)?.routes ?? [];
   const source = routes.length > 0 ? sourceOfSpec(spec) : undefined;
   if (!source?.pairs.length) return undefined;
@@ -44,7 +47,7 @@ export function lackingMiddlewares(spec: ServiceSpec | undefined, around: Surrou
   );
   const routers = readConfig([source])
     .routers.slice(0, MAX_CHECKED)
-    .map((router) => ({ ...entranceOf(config, router), rule: router.options.get("rule") ?? "" }));
+    .map((router) => ({ ...entryPointSettingsOf(config, router), rule: router.options.get("rule") ?? "" }));
   const isSecure = routers.some(({ kind }) => kind !== "http");
   const ofVersion1 = source.pairs.flatMap(([key]) => GUARDS_OF_VERSION_1.exec(key)?.[1]?.toLowerCase() ?? []);
   const wants = [
@@ -84,7 +87,7 @@ function lackedBy(
   route: HttpRoute,
   wanted: ReadonlyMap<string, readonly Middleware[]>,
   routes: readonly HttpRoute[],
-  { policy }: Surroundings,
+  { policy }: MiddlewareLookUp,
 ): readonly string[] {
   const named = policiesOf(route);
   // A route whose policy is missing is closed.

@@ -59,7 +59,7 @@ function textOf(options: Options): string {
 }
 
 /** Hands out the options of one middleware. Those that nobody has taken have no equivalent. */
-class Taker {
+class OptionReader {
   readonly left: Map<string, string>;
 
   constructor(options: Options) {
@@ -105,16 +105,17 @@ function translate({ options }: Part, one: Middleware): void {
     one.faults.push(`has no equivalent (${[type, ...others].join(", ")})`);
     return;
   }
-  const taker = new Taker(options);
-  taker.isOn("");
-  TYPES[type]!(taker, one);
-  const harmless = [...taker.left.keys()].filter((key) => HARMLESS_OPTIONS.test(`${type}.${key}`));
-  for (const key of harmless) taker.text(key);
+  const reader = new OptionReader(options);
+  reader.isOn("");
+  TYPES[type]!(reader, one);
+  const harmless = [...reader.left.keys()].filter((key) => HARMLESS_OPTIONS.test(`${type}.${key}`));
+  for (const key of harmless) reader.text(key);
   if (harmless.length > 0) one.remarks.push(`loses options that have no equivalent (${harmless.join(", ")})`);
-  if (taker.left.size > 0) one.faults.push(`has options without an equivalent (${[...taker.left.keys()].join(", ")})`);
+  if (reader.left.size > 0)
+    one.faults.push(`has options without an equivalent (${[...reader.left.keys()].join(", ")})`);
 }
 
-const TYPES: Readonly<Record<string, (options: Taker, one: Middleware) => void>> = {
+const TYPES: Readonly<Record<string, (options: OptionReader, one: Middleware) => void>> = {
   basicauth(options, one) {
     one.users = { lines: listOf(options.text("users")), file: options.text("usersfile") };
     one.settings.set("basic-auth", "");
@@ -178,7 +179,7 @@ const TYPES: Readonly<Record<string, (options: Taker, one: Middleware) => void>>
   retry: (options) => void options.all(/^(?:attempts|initialinterval)$/),
 };
 
-function allowList(options: Taker, { settings }: Middleware): void {
+function allowList(options: OptionReader, { settings }: Middleware): void {
   settings.set("allow", listOf(options.text("sourcerange")).join(","));
 }
 
@@ -202,7 +203,7 @@ const HEADER_OPTIONS: readonly (readonly [string, string, string?])[] = [
   ["accesscontrolexposeheaders", "access-control-expose-headers"],
 ];
 
-function headers(options: Taker, one: Middleware): void {
+function headers(options: OptionReader, one: Middleware): void {
   const { settings, remarks } = one;
   for (const [key, value] of options.all(/^customresponseheaders\./)) {
     settings.set(HEADER_PREFIX + key.slice(key.indexOf(".") + 1), value);

@@ -36,7 +36,7 @@ export function chooseRoute(host: string, contenders: readonly Contender[]): Cho
     }));
   });
   const sound = entries.filter(
-    ({ draft, isEligible, guards }) => isEligible && guards.length + draft.closures.length === 0,
+    ({ draft, isEligible, guards }) => isEligible && guards.length + draft.closedReasons.length === 0,
   );
   const choices = entries
     .filter(({ isEligible }) => isEligible)
@@ -47,7 +47,7 @@ export function chooseRoute(host: string, contenders: readonly Contender[]): Cho
       const listeners = [draft, ...alike.filter((one) => isAsStrict(draft, one))].map(({ listener }) => listener);
       const isNeedless = draft.condition && alike.some((one) => !one.condition && isTwin(draft, one));
       const rank = [
-        Number(guards.length + draft.closures.length === 0),
+        Number(guards.length + draft.closedReasons.length === 0),
         Number(!draft.keys.has("deny") && !isNeedless),
         new Set(listeners.map(({ id }) => id)).size,
         Number(draft.condition !== "other"),
@@ -91,8 +91,8 @@ function isTwin(other: Draft, route: Draft): boolean {
   );
 }
 
-export function restricts({ keys, closures }: Draft): boolean {
-  return [...ACCESS_KEYS, "deny"].some((key) => keys.has(key)) || closures.length > 0;
+export function restricts({ keys, closedReasons }: Draft): boolean {
+  return [...ACCESS_KEYS, "deny"].some((key) => keys.has(key)) || closedReasons.length > 0;
 }
 
 /** Returns whether the second has each of these keys that the first has, with the same value. */
@@ -102,10 +102,10 @@ function isWithin(a: Draft, b: Draft, keys: readonly string[]): boolean {
 
 /** Returns whether a route keeps out all whom a router keeps out. */
 export function isAsStrict(route: Draft, other: Draft): boolean {
-  const isShared = (text: string) => route.closures.some((one) => one.text === text);
+  const isShared = (text: string) => route.closedReasons.some((one) => one.text === text);
   return (
     route.keys.has("deny") ||
     (isWithin(other, route, [...ACCESS_KEYS, "deny"]) &&
-      other.closures.every(({ restricts, text }) => !restricts || isShared(text)))
+      other.closedReasons.every(({ restricts, text }) => !restricts || isShared(text)))
   );
 }

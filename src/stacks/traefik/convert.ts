@@ -94,9 +94,9 @@ export function convert(input: Input, assumptions: Assumptions): Conversion {
     for (const { kind, text } of notesBySource.get(source) ?? []) note(kind, text);
     if (refusal) note("missing", `its routers are left out: ${refusal}`);
     if (refusal || own.length === 0) return [];
-    for (const { router, closures, missing, remarks, policies } of own) {
+    for (const { router, closedReasons, missing, remarks, policies } of own) {
       for (const text of policies.flatMap((one) => one.remarks)) notes.push({ kind: "remark", text });
-      for (const { name, text } of closures) {
+      for (const { name, text } of closedReasons) {
         if (name === DOUBT)
           notes.push({ kind: "closed", text: `all routes stay closed: ${text}, and may keep clients out` });
         else note("closed", `router ${router.name} stays closed: ${text}`);

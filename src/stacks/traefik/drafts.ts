@@ -16,7 +16,7 @@ import type { Admission } from "./admission.js";
 import type { Destinations } from "./destinations.js";
 import type { EntryPoints, Listener } from "./entry-points.js";
 import type { KeptVariables } from "./kept-variables.js";
-import { addSettings, type Closure, orderFaults, type Policies, type Policy } from "./policies.js";
+import { addSettings, type ClosedReason, orderFaults, type Policies, type Policy } from "./policies.js";
 import { losesRedirect, redirectOf, withRedirectPaths } from "./redirects.js";
 
 export interface Draft {
@@ -40,7 +40,7 @@ export interface Draft {
   /** The keys of the route, with the settings of its policies. */
   readonly keys: Map<string, string>;
   readonly policies: readonly Policy[];
-  readonly closures: Closure[];
+  readonly closedReasons: ClosedReason[];
   /** What has no equivalent, and does not close the route. */
   readonly missing: readonly string[];
   readonly remarks: string[];
@@ -88,7 +88,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
   const destination = context.destinations.of(router);
   const settings = new Map<string, string>();
   const clashes = policies.flatMap((policy) => addSettings(settings, policy.settings));
-  const closure = (text: string, restricts = true): Closure => ({
+  const closedReason = (text: string, restricts = true): ClosedReason => ({
     name: policyName(variables.named(router.name)),
     text,
     restricts,
@@ -118,27 +118,32 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
   return matches.map(
     ({ host = "", hostPattern, path = "/", isExact = false, excluded = [], clients, others }, at): Draft => {
       const keys = new Map([["host", host], ["path", path], ...destination.keys, ...settings]);
-      const closures = [...policies.flatMap((policy) => policy.closures), ...faults.map((text) => closure(text))];
-      closures.push(...others.map((text) => closure(`its rule has ${text}, which no route can express`, false)));
-      if (doubt) closures.push({ name: DOUBT, text: doubt, restricts: true });
+      const closedReasons = [
+        ...policies.flatMap((policy) => policy.closedReasons),
+        ...faults.map((text) => closedReason(text)),
+      ];
+      closedReasons.push(
+        ...others.map((text) => closedReason(`its rule has ${text}, which no route can express`, false)),
+      );
+      if (doubt) closedReasons.push({ name: DOUBT, text: doubt, restricts: true });
       const site = { host: variables.filled(host), path: variables.sample("path", path).replace(/(?<=.)\/$/, "") };
       if (clients && addSettings(keys, new Map([["allow", clients.join(",")]])).length > 0) {
-        closures.push(closure("its rule and a middleware both list addresses"));
+        closedReasons.push(closedReason("its rule and a middleware both list addresses"));
       }
       const redirect = redirects[at];
       const stripped = redirect?.size ? [] : members.flatMap((one) => one.strippedPrefixes ?? []);
       const prefixes = stripped.map((prefix) => variables.sample("path", prefix).replace(/\/$/, ""));
       if (prefixes.includes(site.path)) keys.set("strip-prefix", "true");
       else if (prefixes.some((prefix) => site.path.startsWith(prefix) || covers(site, { ...site, path: prefix }))) {
-        closures.push(closure("it strips a prefix that is not its path"));
+        closedReasons.push(closedReason("it strips a prefix that is not its path"));
       }
       if (!redirect || isRedirectLost) {
-        closures.push(closure("its redirect does more than replace the host and the path prefix"));
+        closedReasons.push(closedReason("its redirect does more than replace the host and the path prefix"));
       }
       for (const [key, value] of redirect ?? []) keys.set(key, value);
       for (const key of ["port", "upstream", "redirect", "allow"]) {
         if (!keys.has(key) || takes(key, variables.sample(key, keys.get(key)!))) continue;
-        closures.push(closure(`a route cannot have its ${key}`));
+        closedReasons.push(closedReason(`a route cannot have its ${key}`));
         for (const one of [key, ...(DEPENDENT_KEYS[key] ?? [])]) keys.delete(one);
       }
       // Nothing here does what Traefik's own services do, and no other route may get their requests.
@@ -149,7 +154,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
       if (isDenied) keys.set("deny", "true");
       else if (!["port", "upstream", "redirect"].some((key) => keys.has(key))) {
         keys.set("port", "80");
-        closures.push(closure("no port was found for it, and 80 is a guess"));
+        closedReasons.push(closedReason("no port was found for it, and 80 is a guess"));
       }
       return {
         router,
@@ -161,7 +166,7 @@ function draftsAt(context: Context, router: Part, listener: Listener): readonly 
         host: site.host,
         path: variables.sample("path", path),
         isExact,
-        closures: isDenied ? [] : closures,
+        closedReasons: isDenied ? [] : closedReasons,
         hostPattern: hostPattern && variables.filled(hostPattern),
         excluded: excluded.map((one) => ({ ...one, path: variables.sample("path", one.path), written: one.path })),
         condition: others.length > 0 ? "other" : clients && "clients",

@@ -19,8 +19,8 @@ export interface RouteLabel {
 /** The values that switch off what a named route inherits, where that is not "none". */
 const DEFAULTS: Readonly<Record<string, string>> = { protocol: "http", certificate: "acme" };
 const OWN_KEYS = ["path", "path-match", "redirect", "redirect-status", "strip-prefix"];
-const MAX_CLOSURES = 3;
-/** Leaves room for the closures below the limit of a label. */
+const MAX_CLOSED_REASONS = 3;
+/** Leaves room for the reasons why a route is closed, below the limit of a label. */
 const MAX_POLICIES = 7;
 
 /** Lists the policies that a route names: those of middlewares that are defined elsewhere, and so may be shared. The others become labels. */
@@ -31,15 +31,16 @@ export function sharedPolicies({ policies, owner }: Draft): readonly Policy[] {
 }
 
 function policyNames(draft: Draft): readonly string[] {
-  const closures = [...new Set(draft.closures.map(({ name }) => UNCONVERTED + name))].slice(0, MAX_CLOSURES);
-  return [...sharedPolicies(draft).map(({ name }) => name), ...closures];
+  const unconverted = new Set(draft.closedReasons.map(({ name }) => UNCONVERTED + name));
+  const closedReasons = [...unconverted].slice(0, MAX_CLOSED_REASONS);
+  return [...sharedPolicies(draft).map(({ name }) => name), ...closedReasons];
 }
 
 export function labelsOf(drafts: readonly Draft[], variables: KeptVariables): readonly RouteLabel[] {
   // A named route inherits the policies of the main one, and so would be closed with it.
-  const rank = ({ closures, keys, path }: Draft) =>
+  const rank = ({ closedReasons, keys, path }: Draft) =>
     16 * Number(keys.has("deny")) +
-    8 * Math.sign(closures.length) +
+    8 * Math.sign(closedReasons.length) +
     4 * Number(keys.has("redirect")) +
     2 * Number(keys.has("path-match")) +
     Number(path !== "/");

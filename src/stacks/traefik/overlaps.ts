@@ -29,29 +29,30 @@ export function settleOverlaps(
   isPrinted: (route: Draft) => boolean,
 ): Settled {
   const index = new HostIndex(drafts, variables);
-  const settler = new Settler(variables, isPrinted);
+  const resolver = new OverlapResolver(variables, isPrinted);
   for (const draft of drafts) {
     const isNeedless = draft.keys.has("deny") || (draft.redirectsToHttps && draft.policies.every(isHarmless));
     if (draft.host === "" && !isNeedless)
-      settler.leftOut.push([draft, "its rule cannot be read, or has no host name that a route can have"]);
-    else if (!draft.owner && !isNeedless) settler.leftOut.push([draft, "its service was not found"]);
+      resolver.leftOut.push([draft, "its rule cannot be read, or has no host name that a route can have"]);
+    else if (!draft.owner && !isNeedless) resolver.leftOut.push([draft, "its service was not found"]);
   }
   // A host falls back on its wildcard.
   const hosts = index.hosts.toSorted((a, b) => Number(b.startsWith("*")) - Number(a.startsWith("*")));
-  const byHost = new Map(hosts.map((host) => [host, settler.settle(host, index.contenders(host))]));
-  const isUnused = ({ host, router, listener }: Draft) => host !== "" && !listener.isPlain && !settler.used.has(router);
+  const byHost = new Map(hosts.map((host) => [host, resolver.settle(host, index.contenders(host))]));
+  const isUnused = ({ host, router, listener }: Draft) =>
+    host !== "" && !listener.isPlain && !resolver.used.has(router);
   return {
     routes: index.hosts.flatMap((host) => byHost.get(host)!),
-    leftOut: settler.leftOut,
+    leftOut: resolver.leftOut,
     unused: drafts.filter(isUnused),
   };
 }
 
-function isHarmless({ settings, closures }: Draft["policies"][number]): boolean {
-  return closures.length === 0 && !["allow", "basic-auth", "forward-auth"].some((key) => settings.has(key));
+function isHarmless({ settings, closedReasons }: Draft["policies"][number]): boolean {
+  return closedReasons.length === 0 && !["allow", "basic-auth", "forward-auth"].some((key) => settings.has(key));
 }
 
-class Settler {
+class OverlapResolver {
   readonly leftOut: (readonly [Draft, string])[] = [];
   readonly used = new Set<Draft["router"]>();
   readonly #variables: KeptVariables;
@@ -124,7 +125,7 @@ class Settler {
     const { route, winners, losers, guards } = choice;
     for (const { router } of winners) this.used.add(router);
     for (const loser of losers) {
-      if (loser.router === route.router && route.closures.length > 0) continue;
+      if (loser.router === route.router && route.closedReasons.length > 0) continue;
       const isSameSite = loser.path === route.path && loser.isExact === route.isExact;
       const why = isSameSite
         ? `the router ${route.router.name} has the same host and path`
@@ -163,7 +164,7 @@ class Settler {
 
   #closed(route: Draft, text: string): Draft {
     const name = policyName(this.#variables.named(route.router.name));
-    return { ...route, closures: [...route.closures, { name, text, restricts: true }] };
+    return { ...route, closedReasons: [...route.closedReasons, { name, text, restricts: true }] };
   }
 }
 
@@ -177,14 +178,14 @@ function movesPrefix({ keys }: Draft): boolean {
 /** It keeps the other keys, so that it needs no labels to switch off what it inherits. */
 function denied(base: Draft): Draft {
   const keys = new Map([...base.keys].filter(([key]) => !MOVING_KEYS.includes(key))).set("deny", "true");
-  return { ...base, keys, closures: [], missing: [], remarks: [] };
+  return { ...base, keys, closedReasons: [], missing: [], remarks: [] };
 }
 
 function isSame(a: Draft, b: Draft): boolean {
-  const textOf = ({ keys, closures, path }: Draft) =>
+  const textOf = ({ keys, closedReasons, path }: Draft) =>
     JSON.stringify([
       [...keys].filter(([key]) => !["host", "path", "certificate"].includes(key)),
-      closures,
+      closedReasons,
       movesPrefix(a) && path,
     ]);
   return a.router === b.router && textOf(a) === textOf(b);
@@ -194,9 +195,9 @@ function isSame(a: Draft, b: Draft): boolean {
 function keepsOut(route: Draft, other: Draft): boolean {
   const listen = other.keys.get("listen");
   // Also a condition that refuses nobody may leave requests to no router at all.
-  const closures = other.closures.map((closure) => ({ ...closure, restricts: true }));
+  const closedReasons = other.closedReasons.map((closedReason) => ({ ...closedReason, restricts: true }));
   const isAtSame = !listen || listen === route.keys.get("listen");
-  return route.keys.has("deny") || (isAtSame && isAsStrict(route, { ...other, closures }));
+  return route.keys.has("deny") || (isAtSame && isAsStrict(route, { ...other, closedReasons }));
 }
 
 /** A route matches whole segments unless it says otherwise. That will do wherever the difference lets nobody in, and moves no path that a rule names. */

@@ -12,7 +12,7 @@ const LOGIN_URL = /^(https?:\/\/)([\w-]+)((?:[:/].*)?)$/s;
 const ADMITS_NOBODY = /^(?:header\.|hsts$|cors$)/;
 
 /** Why a route stays closed. */
-export interface Closure {
+export interface ClosedReason {
   /** The end of the name of a policy that does not exist. */
   readonly name: string;
   readonly text: string;
@@ -25,7 +25,7 @@ export interface Policy {
   readonly name: string;
   readonly members: readonly Middleware[];
   readonly settings: ReadonlyMap<string, string>;
-  readonly closures: readonly Closure[];
+  readonly closedReasons: readonly ClosedReason[];
   readonly remarks: readonly string[];
   /** The commands that create its secrets. */
   readonly secrets: readonly string[];
@@ -58,10 +58,10 @@ export class Policies {
         ...about(({ faults }) => faults),
         ...clashes.map((key) => `the chain ${reference} needs ${key} twice`),
       ];
-      const closures = faults.map((text) => ({ name, text, restricts: true }));
+      const closedReasons = faults.map((text) => ({ name, text, restricts: true }));
       const login = LOGIN_URL.exec(settings.get("forward-auth") ?? "")?.[2] ?? "";
       const needsStack = this.#input.isCompose && this.#input.serviceAt(login) !== undefined;
-      return { name, members, settings, closures, remarks: about(({ remarks }) => remarks), secrets, needsStack };
+      return { name, members, settings, closedReasons, remarks: about(({ remarks }) => remarks), secrets, needsStack };
     });
   }
 

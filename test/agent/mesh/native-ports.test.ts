@@ -64,7 +64,7 @@ async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> 
   const [first, second] = hosts.hosts as Pair;
   const client = hosts.client.namespace;
   const own = address6(hosts.client);
-  const entrance = address6(first.host);
+  const hostAddress = address6(first.host);
   await startWeb(hosts);
   t.is(hosts.run(first.host.namespace, ["ip", "-6", "address", "show", "tswarm0", "scope", "global"]), "");
   const overIpv4 = await openEcho(client, first.host.address);
@@ -75,9 +75,9 @@ async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> 
 
   const mesh = pairedIpv6("10.0.0.2");
   const local = [`web.1 ${mesh}`, `web.2 ${mesh}`];
-  t.deepEqual(await distinct(first.host.namespace, "tcp", entrance, 8080, 4), local, "from the host itself");
-  t.deepEqual(await distinct(first.sandbox("web1"), "tcp", entrance, 8080, 4), local, "from a task of the host");
-  t.deepEqual(await ask(client, "tcp", entrance, 80, 1), ["error ECONNREFUSED"], "the target port is closed");
+  t.deepEqual(await distinct(first.host.namespace, "tcp", hostAddress, 8080, 4), local, "from the host itself");
+  t.deepEqual(await distinct(first.sandbox("web1"), "tcp", hostAddress, 8080, 4), local, "from a task of the host");
+  t.deepEqual(await ask(client, "tcp", hostAddress, 80, 1), ["error ECONNREFUSED"], "the target port is closed");
 
   using outside = openNamespace(client);
   const listener = await listenTcp(outside, { address: own, port: 0 }, (socket) => socket.resume().end("reached"));
@@ -87,13 +87,17 @@ async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> 
 
   await tell(hosts, nativeRows(hosts, [DRAINING, ACTIVE], 3));
   for (const protocol of ["tcp", "udp"]) {
-    t.deepEqual(await distinct(client, protocol, entrance, 8080, 4), [`web.2 ${own}`], "a draining task gets nothing");
+    t.deepEqual(
+      await distinct(client, protocol, hostAddress, 8080, 4),
+      [`web.2 ${own}`],
+      "a draining task gets nothing",
+    );
   }
-  t.true((await (await openEcho(client, entrance))(LARGE)) === LARGE, "the overlay's MTU is below the client's");
-  t.true(await echoesDatagram(client, entrance, 4000), "datagrams in fragments");
+  t.true((await (await openEcho(client, hostAddress))(LARGE)) === LARGE, "the overlay's MTU is below the client's");
+  t.true(await echoesDatagram(client, hostAddress, 4000), "datagrams in fragments");
   // iptables cannot track connections separately for each neighbour.
   if (first.facts.packetFilter === "nftables") {
-    const samePort = [process.execPath, `${SOURCE}/same-port.mjs`, "8080", entrance, address6(second.host)];
+    const samePort = [process.execPath, `${SOURCE}/same-port.mjs`, "8080", hostAddress, address6(second.host)];
     t.deepEqual([...new Set(hosts.run(client, samePort).split("\n"))], [`web.2 ${own}`], "one port to two hosts");
   }
 
@@ -108,10 +112,14 @@ async function checkPaths(t: ExecutionContext, hosts: MeshHosts): Promise<void> 
   await tell(hosts, nativeRows(hosts, [ACTIVE, DRAINING], 4));
   t.true((await (await openEcho(client, "2001:db8:2::1"))(LARGE)) === LARGE, "the task learns the MTU of the way back");
 
-  const draining = await openEcho(client, entrance);
+  const draining = await openEcho(client, hostAddress);
   const relayed = nativeRows(hosts, [DRAINING, ACTIVE], 5);
   await tell(hosts, { ...relayed, services: rows(hosts, BOTH_ACTIVE, 5).services });
-  t.deepEqual(await ask(client, "tcp", entrance, 8080, 1), ["error ECONNREFUSED"], "new clients are the relay's again");
+  t.deepEqual(
+    await ask(client, "tcp", hostAddress, 8080, 1),
+    ["error ECONNREFUSED"],
+    "new clients are the relay's again",
+  );
   t.is(await draining("kept"), "kept", "a connection outlives the label");
 
   await Promise.all(hosts.hosts.map((host, index) => host.change({ kind: "task", task: WEB[index]! })));
@@ -138,7 +146,7 @@ kernelTest(
       const [first, second] = hosts.hosts as Pair;
       const client = hosts.client.namespace;
       const own = address6(hosts.client);
-      const entrance = address6(first.host);
+      const hostAddress = address6(first.host);
       await startWeb(hosts);
       hosts.run(first.host.namespace, ["sysctl", "--ignore", "net.bridge.bridge-nf-call-ip6tables=0"]);
       await makeNative(hosts);
@@ -156,22 +164,22 @@ kernelTest(
       const known = nativeRows(hosts, BOTH_ACTIVE, 3);
       const endpoints = known.endpoints.map((row) => ({ ...row, isUnreachable: row.nodeId === second.nodeId }));
       await first.change({ kind: "rows", update: { ...known, endpoints } });
-      t.deepEqual(await distinct(client, "tcp", entrance, 8080, 4), [`web.1 ${own}`]);
+      t.deepEqual(await distinct(client, "tcp", hostAddress, 8080, 4), [`web.1 ${own}`]);
 
       const hashed = nativeRows(hosts, BOTH_ACTIVE, 4);
       await tell(hosts, { ...hashed, services: hashed.services.map((row) => ({ ...row, algorithm: "source-hash" })) });
-      const chosen = await distinct(client, "tcp", entrance, 8080, 4);
+      const chosen = await distinct(client, "tcp", hostAddress, 8080, 4);
       t.is(chosen.length, 1);
       t.deepEqual(await distinct(client, "tcp", address6(second.host), 8080, 4), chosen, "all nodes choose alike");
 
       const other = "2001:db8::99";
       hosts.run(first.host.namespace, ["ip", "address", "add", `${other}/64`, "dev", "eth0", "nodad"]);
-      hosts.run(client, ["ip", "route", "add", pairedIpv6("0.0.0.0/0"), "via", entrance]);
+      hosts.run(client, ["ip", "route", "add", pairedIpv6("0.0.0.0/0"), "via", hostAddress]);
       const onBridge = (id: string) =>
         /inet6 (fd[^/]+)/.exec(hosts.run(first.sandbox(id), ["ip", "-6", "address", "show", "eth1"]))![1]!;
       const ways = {
-        mesh: [entrance, 8080],
-        host: [entrance, 8081],
+        mesh: [hostAddress, 8080],
+        host: [hostAddress, 8081],
         "other address": [other, 8080],
         "other address in host mode": [other, 8081],
         "ingress sandbox": [onBridge("ingress"), 8080],
@@ -181,7 +189,7 @@ kernelTest(
       await first.change({ kind: "task", task: neighbour });
       const fromNeighbour = async (address: string, port: number) =>
         (await ask(first.sandbox("other"), "tcp", address, port, 1, { patienceMs: 1000 })).join();
-      t.regex(await fromNeighbour(entrance, 8081), /^web\.1 /);
+      t.regex(await fromNeighbour(hostAddress, 8081), /^web\.1 /);
       t.regex(await fromNeighbour(onBridge("web1"), 80), /^error/, "tasks do not reach each other on the bridge");
 
       const openWays = async (addresses: readonly string[], revision: number) => {
@@ -207,7 +215,7 @@ kernelTest(
         }
         return open;
       };
-      t.deepEqual(await openWays([entrance], 5), ["mesh", "host"]);
+      t.deepEqual(await openWays([hostAddress], 5), ["mesh", "host"]);
       t.deepEqual(await openWays(["eth0"], 6), Object.keys(ways).slice(0, 4));
       t.deepEqual(await openWays([first.host.address, "::1", "fe80::/64"], 7), []);
     }),

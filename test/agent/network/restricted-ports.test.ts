@@ -18,7 +18,7 @@ function rulesFor(addresses: readonly string[] | undefined, protocol: TransportP
 }
 
 test("a port is translated only where it is published", (t) => {
-  const cases: readonly (readonly [addresses: readonly string[], entrances: readonly string[]])[] = [
+  const cases: readonly (readonly [addresses: readonly string[], origins: readonly string[]])[] = [
     [["127.0.0.1"], ["output 127.0.0.1/32"]],
     [["10.0.0.0/24"], ["prerouting 10.0.0.0/24", "output 10.0.0.0/24"]],
     [["0.0.0.0/0"], ["prerouting 0.0.0.0/0 !127.0.0.0/8", "output 0.0.0.0/0"]],
@@ -34,7 +34,7 @@ test("a port is translated only where it is published", (t) => {
     [["what a later release means"], []],
     [[], []],
   ];
-  for (const [addresses, entrances] of cases) {
+  for (const [addresses, origins] of cases) {
     const rules = rulesFor(addresses);
     validateRules(rules);
     const found = rules
@@ -44,7 +44,7 @@ test("a port is translated only where it is published", (t) => {
           .filter(Boolean)
           .join(" "),
       );
-    t.deepEqual(found, entrances);
+    t.deepEqual(found, origins);
   }
   t.deepEqual(
     rulesFor(["wg0"], "sctp").flatMap(({ match, action }) => (match.protocol === "sctp" ? action.kind : [])),

@@ -21,10 +21,17 @@ function facts(nodes: string, holders: string): Facts {
   const places = nodes.split(" ").map((text): Place => {
     const [id = "", blobs = "", ...flags] = text.split(/[:,]/);
     const state = flags.includes("down") ? "down" : flags.includes("silent") ? "silent" : "up";
-    const stock = { digests: new Set(blobs), freeBytes: flags.includes("full") ? 5 : 100 };
+    const inventory = { digests: new Set(blobs), freeBytes: flags.includes("full") ? 5 : 100 };
     const isManager = flags.includes("manager");
     const isDrained = flags.includes("drained");
-    return { id, name: id, isManager, isDrained, state, stock: state === "up" && blobs !== "?" ? stock : undefined };
+    return {
+      id,
+      name: id,
+      isManager,
+      isDrained,
+      state,
+      inventory: state === "up" && blobs !== "?" ? inventory : undefined,
+    };
   });
   const blobs = [..."xy"].map((digest) => ({ digest, sizeBytes: 10 }));
   return { places, holders: [...holders], blobs, nowMs: NOW_MS };

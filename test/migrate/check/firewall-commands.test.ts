@@ -141,10 +141,14 @@ kernelTest("firewalld gets its own commands, since it owns its table", { needs: 
 
 function check({ router }: Network): readonly Finding[] {
   return inNamespace(router, () => {
-    const { rules, entrances } = observeKernel(NEW.name);
+    const { rules, hostAddresses } = observeKernel(NEW.name);
     const bridges = { oldBridge: OLD, newBridge: NEW, defaultBridge: undefined };
-    const outer = entrances.filter(({ link }) => link === "c0");
-    return firewallFindings({ ...bridges, rules, entrances: outer, ports: PORTS, files: new Map() }, "host r", false);
+    const outer = hostAddresses.filter(({ link }) => link === "c0");
+    return firewallFindings(
+      { ...bridges, rules, hostAddresses: outer, ports: PORTS, files: new Map() },
+      "host r",
+      false,
+    );
   });
 }
 

@@ -35,7 +35,7 @@ function factsOf({ ip = "", more = "", ip6, ...facts }: Case): FirewallFacts {
       ip: ruleset("iptables", filterTable(`-P FORWARD${DOCKER_RULES}\n${ip}`) + more),
       ip6: ruleset("ip6tables", filterTable(ip6 ?? "")),
     },
-    entrances: [ETH0, ...(ip6 === undefined ? [] : [{ link: "eth0", address: "2001:db8::1" }])],
+    hostAddresses: [ETH0, ...(ip6 === undefined ? [] : [{ link: "eth0", address: "2001:db8::1" }])],
     ports: [MESH],
     oldBridge: { name: "docker_gwbridge", subnet: "172.18.0.0/16" },
     defaultBridge: undefined,
@@ -155,7 +155,7 @@ const CASES: readonly (readonly [
     "a rule for one of two addresses",
     {
       ip: "DOCKER-USER -d 172.18.0.2/32 -m conntrack --ctorigdst 203.0.113.2 -j DROP",
-      entrances: [ETH0, { ...ETH0, address: "203.0.113.2" }],
+      hostAddresses: [ETH0, { ...ETH0, address: "203.0.113.2" }],
     },
     [/would open over IPv4 on 203\.0\.113\.2 /, /simply be copied/, REFUSED],
     [

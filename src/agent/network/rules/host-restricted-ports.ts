@@ -32,7 +32,7 @@ export interface RestrictedTarget {
 }
 
 /** Connections that may reach a port: those that arrive from outside, or those of the host's own programs. */
-interface Entrance {
+interface TrafficOrigin {
   /** Part of a rule's key. */
   readonly name: string;
   readonly hook: "prerouting" | "output";
@@ -43,13 +43,13 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
   const rules = new Map<string, { readonly rule: PacketRule; readonly ports: Set<number> }>();
   const add = (key: string, hook: PacketRule["hook"], match: PacketMatch, action: PacketAction, port: number) =>
     getOrAdd(rules, key, () => ({ rule: { key, hook, match, action }, ports: new Set<number>() })).ports.add(port);
-  const known = new Map<string, readonly Entrance[]>();
+  const known = new Map<string, readonly TrafficOrigin[]>();
   for (const { protocol, publishedPort, addresses, address, targetPort } of targets) {
-    const entrances = addresses.flatMap((one) => getOrAdd(known, one, () => entrancesOf(one, family)));
-    if (entrances.length === 0) continue;
+    const origins = addresses.flatMap((one) => getOrAdd(known, one, () => originsOf(one, family)));
+    if (origins.length === 0) continue;
     const to = `${protocol}/${address}`;
     const dnat = { kind: "dnat", address, ...(targetPort !== undefined && { port: targetPort }) } as const;
-    for (const { name, hook, match } of entrances) {
+    for (const { name, hook, match } of origins) {
       if (protocol === "sctp" && RELAY.some((one) => one.name === name)) continue;
       add(`only/${to}${targetPort ? `:${targetPort}` : ""}/${name}`, hook, { ...match, protocol }, dnat, publishedPort);
     }
@@ -66,13 +66,13 @@ export function restrictedPortRules(targets: readonly RestrictedTarget[], family
 }
 
 /** The ways of the relay for IPv6 clients: for neighbours, and for all others. */
-const RELAY: readonly Entrance[] = [
+const RELAY: readonly TrafficOrigin[] = [
   { name: "proxy", hook: "output", match: { destination: `${PROXY_ADDRESS}/32` } },
   { name: "relay", hook: "output", match: { destination: RELAY_RANGE } },
 ];
 
 /** Returns none for text that this release cannot read, which a row may hold. */
-function entrancesOf(address: string, family: Family): readonly Entrance[] {
+function originsOf(address: string, family: Family): readonly TrafficOrigin[] {
   const proxy = family === "ip" ? RELAY : [];
   if (address === "lo") return [{ name: "local/all", hook: "output", match: { destinationLocal: true } }];
   if (isInterface(address)) {
@@ -86,7 +86,7 @@ function entrancesOf(address: string, family: Family): readonly Entrance[] {
   if (Object.values(RELAYED_IPV6).some((relayed) => includes(rangeOf(relayed)!, range))) return [];
   const destination = formatRange(range);
   const match = { destination, destinationLocal: true };
-  const local: Entrance = { name: `local/${destination}`, hook: "output", match };
+  const local: TrafficOrigin = { name: `local/${destination}`, hook: "output", match };
   const loopback = rangeOf(LOOPBACK)!;
   if (includes(loopback, range)) return [local];
   // The kernel drops what comes from outside for a loopback address, but only after the translation.

@@ -45,8 +45,8 @@ export function hostResourceProblems(snapshot: ClusterSnapshot, nowMs: number): 
       const cpus = sumOf(tasks, (one) => one.cpuPercent) / 100;
       return service ? { service, tasks, cpus, memoryBytes: sumOf(tasks, (one) => one.memoryBytes) } : [];
     });
-    const the = { snapshot, node, host: resources.host, shares, nowMs };
-    return [...memoryProblems(the), ...neighbourProblems(the)];
+    const hostCase = { snapshot, node, host: resources.host, shares, nowMs };
+    return [...memoryProblems(hostCase), ...neighbourProblems(hostCase)];
   });
 }
 

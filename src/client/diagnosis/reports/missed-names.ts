@@ -62,17 +62,22 @@ export function missedServices(snapshot: ClusterSnapshot): ReadonlyMap<string, r
   return missed;
 }
 
-function problemOf(the: ServiceCase, miss: MissedName, candidates: readonly Holder[]): Problem | undefined {
-  const { snapshot, service, nowMs } = the;
+function problemOf(serviceCase: ServiceCase, miss: MissedName, candidates: readonly Holder[]): Problem | undefined {
+  const { snapshot, service, nowMs } = serviceCase;
   const least = Math.min(...candidates.map((one) => distance(service, one)));
   const closest = candidates.filter((one) => distance(service, one) === least);
   const holder = closest.find((one) => !isStopped(one.service)) ?? closest[0]!;
   if (least === UNRELATED && closest.some((one) => one.service !== holder.service)) return undefined;
   const isOwn = least === 0 && holder.service === service;
-  const advice = isOwn ? peersAdvice(the, miss) : least === 0 ? scaleAdvice(holder) : networkAdvice(the, holder);
+  const advice = isOwn
+    ? peersAdvice(serviceCase, miss)
+    : least === 0
+      ? scaleAdvice(holder)
+      : networkAdvice(serviceCase, holder);
   // Discovery, as by Prometheus, asks for the tasks of a stopped service for ever.
   const mayBeOptional = least === UNRELATED || (least === 0 && !isOwn && miss.name.startsWith("tasks."));
-  if (!advice || !((!mayBeOptional && isRetried(snapshot, miss)) || precedesFailure(the, miss))) return undefined;
+  if (!advice || !((!mayBeOptional && isRetried(snapshot, miss)) || precedesFailure(serviceCase, miss)))
+    return undefined;
   return {
     kind: "missed-name",
     key: `service/${service.id}/missed-name`,
@@ -92,13 +97,13 @@ function isRetried({ tasks }: ClusterSnapshot, { taskId, count, firstAgeMs, last
   return task !== undefined && !hasEnded(task) && isLasting && lastAgeMs < RETRIES.withinMs;
 }
 
-function precedesFailure(the: ServiceCase, { taskId, lastAgeMs }: MissedName): boolean {
-  const { tasks } = the.snapshot;
+function precedesFailure(serviceCase: ServiceCase, { taskId, lastAgeMs }: MissedName): boolean {
+  const { tasks } = serviceCase.snapshot;
   const asked = tasks.get(taskId);
-  return diagnoseService(the).problems.some(({ problem }) => {
+  return diagnoseService(serviceCase).problems.some(({ problem }) => {
     const failed = tasks.get(problem.taskId ?? "");
     if (!failed || !asked || failed.specVersion?.index !== asked.specVersion?.index) return false;
-    return the.nowMs - lastAgeMs >= changedMs(failed) - BEFORE_FAILURE_MS;
+    return serviceCase.nowMs - lastAgeMs >= changedMs(failed) - BEFORE_FAILURE_MS;
   });
 }
 

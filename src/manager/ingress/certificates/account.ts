@@ -13,7 +13,7 @@ import { accountFailure } from "./plan.js";
 import { ACCOUNTS, authorityKey, changeAccount } from "./records.js";
 import { sealKey, unsealKey } from "./sealed-keys.js";
 
-export class AccountKeeper {
+export class AccountRegistrar {
   readonly client: AcmeClient;
   readonly #job: Job;
   readonly #directory: string;

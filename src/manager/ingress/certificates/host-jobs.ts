@@ -7,7 +7,7 @@ import type { LookUp } from "../acme/look-up.js";
 import { txtValue } from "../acme/signing.js";
 import type { Proxies } from "../contract.js";
 import { ingressSettings } from "../settings.js";
-import { AccountKeeper } from "./account.js";
+import { AccountRegistrar } from "./account.js";
 import { unreachableProblem } from "./ca-problems.js";
 import { testUrl } from "./challenge-url.js";
 import { publishTxt } from "./dns-challenge.js";
@@ -40,12 +40,12 @@ const NO_PROXY = problemOf(
 export class HostJobs {
   readonly options: HostJobsOptions;
   readonly #ended = new AbortController();
-  readonly #accounts: AccountKeeper;
+  readonly #accounts: AccountRegistrar;
   #probe: ProxyChallenge | undefined;
 
   constructor(options: HostJobsOptions) {
     this.options = options;
-    this.#accounts = new AccountKeeper(new AcmeClient(options), this.#jobWith(this.#ended.signal));
+    this.#accounts = new AccountRegistrar(new AcmeClient(options), this.#jobWith(this.#ended.signal));
   }
 
   /** The challenge of the URL test. It stays the same from one test to the next, so that tests do not change the proxies. */

@@ -1,6 +1,6 @@
 /** What the check of a host's firewall starts from. */
 import type { Ruleset } from "../../../../netns/host-firewall/firewalls.js";
-import type { Entrance, Target } from "../../../firewall/outcome.js";
+import type { InterfaceAddress, Target } from "../../../firewall/outcome.js";
 
 export const DOCKER_BRIDGE = "docker_gwbridge";
 
@@ -22,7 +22,7 @@ export interface PublishedPort {
 
 export interface FirewallFacts {
   readonly rules: Readonly<Record<"ip" | "ip6", Ruleset>>;
-  readonly entrances: readonly Entrance[];
+  readonly hostAddresses: readonly InterfaceAddress[];
   readonly ports: readonly PublishedPort[];
   /** `docker_gwbridge`; undefined before the engine has created it. */
   readonly oldBridge: Bridge | undefined;

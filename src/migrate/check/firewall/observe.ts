@@ -13,7 +13,7 @@ import { hostRoutes } from "../../../../overlay/underlay.js";
 import { BRIDGE_SUBNETS, freeSubnet, savedGatewaySubnet } from "../../../agent/network/gateway-addresses.js";
 import { PortConfig_PublishMode as PublishMode } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { attempt } from "../../../async/attempt.js";
-import { hostEntrances } from "../../../firewall/native-ports.js";
+import { interfaceAddresses } from "../../../firewall/native-ports.js";
 import { readIfExists } from "../../../host/missing-file.js";
 import { bareAddress } from "../../../model/address.js";
 import { TASK_LABEL } from "../../../model/labels/spec-labels.js";
@@ -60,7 +60,7 @@ const MAX_FILE_BYTES = 1024 * 1024;
 
 /** @param survey undefined on a worker, whose engine knows only the ports that have a task @throws PacketFilterError, NetlinkError, ClientError */
 export async function observeFirewall(host: ThisHost, survey: Survey | undefined): Promise<FirewallFacts> {
-  const { rules, entrances } = observeKernel(GATEWAY_BRIDGE);
+  const { rules, hostAddresses } = observeKernel(GATEWAY_BRIDGE);
   const [oldBridge, engineBridge, containers] = await Promise.all([
     bridgeOf(host, DOCKER_BRIDGE),
     bridgeOf(host, "bridge"),
@@ -89,7 +89,7 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
   const saved = host.daemon && savedGatewaySubnet(host.daemon.stateDir);
   return {
     rules,
-    entrances,
+    hostAddresses,
     // What the host itself knows about a port comes first, and is kept.
     ports: [...new Map(ports.toReversed().map((one) => [`${one.port}/${one.protocol}`, one])).values()].reverse(),
     oldBridge,
@@ -100,7 +100,7 @@ export async function observeFirewall(host: ThisHost, survey: Survey | undefined
 }
 
 /** Reads the network namespace that the calling thread is in. @throws PacketFilterError, NetlinkError */
-export function observeKernel(bridge: string): Pick<FirewallFacts, "rules" | "entrances"> {
+export function observeKernel(bridge: string): Pick<FirewallFacts, "rules" | "hostAddresses"> {
   for (const flavour of nftablesGeneration() === undefined ? (["legacy"] as const) : (["nft", "legacy"] as const)) {
     const found = findIptables(flavour);
     const hasRules = (["ip", "ip6"] as const).some((family) => tableNames(flavour, family).has("filter"));
@@ -108,7 +108,7 @@ export function observeKernel(bridge: string): Pick<FirewallFacts, "rules" | "en
   }
   return {
     rules: { ip: readRuleset("ip", bridge, nftRuleTexts), ip6: readRuleset("ip6", bridge, nftRuleTexts) },
-    entrances: hostEntrances(bridge),
+    hostAddresses: interfaceAddresses(bridge),
   };
 }
 

@@ -5,8 +5,8 @@ import { type SavedTable, wordAfter } from "../../../../netns/packet-filter/ipta
 import { type ClientRange, type Clients, clientsOf } from "../../../firewall/clients.js";
 import {
   closingRule,
-  type Entrance,
   familyOf,
+  type InterfaceAddress,
   isMoreOpen,
   type Outcome,
   outcomeOf,
@@ -35,7 +35,7 @@ export type PortChange = { readonly port: PublishedPort } & (
   | { readonly kind: "command"; readonly command: string }
 );
 
-interface Scene {
+interface FirewallComparison {
   readonly facts: FirewallFacts;
   readonly bridges: readonly IpRange[];
   readonly before: readonly ObservedFirewall[];
@@ -46,9 +46,9 @@ interface Scene {
 
 /** @param copied the rules whose copies for the new bridge the operator is told to add */
 export function portChanges(facts: FirewallFacts, copied: readonly RuleUse[]): readonly PortChange[] {
-  const { rules, oldBridge, newBridge, defaultBridge, entrances } = facts;
+  const { rules, oldBridge, newBridge, defaultBridge, hostAddresses } = facts;
   const after = firewallsOf(rules.ip, (table) => withOurs(table, newBridge.name));
-  const scene: Scene = {
+  const comparison: FirewallComparison = {
     facts,
     bridges: [oldBridge, defaultBridge, newBridge].flatMap((bridge) => (bridge ? rangeOf(bridge.subnet)! : [])),
     before: firewallsOf(rules.ip, withPortsPublished).filter(({ table }) => table !== "ip docker-bridges"),
@@ -57,14 +57,16 @@ export function portChanges(facts: FirewallFacts, copied: readonly RuleUse[]): r
     ipv6: firewallsOf(rules.ip6, (table) => table),
   };
   return facts.ports.flatMap((port) => {
-    const compared = entrances.filter((one) => familyOf(one) === 4).map((one) => compareIpv4(scene, port, one));
+    const compared = hostAddresses
+      .filter((one) => familyOf(one) === 4)
+      .map((one) => compareIpv4(comparison, port, one));
     const isNewOnIpv6 = !port.hasIpv6 && port.protocol !== "sctp";
-    const ofIpv6 = entrances
-      .filter((entrance) => isNewOnIpv6 && familyOf(entrance) === 6)
-      .flatMap((entrance) => {
-        const onLink = compared.filter(({ link }) => link === entrance.link);
+    const ofIpv6 = hostAddresses
+      .filter((hostAddress) => isNewOnIpv6 && familyOf(hostAddress) === 6)
+      .flatMap((hostAddress) => {
+        const onLink = compared.filter(({ link }) => link === hostAddress.link);
         const today = (onLink.length > 0 ? onLink : compared).map(({ forStrangers }) => forStrangers);
-        return compareIpv6(scene, port, entrance, today);
+        return compareIpv6(comparison, port, hostAddress, today);
       });
     return [...compared.flatMap(({ changes }) => changes), ...ofIpv6];
   });
@@ -76,25 +78,25 @@ export function sandboxAddress({ subnet }: Bridge): string {
 }
 
 function compareIpv4(
-  scene: Scene,
+  comparison: FirewallComparison,
   port: PublishedPort,
-  entrance: Entrance,
+  hostAddress: InterfaceAddress,
 ): { readonly link: string; readonly changes: readonly PortChange[]; readonly forStrangers: Outcome } {
-  const { newBridge, entrances } = scene.facts;
-  const { link } = entrance;
+  const { newBridge, hostAddresses } = comparison.facts;
+  const { link } = hostAddress;
   const target = { link: newBridge.name, address: sandboxAddress(newBridge), port: port.targetPort };
   const paths = [
-    { firewalls: scene.before, entrance, port, target: port.today },
-    { firewalls: scene.after, entrance, port, target },
-    { firewalls: scene.withCopies, entrance, port, target },
+    { firewalls: comparison.before, hostAddress, port, target: port.today },
+    { firewalls: comparison.after, hostAddress, port, target },
+    { firewalls: comparison.withCopies, hostAddress, port, target },
   ];
-  const ranges = rangesOn(paths, scene.bridges);
+  const ranges = rangesOn(paths, comparison.bridges);
   const [before, after, copied] = paths.map((path) => {
     const outcomes = new Map(ranges.all.map((range) => [range, outcomeOf(path, range.sample)]));
     return (range: ClientRange) => outcomes.get(range)!;
   }) as [Lookup, Lookup, Lookup];
-  const isShared = entrances.some((one) => one !== entrance && one.link === link && familyOf(one) === 4);
-  const address = isShared ? entrance.address : undefined;
+  const isShared = hostAddresses.some((one) => one !== hostAddress && one.link === link && familyOf(one) === 4);
+  const address = isShared ? hostAddress.address : undefined;
 
   const difference = (kind: "opens" | "closes", open: Lookup, closed: Lookup): PortChange[] => {
     const differs = (range: ClientRange) => isMoreOpen(open(range), closed(range));
@@ -127,8 +129,13 @@ function compareIpv4(
 type Lookup = (range: ClientRange) => Outcome;
 
 /** @param today what becomes of strangers over IPv4 */
-function compareIpv6(scene: Scene, port: PublishedPort, entrance: Entrance, today: readonly Outcome[]): PortChange[] {
-  const path = { firewalls: scene.ipv6, entrance, port, target: undefined };
+function compareIpv6(
+  comparison: FirewallComparison,
+  port: PublishedPort,
+  hostAddress: InterfaceAddress,
+  today: readonly Outcome[],
+): PortChange[] {
+  const path = { firewalls: comparison.ipv6, hostAddress, port, target: undefined };
   const { all, strangers, tooLong } = rangesOn([path], []);
   const outcomes = all.map(({ sample }) => outcomeOf(path, sample));
   if (outcomes.every(({ state }) => state === "closed")) return [];

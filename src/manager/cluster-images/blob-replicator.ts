@@ -32,7 +32,7 @@ const LISTS_AT_ONCE = 32;
 /** Bounds the size of a transaction, and of a call. */
 const MAX_REMOVALS = 100;
 
-export class Keeper implements LeaderPart {
+export class BlobReplicator implements LeaderPart {
   readonly nodes: NodeBlobs;
   /** The blobs that users are sending. Their images stay, however long that takes. */
   readonly uploads = new Set<Blob>();
@@ -154,11 +154,11 @@ export class Keeper implements LeaderPart {
 
   /** Every node is asked once, because it may have been a holder that the records do not know. */
   #listNodes({ places, holders, nowMs }: Facts): void {
-    const due = places.filter(({ id, state, stock }) => {
+    const due = places.filter(({ id, state, inventory }) => {
       const ageMs = nowMs - (this.nodes.listedMs(id) ?? Number.NEGATIVE_INFINITY);
       if (state === "down" || this.nodes.isBusy(id)) return false;
-      if (holders.includes(id)) return ageMs >= (stock ? LIST_EVERY_MS : ROUND_MS);
-      return stock?.digests.size !== 0 && ageMs >= LIST_EVERY_MS;
+      if (holders.includes(id)) return ageMs >= (inventory ? LIST_EVERY_MS : ROUND_MS);
+      return inventory?.digests.size !== 0 && ageMs >= LIST_EVERY_MS;
     });
     const busy = places.filter(({ id }) => this.nodes.isBusy(id)).length;
     const others = due.filter(({ id }) => !holders.includes(id)).slice(0, Math.max(0, LISTS_AT_ONCE - busy));

@@ -19,7 +19,7 @@ import { groupRefusals, MISFIT } from "./placement.js";
 /** How often a sidecar that does not fit looks for a better node. Any task's end may make room, and the search reads the whole cluster. */
 const SEARCH_MS = 10_000;
 
-export class SidecarKeeper implements Reconciler {
+export class SidecarReconciler implements Reconciler {
   readonly name = "sidecars";
   readonly selectors: readonly Selector[] = [{ kind: "service" }, { kind: "task" }];
   readonly #context: Pick<FeatureContext, "store" | "random" | "features">;

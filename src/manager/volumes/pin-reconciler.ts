@@ -34,7 +34,7 @@ interface Inquiry {
   readonly serviceIds: Set<string>;
 }
 
-export class PinKeeper implements Reconciler {
+export class PinReconciler implements Reconciler {
   readonly name = "volume pins";
   readonly selectors: readonly Selector[] = [{ kind: "task" }, { kind: "service" }, { kind: "node" }, PINS.selector];
   readonly #store: Store;

@@ -4,7 +4,7 @@ import type { ThisHost } from "../this-host.js";
 import type { MigrationRecord } from "./move-folder.js";
 
 /** What differs between the move of one host among several and that of an only host. Each method may be repeated. */
-export interface Way {
+export interface MoveStrategy {
   /** Returns a connection with a manager's rights. @throws ClientError */
   connect(host: ThisHost): Promise<Connection>;
   /** Called when a call has failed, so that the next one may take another path. */
