@@ -89,12 +89,13 @@ export class ClientAuthenticator {
         "this node is not a manager and cannot check whether the certificate was revoked: connect to a manager",
       );
     }
-    const cluster = await this.#cachedCluster();
-    const isKnown = clientCertificates(cluster.spec?.annotations?.labels).some(
-      (one) =>
-        one.id === id && cluster.id === organization && one.isReadOnly === isReadOnly && one.expiresMs > Date.now(),
-    );
-    if (!isKnown)
+    const isValidIn = (cluster: Cluster): boolean =>
+      clientCertificates(cluster.spec?.annotations?.labels).some(
+        (one) =>
+          one.id === id && cluster.id === organization && one.isReadOnly === isReadOnly && one.expiresMs > Date.now(),
+      );
+    // The certificate may be newer than the cached list.
+    if (!isValidIn(await this.#cachedCluster()) && !isValidIn(await this.#readCluster()))
       throw new ApiError(403, "this client certificate was revoked or has expired: create a new one on a manager");
     return isReadOnly ? "read" : "all";
   }
@@ -107,7 +108,10 @@ export class ClientAuthenticator {
   }
 
   #cachedCluster(): Promise<Cluster> {
-    if (this.#cluster) return this.#cluster;
+    return this.#cluster ?? this.#readCluster();
+  }
+
+  #readCluster(): Promise<Cluster> {
     const cluster = currentCluster(this.#options.manager);
     this.#cluster = cluster;
     const forget = () => {
