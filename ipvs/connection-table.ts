@@ -16,9 +16,11 @@ interface ConnectionFilter extends FlowQuery {
 }
 
 /**
- * The most queries that are worth their cost. Each query walks the kernel's whole table, so with more of them one unfiltered list
- * is cheaper. The kernel cannot filter by IPv6 addresses, so for IPv6 one list is always better.
+ * Each query walks the kernel's whole table, which takes about as long as reading this many connections. So several queries are better than one
+ * unfiltered list only in a busy namespace.
  */
+const CONNECTIONS_PER_WALK = 1000;
+/** The most queries that are worth their cost in any namespace. The kernel cannot filter by IPv6 addresses. */
 const QUERIES_MAX: Readonly<Record<Family, number>> = { ip: 16, ip6: 0 };
 
 const COUNT_FILE = "/proc/sys/net/netfilter/nf_conntrack_count";
@@ -28,11 +30,15 @@ const COUNT_FILE = "/proc/sys/net/netfilter/nf_conntrack_count";
  * costs a walk over it even for a namespace without any. Asking first makes a hundred idle sandboxes cheap.
  */
 export function tracksConnections(): boolean {
+  return countConnections() > 0;
+}
+
+function countConnections(): number {
   try {
-    return readFileSync(COUNT_FILE, "utf8").trim() !== "0";
+    return Number(readFileSync(COUNT_FILE, "utf8"));
   } catch (error) {
     // The kernel lacks this setting, so only a list can tell.
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return true;
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return Number.POSITIVE_INFINITY;
     throw error;
   }
 }
@@ -43,11 +49,13 @@ export function tracksConnections(): boolean {
  * @returns the number of deleted connections
  */
 export function endStaleFlows(rules: FlowRules, kernel: { readonly connections: ConnectionTable }): number {
-  if (isEmpty(rules) || !tracksConnections()) return 0;
+  const count = isEmpty(rules) ? 0 : countConnections();
+  if (count === 0) return 0;
   const queries = flowQueries(rules);
   const lists = FAMILIES.flatMap((family): readonly ConnectionFilter[] => {
     const own = queries.filter((query) => familyOfQuery(query) === family);
-    return own.length > QUERIES_MAX[family] ? [{ family: AF[family] }] : own;
+    const most = Math.min(QUERIES_MAX[family], 1 + count / CONNECTIONS_PER_WALK);
+    return own.length > most ? [{ family: AF[family] }] : own;
   });
   const stale = (flow: Flow) => isStale(flow, rules);
   return lists.reduce((sum, query) => sum + kernel.connections.deleteMatching(stale, query).deleted, 0);

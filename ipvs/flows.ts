@@ -103,6 +103,19 @@ export function isEmpty({ virtual, published }: FlowRules): boolean {
 }
 
 /**
+ * Leaves out the virtual addresses that have only lost destinations, and to which the namespace has no connection.
+ * @param calledAddresses returns the addresses to which it may have one, or undefined when they are not known; it is asked only if that matters
+ */
+export function withoutUncalled(rules: FlowRules, calledAddresses: () => ReadonlySet<string> | undefined): FlowRules {
+  const candidates = [...rules.virtual].filter(([, allowed]) => allowed?.lost && !allowed.awoken);
+  const called = candidates.length > 0 ? calledAddresses() : undefined;
+  if (!called) return rules;
+  const virtual = new Map(rules.virtual);
+  for (const [address] of candidates) if (!called.has(address)) virtual.delete(address);
+  return { virtual, published: rules.published };
+}
+
+/**
  * Builds queries that together find every connection that {@link isStale} can be true for, and few others. A namespace may have
  * many thousands of connections that a change does not affect, and the kernel filters those out faster.
  */

@@ -5,9 +5,9 @@
  * ```
  * table ip tswarm-count-virtual {
  *   set connections, requests, responses { type ipv4_addr . ipv4_addr; flags dynamic,timeout; timeout 7m }
- *   chain output { ct status dnat and not confirmed      update @connections { ct original daddr . ct reply saddr counter }
- *                  ct status dnat ct direction original  update @requests    { … counter } }
- *   chain input  { ct status dnat ct direction reply     update @responses   { … counter } }
+ *   chain postrouting { ct status dnat and not confirmed      update @connections { ct original daddr . ct reply saddr counter }
+ *                       ct status dnat ct direction original  update @requests    { … counter } }
+ *   chain prerouting  { ct status dnat ct direction reply     update @responses   { … counter } }
  * }
  * ```
  *
@@ -28,7 +28,7 @@ import type { TrafficCounts, VirtualService } from "../load-balancer.js";
 import { littleEndian } from "./layout.js";
 
 /** An element that no packet has touched for this long is removed. No common period of jobs is near it, whose element would return unnoticed. */
-const ELEMENT_TIMEOUT_MS = 7 * 60_000;
+export const ELEMENT_TIMEOUT_MS = 7 * 60_000;
 /** How often the kernel looks for such elements; its default is every second. */
 const COLLECTION_INTERVAL_MS = 60_000;
 /** After the filters, so that what they drop is not counted. */
@@ -64,8 +64,8 @@ function virtualTable(family: Family): CounterTable {
       { kind: "ct", key: destination, direction: ORIGINAL, destination: slot(0) },
       { kind: "ct", key: source, direction: REPLY, destination: slot(bytes / 4) },
     ],
-    // A task that calls itself sends each packet through both hooks, so each hook counts one direction.
-    hooks: { requests: "output", responses: "input" },
+    // These hooks also see the clients that a task forwards. A task that calls itself sends each packet through both, so each counts one direction.
+    hooks: { requests: "postrouting", responses: "prerouting" },
     frontends: (service) => (service.virtual && familyOfService(service) === family ? [service.virtual.address] : []),
     parseKey: (key) => ({ frontend: bytesToIp(key.subarray(0, bytes)), backend: bytesToIp(key.subarray(bytes)) }),
   };

@@ -1,11 +1,13 @@
 /** Keeps the counting tables of one namespace, and reads them. */
 import { NftBatch } from "../../native-bindings/nftables/batch.js";
 import type { NftSocket } from "../../native-bindings/nftables/socket.js";
-import { tracksConnections } from "../connection-table.js";
+import { listFlows, tracksConnections } from "../connection-table.js";
+import { familiesOf } from "../family.js";
 import { KernelSockets } from "../kernel-sockets.js";
 import type { VirtualService } from "../load-balancer.js";
 import { type ServiceChanges, sameFrontends, sidesOf } from "../service-changes.js";
 import { DriverCounter, growth, NO_TRAFFIC } from "../traffic-counter.js";
+import { CalledAddresses } from "./called-addresses.js";
 import { addCounterTable, COUNTER_SETS, COUNTER_TABLES, type CounterTable } from "./counter-layout.js";
 
 /** The counters of one table as they were last read, by set and key. */
@@ -16,6 +18,26 @@ export class NftablesCounter extends DriverCounter {
   readonly #tables = new Map<CounterTable, Readings>();
   /** The generation of the ruleset at which the tables were last known to be whole. */
   #generation: number | undefined;
+  readonly #called = new CalledAddresses();
+
+  /** Returns the virtual addresses to which the namespace may have translated connections, or undefined when the tables cannot tell. */
+  calledAddresses(kernel: KernelSockets): ReadonlySet<string> | undefined {
+    if (this.#tables.size === 0) return undefined;
+    try {
+      if (tracksConnections()) this.#readCalls(kernel);
+      else this.#called.reset([]);
+    } catch {
+      // Balancing must not depend on counting.
+      this.#called.reset();
+    }
+    return this.#called.all;
+  }
+
+  /** Call it when another program may have changed the tables. */
+  forgetCalls(): void {
+    this.#generation = undefined;
+    this.#called.reset(tracksConnections() ? undefined : []);
+  }
 
   /** Removes the tables, also those of an earlier run. */
   clear(nft: NftSocket): void {
@@ -38,13 +60,36 @@ export class NftablesCounter extends DriverCounter {
     using kernel = new KernelSockets();
     this.#open(kernel, this.services);
     const isIdle = [...this.#tables.values()].every(({ size }) => size === 0);
-    if (isIdle && !tracksConnections()) return;
+    if (isIdle && !tracksConnections()) {
+      this.#called.reset([]);
+      return;
+    }
+    this.#called.beginReading();
     const generation = kernel.nft.generation();
     for (const [table, readings] of this.#tables) {
-      if (generation !== this.#generation && !ensure(kernel.nft, table)) readings.clear();
-      else this.#readTable(kernel.nft, table, readings, this.services);
+      if (generation === this.#generation || ensure(kernel.nft, table)) {
+        this.#readTable(kernel.nft, table, readings, this.services);
+      } else {
+        readings.clear();
+        this.forgetCalls();
+      }
     }
     this.#generation = generation;
+  }
+
+  #readCalls(kernel: KernelSockets): void {
+    this.#called.beginReading();
+    // This repairs the tables, so that they show every connection that begins from now on.
+    if (this.#generation === undefined || !this.#called.all) this.read();
+    if (!this.#called.all) {
+      this.#called.reset(listFlows(familiesOf(this.services), kernel).map(({ original }) => original.destination));
+      return;
+    }
+    for (const table of this.#tables.keys()) {
+      for (const { key } of kernel.nft.elements({ ...table.id, name: "connections" })) {
+        if (key) this.#called.add(table.parseKey(key).frontend);
+      }
+    }
   }
 
   /** Creates the tables that the services need. What an earlier run has counted in them is not counted again. */
@@ -54,6 +99,7 @@ export class NftablesCounter extends DriverCounter {
       const readings: Readings = new Map();
       if (ensure(kernel.nft, table)) this.#readTable(kernel.nft, table, readings, []);
       this.#tables.set(table, readings);
+      this.forgetCalls();
     }
   }
 
@@ -71,6 +117,7 @@ export class NftablesCounter extends DriverCounter {
         if (grown === 0) continue;
         owners ??= new Map(services.flatMap((one) => table.frontends(one).map((frontend) => [frontend, one.id])));
         const { frontend, backend } = table.parseKey(key);
+        this.#called.add(frontend);
         // Others translate addresses too, such as the rule for the resolver.
         const serviceId = owners.get(frontend);
         if (serviceId !== undefined) this.sums.add(serviceId, backend, { ...NO_TRAFFIC, [measure]: grown });
@@ -93,7 +140,9 @@ function exists(nft: NftSocket, { id }: CounterTable): boolean {
  * @returns whether it was there
  */
 function ensure(nft: NftSocket, table: CounterTable): boolean {
-  if (nft.rules(table.id).length === COUNTER_SETS.length) return true;
+  // Earlier releases have used other hooks.
+  const chains: readonly string[] = Object.values(table.hooks);
+  if (nft.rules(table.id).filter(({ chain }) => chains.includes(chain)).length === COUNTER_SETS.length) return true;
   const batch = new NftBatch();
   if (exists(nft, table)) batch.deleteTable(table.id);
   addCounterTable(batch, table);

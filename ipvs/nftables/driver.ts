@@ -4,7 +4,7 @@ import { endStaleFlows, listFlows } from "../connection-table.js";
 import { settingDrift } from "../drift-parts.js";
 import { LoadBalancerWriteError } from "../errors.js";
 import { familiesOf, hasIpv6 } from "../family.js";
-import { countFlows, flowRulesOfChanges, flowRulesOfResync } from "../flows.js";
+import { countFlows, type FlowRules, flowRulesOfChanges, flowRulesOfResync, withoutUncalled } from "../flows.js";
 import { KernelSockets } from "../kernel-sockets.js";
 import type {
   Algorithm,
@@ -132,6 +132,7 @@ export class NftablesLoadBalancer implements LoadBalancer {
   /** Reads the kernel's state and applies what differs from it. */
   #resync(kernel: KernelSockets, wanted: readonly VirtualService[]): number {
     this.#known = undefined;
+    this.counter.forgetCalls();
     const settings = setSysctls(familySettings(wanted));
     const generation = kernel.nft.generation();
     const found = readTables(kernel.nft);
@@ -155,11 +156,19 @@ export class NftablesLoadBalancer implements LoadBalancer {
     for (const step of steps) {
       if (step.kind === "remove-routes") refusals.push(...removeRoutes(kernel.route, step.addresses));
       else if (step.kind === "commit-tables") commitBatch(kernel.nft, batchOf(step.tables), this.name);
-      else if (step.kind === "end-flows") ended += endStaleFlows(step.rules, kernel);
+      else if (step.kind === "end-flows") ended += this.#endFlows(kernel, step.rules);
       else refusals.push(...writeRoutes(kernel.route, step.routes));
     }
     if (refusals.length > 0) throw new LoadBalancerWriteError(this.name, refusals);
     return countWrites(steps) + ended;
+  }
+
+  /** Most namespaces have connections, but not to the service that has changed. They are spared the walk over the kernel's table. */
+  #endFlows(kernel: KernelSockets, rules: FlowRules): number {
+    return endStaleFlows(
+      withoutUncalled(rules, () => this.counter.calledAddresses(kernel)),
+      kernel,
+    );
   }
 
   /**
