@@ -1,6 +1,7 @@
 /** The services that one sandbox balances, and the driver that programs them. */
 import { applyWithAborts } from "../../../../ipvs/aborts.js";
 import type { LoadBalancer, VirtualService } from "../../../../ipvs/load-balancer.js";
+import { hasChanges, serviceChanges } from "../../../../ipvs/service-changes.js";
 import type { ServiceRow } from "../../cluster-view.js";
 import { type RowTable, serviceKey } from "../rows/row-table.js";
 import { withAlgorithm } from "../wanted/algorithms.js";
@@ -34,6 +35,7 @@ export class SandboxServices {
   readonly #services: NamespaceServices;
   /** The list that the driver was given last. */
   #applied: readonly VirtualService[] | undefined;
+  #hasFailed = false;
 
   constructor(options: SandboxServicesOptions) {
     this.#options = options;
@@ -65,19 +67,25 @@ export class SandboxServices {
     this.#services.rebuild(this.#networkIds().flatMap((id) => [...rows.servicesOf(id).values()]));
   }
 
-  /** Updates the services with these keys. @returns whether one of the keys is a service of this sandbox's networks */
+  /** Updates the services with these keys. @returns whether there is something to apply */
   update(keys: ReadonlySet<string>): boolean {
     const networkIds = new Set(this.#networkIds());
     const own = [...keys].filter((key) => networkIds.has(key.slice(key.indexOf("/") + 1)));
+    if (own.length === 0) return false;
     this.#services.update(own, this.#options.rows);
-    return own.length > 0;
+    // A task that is only connected is no backend yet.
+    if (this.#hasFailed || !this.#applied || hasChanges(serviceChanges(this.#applied, this.list))) return true;
+    this.#applied = this.list;
+    return false;
   }
 
   /** Writes what changed. The thread must be inside the sandbox. @returns the number of objects written */
   apply(): number {
     const { balancer, list } = this;
     const apply = () => (balancer ? applyWithAborts(balancer, this.#applied ?? [], list) : 0);
+    this.#hasFailed = true;
     const changed = balancer?.counter ? balancer.counter.around(list, apply) : apply();
+    this.#hasFailed = false;
     this.#applied = list;
     return changed;
   }
