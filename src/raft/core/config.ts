@@ -41,7 +41,8 @@ export interface RaftConfig extends Ticks {
   readonly readOnly: "safe" | "lease";
   /**
    * Whether the commit index travels with the next entries, and is sent by itself only when `tellCommit` is called. This saves a message
-   * and its response for each batch when proposals follow each other. When it is off, the commit index is sent at once, as in etcd.
+   * and its response for each batch when proposals follow each other. Followers do not answer a message that brings only the commit index.
+   * When it is off, the commit index is sent at once and answered, as in etcd.
    */
   readonly lazyCommit: boolean;
   /** Returns a random number in [0, 1). */

@@ -28,9 +28,12 @@ export function onAppend(raft: RaftState, message: Message): void {
     log.truncate(from);
     log.append(firstNew === 0 ? entries : entries.slice(firstNew));
   }
+  const committedBefore = log.committed;
   commitTo(raft, Math.min(message.commit, last));
   recordLogMatch(raft, last);
-  raft.acceptAppend(from, last);
+  // A leader that does wait for an answer repeats the message after the next heartbeat, and the repetition brings no new commit.
+  const isOnlyCommit = entries.length === 0 && log.committed > committedBefore;
+  if (!(isOnlyCommit && raft.config.lazyCommit)) raft.acceptAppend(from, last);
 }
 
 /** Rejects an append with a hint where the logs may match: every index after the hint has a greater term here than in the leader's log. */

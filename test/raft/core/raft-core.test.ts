@@ -88,6 +88,15 @@ test("with lazyCommit the commit index is sent with the next entries, or on requ
   t.false(one.core.hasReady());
 });
 
+test("with lazyCommit a follower does not answer the commit index alone, but answers a leader that asks again", (t) => {
+  const commit = from("2", MsgApp, 1, { index: 2, logTerm: 1, commit: 2 });
+  const lazy = member({ logTerms: [1, 1], config: { lazyCommit: true } });
+  t.deepEqual(answer(lazy, commit), []);
+  t.is(lazy.core.commit, 2);
+  t.like(answer(lazy, commit), [{ type: MessageType.MsgAppResp, index: 2, reject: false }]);
+  t.like(answer(member({ logTerms: [1, 1] }), commit), [{ type: MessageType.MsgAppResp, index: 2 }]);
+});
+
 test("the commit of a membership change is sent at once even with lazyCommit, since the leader may step down", (t) => {
   const one = settledLeader({ config: { lazyCommit: true } });
   const change = { type: ConfChangeType.ConfChangeRemoveNode, nodeId: "3", id: "0", context: Buffer.alloc(0) };
