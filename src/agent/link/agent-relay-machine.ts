@@ -38,6 +38,8 @@ export class AgentRelayMachine {
   #subscription: ReadonlySet<string> = new Set();
   #linked = false;
   #isComplete = false;
+  /** The newest revision with rows whose owners wait until this node has applied them; undefined when that is reported. */
+  #awaitedRevision: number | undefined;
   #dockerNodes: readonly DockerNodes_Node[] | undefined = [];
   /** Whether the present link has named Docker's nodes. */
   #hasNamedDockerNodes = false;
@@ -109,7 +111,8 @@ export class AgentRelayMachine {
 
   applied(revision: number): AgentRelayOutput {
     // A revision of an earlier manager has no meaning to this one.
-    if (!this.#linked || revision > this.rows.revision) return NOTHING;
+    if (!this.#linked || revision > this.rows.revision || this.#awaitedRevision === undefined) return NOTHING;
+    if (revision >= this.#awaitedRevision) this.#awaitedRevision = undefined;
     return { ...NOTHING, send: [{ message: { $case: "applied", value: { revision } } }] };
   }
 
@@ -119,6 +122,8 @@ export class AgentRelayMachine {
         const update = this.#withoutOwn(message.message.value);
         this.rows.apply(update, (endpoint) => this.#own.has(endpoint.id));
         this.#isComplete ||= update.complete;
+        // Nobody waits for a removal or for the row of a service.
+        if (update.complete || update.endpoints.length > 0) this.#awaitedRevision = update.revision;
         if (update.complete && !this.#hasNamedDockerNodes) this.#dockerNodes = [];
         return { ...NOTHING, updates: [update] };
       }

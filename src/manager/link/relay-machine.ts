@@ -173,11 +173,11 @@ export class ManagerRelayMachine {
     const shared = new Map<string, ManagerMessage>();
     for (const [nodeId, link] of this.#links) {
       if (!this.#isDue(link)) continue;
-      const update = link.complete ? this.#completeUpdate(link, shared) : this.#delta(link, shared);
+      if (link.complete) outputs.push({ nodeId, message: this.#completeUpdate(link, shared) });
+      else if (!this.#isOnlyEcho(nodeId, link)) outputs.push({ nodeId, message: this.#delta(link, shared) });
       link.complete = false;
       link.endpoints.clear();
       link.services.clear();
-      outputs.push({ nodeId, message: update });
     }
     return [...outputs, ...this.#appliedMessages()];
   }
@@ -185,6 +185,12 @@ export class ManagerRelayMachine {
   #isDue(link: Link): boolean {
     if (link.blocked || !link.subscription) return false;
     return link.complete ? this.#expected.size === 0 : link.endpoints.size + link.services.size > 0;
+  }
+
+  /** Returns whether a node would get nothing but its own rows, which it ignores. */
+  #isOnlyEcho(nodeId: string, link: Link): boolean {
+    for (const id of link.endpoints) if (this.rows.endpoints.get(id)?.nodeId !== nodeId) return false;
+    return link.services.size === 0;
   }
 
   #completeUpdate(link: Link, shared: Map<string, ManagerMessage>): ManagerMessage {

@@ -49,6 +49,20 @@ test("without a link rows are kept and nothing is sent", (t) => {
   t.is(machine.rows.endpoints.size, 1);
 });
 
+test("a revision is acknowledged only while another node may wait for that", (t) => {
+  const machine = new AgentRelayMachine(identity);
+  machine.linkUp();
+  const receive = (rows: Parameters<typeof update>[0]) =>
+    machine.received({ message: { $case: "rows", value: update(rows) } });
+  const isAcknowledged = (revision: number): boolean => machine.applied(revision).send.length > 0;
+  receive({ revision: 1, services: [serviceRow()], endpoints: [own], removedEndpointIds: ["t3/n1"] });
+  t.false(isAcknowledged(1));
+  receive({ revision: 2, endpoints: [endpoint({ id: "t2/n1", nodeId: "other" })] });
+  receive({ revision: 3, endpoints: [endpoint({ id: "t4/n1", nodeId: "other" })] });
+  receive({ revision: 4, removedEndpointIds: ["t2/n1"] });
+  t.deepEqual([2, 3, 4].map(isAcknowledged), [true, true, false]);
+});
+
 test("a revision of an earlier manager is not acknowledged to this one", (t) => {
   const machine = new AgentRelayMachine(identity);
   machine.linkUp();

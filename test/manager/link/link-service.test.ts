@@ -283,7 +283,7 @@ test("the rows of a node that returns to Docker are removed, and no row waits fo
   await cluster.until("the row is gone", () => !staying.endpoints.has(dropped!.id));
   staying.publish(kept!);
   await cluster.until("a row is acknowledged", () => staying.applied.has(`${kept!.id}@1`));
-  t.deepEqual([...staying.endpoints.keys()], [kept!.id]);
+  t.deepEqual([...staying.endpoints.keys()], []);
   staying.answer = () => ({});
   const { nodes } = await cluster.call(InspectorService.observe, { requestId: 0, networkId: "", serviceId: "" });
   t.like(nodes[1], { hostname: "host2", error: "", isDocker: true });

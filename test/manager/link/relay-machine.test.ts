@@ -29,6 +29,16 @@ test("a row reaches those who take part in its network, and nobody else", (t) =>
   t.deepEqual(ids(world.agent(3).endpoints), []);
 });
 
+test("a node gets no message that has only its own rows", (t) => {
+  const world = twoInShop();
+  world.settle();
+  world.publish(1, "web", "shop", 1);
+  world.managerReceives(1);
+  world.flush();
+  t.is(world.agent(1).fromManager.length, 0);
+  t.is(world.agent(2).fromManager.length, 1);
+});
+
 test("a late subscriber gets all rows at once, and a node that leaves a network loses its rows", (t) => {
   const world = new RelayWorld(2);
   world.link(1);
