@@ -5,7 +5,7 @@
  * The dispatcher accepts or refuses a batch as a whole. The statuses of a refused batch are sent again one by one, so that a
  * single status that is refused does not hold up all others.
  */
-import type { TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { TaskState, type TaskStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 
 export interface StatusUpdate {
   readonly taskId: string;
@@ -17,6 +17,11 @@ export type StatusBatch = readonly StatusUpdate[];
 export const STATUS_BATCH_DELAY_MS = 15;
 /** A status that follows an idle period of this length is not part of a burst, so it is sent at once: batching would only add latency. */
 export const QUIET_MS = 100;
+/**
+ * How long a task may prepare before that alone is reported. Most tasks are ready sooner, which saves the managers a write. Later states are never
+ * held back: the managers must know that a task has begun to start.
+ */
+export const PREPARING_DELAY_MS = 500;
 /** The limit on statuses in one call, which bounds the size of the message and the work of resending a rejected batch one by one. */
 const MAX_BATCH = 1000;
 
@@ -36,8 +41,16 @@ export class StatusQueue {
   put(nowMs: number, taskId: string, status: TaskStatus): void {
     this.#singleRetries = this.#singleRetries.filter((update) => update.taskId !== taskId);
     this.#waiting.set(taskId, status);
-    this.#sendAtMs ??= nowMs + (nowMs - this.#lastPutMs >= QUIET_MS ? 0 : STATUS_BATCH_DELAY_MS);
+    if ((status.state === TaskState.ACCEPTED || status.state === TaskState.PREPARING) && status.err === "") {
+      this.#sendBy(nowMs + PREPARING_DELAY_MS);
+      return;
+    }
+    this.#sendBy(nowMs + (nowMs - this.#lastPutMs >= QUIET_MS ? 0 : STATUS_BATCH_DELAY_MS));
     this.#lastPutMs = nowMs;
+  }
+
+  #sendBy(latestMs: number): void {
+    this.#sendAtMs = Math.min(this.#sendAtMs ?? latestMs, latestMs);
   }
 
   take(nowMs: number): StatusBatch | undefined {
@@ -67,7 +80,7 @@ export class StatusQueue {
     }
     this.#inFlight = [];
     this.#singleRetries = [];
-    if (this.#waiting.size > 0) this.#sendAtMs ??= 0;
+    if (this.#waiting.size > 0) this.#sendBy(0);
   }
 
   /** Notes that the dispatcher refused the batch in flight. @returns a log line for each status that was given up */

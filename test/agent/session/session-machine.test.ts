@@ -131,9 +131,9 @@ test("statuses are batched, the newest of a task wins, and one batch is in fligh
   t.is(core.wakeAtMs, 90, "what comes alone is sent at once");
   t.is(kinds(90, { kind: "tick" })[0], "send");
   at(95, { kind: "statusesTaken", epoch: 1 });
-  at(100, { kind: "status", taskId: "a", status: status(TaskState.ACCEPTED) });
-  at(105, { kind: "status", taskId: "b", status: status(TaskState.ACCEPTED) });
-  at(110, { kind: "status", taskId: "a", status: status(TaskState.PREPARING) });
+  at(100, { kind: "status", taskId: "a", status: status(TaskState.READY) });
+  at(105, { kind: "status", taskId: "b", status: status(TaskState.READY) });
+  at(110, { kind: "status", taskId: "a", status: status(TaskState.STARTING) });
   t.is(core.wakeAtMs, 115);
   t.deepEqual(at(115, { kind: "tick" }), [
     {
@@ -141,14 +141,26 @@ test("statuses are batched, the newest of a task wins, and one batch is in fligh
       epoch: 1,
       sessionId: "s",
       batch: [
-        { taskId: "a", status: status(TaskState.PREPARING) },
-        { taskId: "b", status: status(TaskState.ACCEPTED) },
+        { taskId: "a", status: status(TaskState.STARTING) },
+        { taskId: "b", status: status(TaskState.READY) },
       ],
     },
   ]);
-  at(120, { kind: "status", taskId: "a", status: status(TaskState.READY) });
+  at(120, { kind: "status", taskId: "a", status: status(TaskState.RUNNING) });
   t.deepEqual(kinds(200, { kind: "tick" }), []);
   t.deepEqual(kinds(201, { kind: "statusesTaken", epoch: 1 }), ["send"]);
+});
+
+test("that a task is being prepared is reported after half a second, unless it fails or gets ready sooner", (t) => {
+  const { at, core } = registered();
+  at(100, { kind: "status", taskId: "a", status: status(TaskState.ACCEPTED) });
+  at(101, { kind: "status", taskId: "a", status: status(TaskState.PREPARING) });
+  t.is(core.wakeAtMs, 600);
+  at(200, { kind: "status", taskId: "a", status: status(TaskState.READY) });
+  t.like(at(200, { kind: "tick" }), [{ batch: [{ taskId: "a", status: status(TaskState.READY) }] }]);
+  at(210, { kind: "statusesTaken", epoch: 1 });
+  at(400, { kind: "status", taskId: "b", status: { ...status(TaskState.PREPARING), err: "no such image" } });
+  t.is(core.wakeAtMs, 400);
 });
 
 test("statuses wait while there is no session, and those under way when it broke are sent again unless newer ones came", (t) => {
