@@ -1,8 +1,10 @@
 /**
  * Creates, updates and removes a service on an overlay network of three managers, and then disconnects the leader's host, in turn with tswarm and with
  * Docker Swarm on the same engines. Both get the same requests of the Engine API.
- * Arguments: the number of containers (60) and of runs (3). TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
+ * Arguments: the number of containers (60) and of runs (3), and the build directory of another version, which then takes its turns on hosts of its
+ * own. TEST_ENGINE and TEST_IMAGE_STORE choose the engine.
  */
+import { resolve } from "node:path";
 import { Cluster } from "../scripts/fabric/cluster.js";
 import { makeImage } from "../scripts/fabric/image.js";
 import { EngineClient } from "../src/agent/engine/engine-client.js";
@@ -25,37 +27,84 @@ const PROGRAMS = {
 
 type CpuTimes = Readonly<Record<keyof typeof PROGRAMS, number>>;
 
-const [count = 60, runs = 3] = process.argv.slice(2).map(Number);
+const [count = 60, runs = 3] = process.argv.slice(2, 4).map(Number);
+const otherBuild = process.argv[4];
 if (![count, runs].every((number) => Number.isInteger(number) && number > 0)) {
   console.error("beside-swarm: the arguments are the numbers of containers and of runs, such as 60 3");
   process.exit(2);
 }
 
-const cluster = Cluster.prepare({
-  tag: `b${process.pid % 10000}`,
-  hosts: HOSTS,
-  managers: HOSTS,
-  engines: {},
-  daemonArguments: BESIDE_PEER,
-});
-const leave = () => void cluster.remove().then(() => process.exit(130));
+const options = { hosts: HOSTS, managers: HOSTS, engines: {}, daemonArguments: BESIDE_PEER };
+const cluster = Cluster.prepare({ ...options, tag: `b${process.pid % 10000}` });
+const otherCluster = otherBuild
+  ? Cluster.prepare({ ...options, tag: `o${process.pid % 10000}`, build: resolve(otherBuild) })
+  : undefined;
+const clusters = otherCluster ? [cluster, otherCluster] : [cluster];
+const remove = () => Promise.all(clusters.map((one) => one.remove()));
+const leave = () => void remove().then(() => process.exit(130));
 process.once("SIGINT", leave);
 process.once("SIGTERM", leave);
 try {
-  await cluster.begin();
-  await cluster.engines.load(
-    makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }),
-  );
+  for (const one of clusters) {
+    await one.begin();
+    await one.engines.load(makeImage({ tags: [IMAGE], config: { Cmd: ["sleep", "1000000"], StopSignal: "SIGKILL" } }));
+  }
   printFigures(await measure());
 } finally {
   process.off("SIGINT", leave);
   process.off("SIGTERM", leave);
-  await cluster.remove();
+  await remove();
+}
+
+function clientsOf(one: Cluster): Readonly<Record<"engines" | "apis", readonly EngineClient[]>> {
+  return {
+    engines: HOSTS.map((name) => new EngineClient(one.engines.of(name).socket)),
+    apis: HOSTS.map((name) => new EngineClient(localSockets(one.socketOf(name)).docker)),
+  };
+}
+
+/** Prepares the turns of the other version. */
+async function beginOther(one: Cluster) {
+  const { engines, apis } = clientsOf(one);
+  const life = await ServiceLife.begin(apis[0]!, engines, IMAGE, "other");
+  await life.play(HOSTS.length);
+  const times: LifeTimes[] = [];
+  const cpu: CpuTimes[] = [];
+  return {
+    play: async (): Promise<void> => {
+      times.push(await life.play(count, (update) => countCpu(one, update, cpu)));
+    },
+    /** Ends the turns, and compares them with those of this version. */
+    end: (ownTimes: readonly LifeTimes[], ownCpu: readonly CpuTimes[]): readonly Figure[] => {
+      for (const client of [...apis, ...engines]) client.close();
+      const ratio = (what: string, own: readonly number[], other: readonly number[], target: number): Figure => ({
+        what: `of the other version's ${what}`,
+        value: (median(own) / median(other)).toFixed(2),
+        beside: `it has ${spread(other, 1)}; target ≤ ${target}`,
+      });
+      const updates = (all: readonly LifeTimes[]) => all.map(({ update }) => update);
+      return [
+        ratio("seconds for the update", updates(ownTimes), updates(times), 0.9),
+        ...(["agents", "managers"] as const).map((program) =>
+          ratio(
+            `CPU ms: ${PROGRAMS[program]}`,
+            forEachContainer(ownCpu, program),
+            forEachContainer(cpu, program),
+            0.75,
+          ),
+        ),
+      ];
+    },
+  };
+}
+
+function forEachContainer(runs: readonly CpuTimes[], program: keyof CpuTimes): readonly number[] {
+  return runs.map((times) => times[program] / count);
 }
 
 async function measure(): Promise<readonly Figure[]> {
-  const engines = HOSTS.map((name) => new EngineClient(cluster.engines.of(name).socket));
-  const apis = HOSTS.map((name) => new EngineClient(localSockets(cluster.socketOf(name)).docker));
+  const { engines, apis } = clientsOf(cluster);
+  const otherVersion = otherCluster && (await beginOther(otherCluster));
   const peer = await SwarmPeer.begin(cluster, "Manager");
   const tswarm = await ServiceLife.begin(apis[0]!, engines, IMAGE, "ours");
   const docker = await ServiceLife.begin(engines[0]!, engines, IMAGE, "theirs");
@@ -67,8 +116,9 @@ async function measure(): Promise<readonly Figure[]> {
   const cpu = { ours: [] as CpuTimes[], theirs: [] as CpuTimes[] };
   for (let run = 0; run < runs; run++) {
     alone.push(await startAlone(engines, IMAGE, count));
-    ours.push(await tswarm.play(count, (update) => countCpu(update, cpu.ours)));
-    theirs.push(await docker.play(count, (update) => countCpu(update, cpu.theirs)));
+    ours.push(await tswarm.play(count, (update) => countCpu(cluster, update, cpu.ours)));
+    await otherVersion?.play();
+    theirs.push(await docker.play(count, (update) => countCpu(cluster, update, cpu.theirs)));
   }
   const losses = { ours: [] as LossTimes[], theirs: [] as LossTimes[] };
   const byHost = (clients: readonly EngineClient[]) => new Map(HOSTS.map((name, at) => [name, clients[at]!]));
@@ -95,15 +145,10 @@ async function measure(): Promise<readonly Figure[]> {
     ];
   };
   const ofAlone = median(ours.map(({ create }) => create)) / median(alone);
-  const each = (side: readonly CpuTimes[], program: keyof CpuTimes) =>
-    spread(
-      side.map((times) => times[program] / count),
-      0,
-    );
   const byProgram = (Object.keys(PROGRAMS) as (keyof CpuTimes)[]).map((program) => ({
     what: `CPU ms for a replaced container: ${PROGRAMS[program]}`,
-    value: each(cpu.ours, program),
-    beside: `under Docker Swarm ${each(cpu.theirs, program)}`,
+    value: spread(forEachContainer(cpu.ours, program), 0),
+    beside: `under Docker Swarm ${spread(forEachContainer(cpu.theirs, program), 0)}`,
   }));
   const ofEngines = cpu.ours.map(({ agents, engines }) => agents / engines);
   return [
@@ -120,16 +165,17 @@ async function measure(): Promise<readonly Figure[]> {
       value: spread(ofEngines, 2),
       beside: "target ≤ 0.4",
     },
+    ...(otherVersion?.end(ours, cpu.ours) ?? []),
   ];
 }
 
 /** Adds to a list what the programs have used during `work`. While Docker Swarm works, tswarm's programs are idle. */
-async function countCpu(work: () => Promise<void>, list: CpuTimes[]): Promise<void> {
+async function countCpu(one: Cluster, work: () => Promise<void>, list: CpuTimes[]): Promise<void> {
   const sum = (of: (host: string) => number) => HOSTS.reduce((total, host) => total + of(host), 0);
   const read = () => [
-    sum((host) => processCpuMs(cluster.pid(host))),
-    sum((host) => processCpuMs(cluster.managerPid(host)!)),
-    sum((host) => engineCpuMs(cluster.engines.of(host).pid)),
+    sum((host) => processCpuMs(one.pid(host))),
+    sum((host) => processCpuMs(one.managerPid(host)!)),
+    sum((host) => engineCpuMs(one.engines.of(host).pid)),
     machineCpuMs(),
   ];
   const before = read();
