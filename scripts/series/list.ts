@@ -17,6 +17,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/network-faults",
     "cluster/packaged-node",
     "cluster/vpn-clients",
+    "cluster/work-counts",
     "daemon/recorded-import",
     "daemon/released-stack",
     "daemon/released-state",
