@@ -7,4 +7,4 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh test
-CRASHES="${CRASHES:-1000}" SEQUENCES="${SEQUENCES:-500}" exec node_modules/.bin/ava --timeout=3h --concurrency=1 'build/test/agent/crash/*.test.js'
+TEST_SERIES=any CRASHES="${CRASHES:-1000}" SEQUENCES="${SEQUENCES:-500}" exec node_modules/.bin/ava --timeout=3h --concurrency=1 'build/test/agent/crash/*.test.js'

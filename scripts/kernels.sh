@@ -6,4 +6,4 @@ cd "$(dirname "$0")/.."
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 bash scripts/setup.sh test
-ALL_KERNEL_TESTS=1 KERNEL_SUITES="$*" exec node_modules/.bin/ava --timeout=3h 'build/test/bed/bed.test.js'
+TEST_SERIES=any ALL_KERNEL_TESTS=1 KERNEL_SUITES="$*" exec node_modules/.bin/ava --timeout=3h 'build/test/bed/bed.test.js'

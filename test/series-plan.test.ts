@@ -104,6 +104,7 @@ async function judged(t: ExecutionContext, command: string, limitMs = 120_000) {
 const ENDINGS: readonly (readonly [command: string, failure: string | undefined, skipped: readonly string[]])[] = [
   ["exit 7", "it ended with status 7", []],
   ["echo '  - [skip] a (this machine lacks b)'", undefined, ["a (this machine lacks b)"]],
+  ["echo '  - [skip] a (needs ipvs: no module)'", undefined, ["a (needs ipvs: no module)"]],
   ["echo '  - [skip] a'", "it skipped a test without naming what the machine lacks", ["a"]],
 ];
 

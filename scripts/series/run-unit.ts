@@ -19,6 +19,8 @@ export interface UnitRun {
 /** The time that processes get to exit and release their resources. */
 const GRACE_MS = 5000;
 const POLL_INTERVAL_MS = 250;
+/** What test/skip-without.ts and test/kernel/kernel-test.ts add to the title of a test that they skip. */
+const REASON = / \((this machine lacks|needs) .*\)$/;
 
 export async function runUnit(unit: Unit, run: UnitRun): Promise<Pick<Result, "failure" | "skipped">> {
   const mark = `${process.pid}/${unit.name}`;
@@ -53,7 +55,7 @@ export async function runUnit(unit: Unit, run: UnitRun): Promise<Pick<Result, "f
   if (hasHung) return { skipped, failure: `it was stopped after ${run.limitMs / 60_000} minutes` };
   if (status !== 0) return { skipped, failure: `it ended with status ${status}` };
   if (leaks.length > 0) return { skipped, failure: `it left something behind: ${leaks[0]}` };
-  const unexplained = skipped.find((title) => !title.includes("(this machine lacks "));
+  const unexplained = skipped.find((title) => !REASON.test(title));
   return unexplained ? { skipped, failure: "it skipped a test without naming what the machine lacks" } : { skipped };
 }
 
