@@ -423,7 +423,8 @@ export class TaskManager {
    * @returns whether nothing is left to do for the task
    */
   async #idle(change: AbortSignal): Promise<boolean> {
-    if (this.#state >= TaskState.COMPLETE && this.#desired >= TaskState.SHUTDOWN && !this.#sandbox.released) {
+    // The desired state of a job's task stays COMPLETE, but the managers give its addresses to others.
+    if (this.#state >= TaskState.COMPLETE && this.#desired >= TaskState.COMPLETE && !this.#sandbox.released) {
       await this.#sandbox.release(change);
       return false;
     }

@@ -149,6 +149,18 @@ test("a task that exits is withdrawn before its exit is reported, and its sandbo
   t.is(journal.of("one").at(-1), "release");
 });
 
+test("the task of a job gives up its sandbox, although it is never told to shut down", async (t) => {
+  const bed = await makeBed(t);
+  const { worker, journal, executor, clock } = bed;
+  worker.apply(complete([assignedTask("one", { desiredState: TaskState.COMPLETE })]));
+  await journal.seen("RUNNING one");
+  executor.running.get("one")!.end({ code: 0 });
+  await paused(bed);
+  clock.advance(3000);
+  await journal.seen("release one");
+  t.deepEqual(journal.of("one").slice(9), ["withdraw", "COMPLETE", "release"]);
+});
+
 test("status 0 is COMPLETE", async (t) => {
   const { worker, journal, executor, statuses } = await makeBed(t);
   await runOne({ worker, journal });
