@@ -30,6 +30,8 @@ services:
       com.tswarm.on-unhealthy: no-traffic
       # The service's name leads to the member that passes this check.
       com.tswarm.primary-check: curl -fsS localhost:8008/primary
+      # On a very busy host the check is slow, and the primary must keep its name. A new primary takes it anyway.
+      com.tswarm.primary-check.timeout: 30s
     pre_stop:
       - command: sh -c 'while curl -fso /dev/null localhost:8008/primary; do timeout 20 patronictl switchover --force; done'
     stop_grace_period: 1m
