@@ -1,7 +1,7 @@
 /** Runs Debian's sshd on a host that a test has made. scripts/setup.sh only unpacks it, since an installed one would listen on this machine. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { until } from "../scripts/fabric/poll.js";
@@ -13,7 +13,7 @@ export interface SshdOptions {
   /** An address of that host. */
   readonly address: string;
   readonly port?: number;
-  /** A new folder for the keys, which the caller removes. */
+  /** A folder for the keys, which the caller removes. Keys that it has already are kept. */
   readonly folder: string;
   /** The path of that folder on the hosts, where it is another. */
   readonly folderOnHosts?: string;
@@ -55,8 +55,9 @@ export async function startSshd(t: ExecutionContext, options: SshdOptions): Prom
   const path = (name: string) => join(folderOnHosts, name);
   const write = (name: string, lines: readonly string[]) => writeFileSync(join(folder, name), `${lines.join("\n")}\n`);
   const publicKey = (name: string) => {
-    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", join(folder, name)]);
-    return readFileSync(join(folder, `${name}.pub`), "utf8").trim();
+    const file = join(folder, name);
+    if (!existsSync(file)) execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-C", "", "-f", file]);
+    return readFileSync(`${file}.pub`, "utf8").trim();
   };
   mkdirSync(folder, { recursive: true });
   chmodSync(folder, 0o755);

@@ -1,11 +1,11 @@
 #!/bin/bash
 # Run in new namespaces of all kinds but user: becomes systemd on a throw-away layer above this machine's files.
 #   boot.sh ROOT SHARED NODE PROJECT      SHARED is to be seen as /bed, what was written to the layer as /written
+# ROOT is a tmpfs that outlives a boot. /run/disk is a folder of it without the layer, on which an engine's overlay2 cannot be used.
 set -e
 root=$1 shared=$2 node=$3 project=$4
 mount --make-rprivate /
-mount -t tmpfs tmpfs "$root"
-mkdir "$root/upper" "$root/work" "$root/root"
+mkdir -p "$root/upper" "$root/work" "$root/root" "$root/disk"
 mount -t overlay overlay -o "lowerdir=/,upperdir=$root/upper,workdir=$root/work" "$root/root"
 cd "$root/root"
 mount -t proc proc proc
@@ -17,26 +17,29 @@ for device in null zero full random urandom tty; do
   touch dev/$device
   mount --bind /dev/$device dev/$device
 done
-mkdir dev/pts dev/shm bed written
+mkdir -p dev/pts dev/shm bed written run/disk
 mount -t devpts -o newinstance,ptmxmode=0666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 ln -s /proc/self/fd dev/fd
 mount --bind "$shared" bed
+mount --bind "$root/disk" run/disk
 mount --bind "$root/upper" written
 # It may be a mount of its own, which the layer does not show.
 mkdir -p "./$project"
 mount --bind "$project" "./$project"
-# Nothing of what this machine starts; its policy on starting is none of ours; programs look for node where packages put it.
-rm -rf etc/systemd/system usr/sbin/policy-rc.d
-# Each installation and removal would have man-db look at all manual pages of this machine.
-rm -f var/lib/man-db/auto-update
-mkdir etc/systemd/system
-[ -e usr/bin/node ] || ln -s "$node" usr/bin/node
-cat >etc/systemd/system/bed.target <<'UNIT'
+if [ ! -e etc/systemd/system/bed.target ]; then
+  # Nothing of what this machine starts; its policy on starting is none of ours; programs look for node where packages put it.
+  rm -rf etc/systemd/system usr/sbin/policy-rc.d
+  # Each installation and removal would have man-db look at all manual pages of this machine.
+  rm -f var/lib/man-db/auto-update
+  mkdir etc/systemd/system
+  [ -e usr/bin/node ] || ln -s "$node" usr/bin/node
+  cat >etc/systemd/system/bed.target <<'UNIT'
 [Unit]
 Wants=systemd-journald.service systemd-journald.socket systemd-tmpfiles-setup.service
 After=systemd-tmpfiles-setup.service
 UNIT
+fi
 mkdir .old
 pivot_root . .old
 umount -l /.old

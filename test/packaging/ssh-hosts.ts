@@ -80,9 +80,8 @@ export class Laptop {
   }
 }
 
-/** overlay2 cannot be used on the bed's own overlay. Nothing of this machine's own programs and sources of packages is left. */
-const COMMON = `for folder in docker containerd; do mkdir -p /var/lib/$folder; mount -t tmpfs tmpfs /var/lib/$folder; done
-  rm -rf /usr/local/bin/* /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/* /var/lib/apt/lists/* /etc/docker
+/** Nothing of this machine's own programs and sources of packages is left. */
+const COMMON = `rm -rf /usr/local/bin/* /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/* /var/lib/apt/lists/* /etc/docker
   echo 'deb [trusted=yes] file:${REPOSITORY} ./' >/etc/apt/sources.list
   folder=${dirname(PROJECT)}; while [ $folder != / ]; do chmod o+x $folder; folder=$(dirname $folder); done`;
 
@@ -106,10 +105,8 @@ export async function bootSshHosts(
   await Promise.all(
     [...hosts, { name: "laptop", address: laptopAddress, bed: laptop! }].map(async ({ name, address, bed }) => {
       await bed.run(`${COMMON}
-        hostname ${name}; echo ${name} >/etc/hostname; printf '127.0.0.1 localhost\\n127.0.1.1 ${name}\\n' >/etc/hosts
-        ip -4 addr flush eth0; ip addr add ${address}/${isIpv6 ? "64 dev eth0 nodad" : "24 dev eth0"}`);
-      await bed.handOver("peer0", laptop!, `to-${name}`);
-      await laptop!.run(`ip link set to-${name} netns switch; ip -n switch link set to-${name} master br0 up`);
+        echo ${name} >/etc/hostname; printf '127.0.0.1 localhost\\n127.0.1.1 ${name}\\n' >/etc/hosts`);
+      await connect({ name, address, bed }, laptop!);
     }),
   );
   const keys = await Promise.all(hosts.map((host) => prepareHost(t, host, options)));
@@ -125,7 +122,32 @@ export async function bootSshHosts(
   return { hosts, laptop: new Laptop(laptop!, laptopAddress) };
 }
 
-async function prepareHost(t: ExecutionContext, { name, address, bed }: SshHost, options: SshHostsOptions) {
+/** Boots a host that was off, as far as its network and sshd. */
+export async function bootAgain(t: ExecutionContext, host: SshHost, laptop: Laptop): Promise<void> {
+  await host.bed.powerOn();
+  // The kernel may take a while to remove the cable of the previous boot.
+  await laptop.bed.until(`ip -n switch link delete to-${host.name}; ! ip -n switch link show to-${host.name}`);
+  await connect(host, laptop.bed);
+  await serveSsh(t, host);
+}
+
+/** Does what each boot needs: mounts the engine's folders, and plugs the machine into the switch. */
+async function connect({ name, address, bed }: SshHost, laptop: SystemdBed): Promise<void> {
+  await bed.run(`for folder in docker containerd; do
+      mkdir -p /run/disk/$folder /var/lib/$folder; mount --bind /run/disk/$folder /var/lib/$folder
+    done
+    hostname ${name}; ip -4 addr flush eth0; ip addr add ${address}/${address.includes(":") ? "64 dev eth0 nodad" : "24 dev eth0"}`);
+  await bed.handOver("peer0", laptop, `to-${name}`);
+  await laptop.run(`ip link set to-${name} netns switch; ip -n switch link set to-${name} master br0 up`);
+}
+
+async function serveSsh(t: ExecutionContext, { address, bed }: SshHost): Promise<void> {
+  const folder = join(bed.shared, "ssh");
+  await startSshd(t, { onHost: (command) => bed.command(command), address, folder, folderOnHosts: "/bed/ssh" });
+}
+
+async function prepareHost(t: ExecutionContext, host: SshHost, options: SshHostsOptions) {
+  const { name, bed } = host;
   await bed.run(
     "getent passwd sshd || useradd --system sshd; usermod --password '*' root; rm -f /usr/bin/node ~root/.bashrc",
   );
@@ -134,8 +156,7 @@ async function prepareHost(t: ExecutionContext, { name, address, bed }: SshHost,
     await bed.run(`dpkg --install ${REPOSITORY}/sudo.deb; useradd --create-home --password '*' admin
       echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin`);
   }
-  const folder = join(bed.shared, "ssh");
-  await startSshd(t, { onHost: (command) => bed.command(command), address, folder, folderOnHosts: "/bed/ssh" });
-  const read = (file: string) => readFileSync(join(folder, file), "utf8");
+  await serveSsh(t, host);
+  const read = (file: string) => readFileSync(join(bed.shared, "ssh", file), "utf8");
   return { key: read("key"), knownHost: `${name},${read("known-hosts")}` };
 }

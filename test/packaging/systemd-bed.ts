@@ -24,7 +24,9 @@ export class SystemdBed {
   readonly shared: string;
   readonly #root: string;
   readonly #cgroup: string;
-  readonly #unshare: ChildProcess;
+  /** Its mount namespace has the tmpfs with the machine's files, which so outlive a boot. It ends with its standard input. */
+  readonly #disk: ChildProcess;
+  #unshare: ChildProcess | undefined;
   #init = 0;
 
   private constructor() {
@@ -32,24 +34,18 @@ export class SystemdBed {
     this.shared = mkdtempSync(join(tmpdir(), "tswarm-bed-shared-"));
     // A dedicated cgroup contains all cgroups that systemd creates, so that they can be removed.
     this.#cgroup = join(unifiedHierarchy(), basename(this.#root));
-    mkdirSync(this.#cgroup);
-    const kinds = ["--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child"];
-    const script = 'echo 0 >"$1/cgroup.procs" && shift && exec unshare "$@"';
-    this.#unshare = spawn(
-      "sh",
-      [
-        ...["-c", script, "sh", this.#cgroup, ...kinds, "--"],
-        ...["bash", BOOT, this.#root, this.shared, process.execPath, PROJECT],
-      ],
-      { stdio: ["ignore", "ignore", "inherit"] },
-    );
+    const script = 'mount -t tmpfs tmpfs "$1" && echo mounted && read -r _';
+    this.#disk = spawn("unshare", ["--mount", "sh", "-c", script, "sh", this.#root], {
+      stdio: ["pipe", "pipe", "inherit"],
+    });
   }
 
   /** Boots a machine that is stopped after the test. */
   static async boot(t: ExecutionContext): Promise<SystemdBed> {
     const bed = new SystemdBed();
     t.teardown(() => bed.stop());
-    await bed.#booted();
+    await once(bed.#disk.stdout!, "data", { signal: AbortSignal.timeout(BOOT_LIMIT_MS) });
+    await bed.powerOn();
     return bed;
   }
 
@@ -102,23 +98,50 @@ export class SystemdBed {
     });
   }
 
-  async stop(): Promise<void> {
-    if (this.#unshare.exitCode === null && this.#unshare.signalCode === null) {
-      const exit = once(this.#unshare, "exit");
-      this.#unshare.kill("SIGKILL");
+  /** Kills all processes at once. The machine keeps its files, but not its mounts, its network or /run. */
+  async powerOff(): Promise<void> {
+    const unshare = this.#unshare;
+    if (!unshare) return;
+    if (unshare.exitCode === null && unshare.signalCode === null) {
+      const exit = once(unshare, "exit");
+      unshare.kill("SIGKILL");
       await exit;
     }
     while (this.#init && existsSync(`/proc/${this.#init}`)) await pause();
     removeCgroup(this.#cgroup);
+    this.#unshare = undefined;
+    this.#init = 0;
+  }
+
+  /** Boots a machine that is off. It starts no unit that a package has enabled. */
+  async powerOn(): Promise<void> {
+    mkdirSync(this.#cgroup);
+    const kinds = ["--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child"];
+    const script = 'echo 0 >"$1/cgroup.procs" && shift && exec "$@"';
+    this.#unshare = spawn(
+      "sh",
+      [
+        ...["-c", script, "sh", this.#cgroup, "nsenter", `--target=${this.#disk.pid}`, "--mount"],
+        ...["unshare", ...kinds, "--", "bash", BOOT, this.#root, this.shared, process.execPath, PROJECT],
+      ],
+      { stdio: ["ignore", "ignore", "inherit"] },
+    );
+    await this.#booted(this.#unshare);
+  }
+
+  async stop(): Promise<void> {
+    await this.powerOff();
+    this.#disk.stdin!.destroy();
+    await until("the bed's files are gone", () => this.#disk.exitCode !== null || this.#disk.signalCode !== null);
     rmSync(this.#root, { recursive: true, force: true });
     rmSync(this.shared, { recursive: true, force: true });
   }
 
-  async #booted(): Promise<void> {
+  async #booted(unshare: ChildProcess): Promise<void> {
     const end = Date.now() + BOOT_LIMIT_MS;
     for (;;) {
-      if (this.#unshare.exitCode !== null) throw new Error("the bed's systemd ended while it booted");
-      this.#init ||= childOf(this.#unshare.pid!);
+      if (unshare.exitCode !== null) throw new Error("the bed's systemd ended while it booted");
+      this.#init ||= childOf(unshare.pid!);
       // The process has switched to its own root directory once systemd runs.
       if (this.#init && (await this.run("systemctl is-active bed.target").catch(() => "")).trim() === "active") break;
       if (Date.now() > end) throw new Error("the bed's systemd does not come up");
