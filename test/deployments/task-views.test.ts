@@ -60,6 +60,8 @@ test("tasks find themselves by their hostnames, which stay their names in DNS wh
   await manager.until("service logs --raw agent", /^(agent [0-9a-f]{12} 10\.[\d.]+\n){2}$/);
   await manager.until("service logs --raw earlier", /^earlier \w{12} 10\.[\d.]+\n$/);
   const said = `${await manager.docker("service logs --raw agent")}\n${await manager.docker("service logs --raw earlier")}`;
+  // A task that does not listen on its published port counts as running only after some seconds.
+  await manager.until("service ps agent --format {{.CurrentState}}", /^(Running .*\n){2}$/);
 
   await cluster.stopDaemon("host2");
   await cluster.startDaemon("host2");
