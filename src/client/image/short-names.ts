@@ -3,8 +3,9 @@ import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.j
 import type { Platform } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type ClusterImage, ClusterImagesService } from "../../api/generated/tswarm/v1/cluster_images.js";
 import { clusterImageName, clusterImagesOf, isClusterImage } from "../../model/cluster-images.js";
+import { isDockerLeaderRefusal } from "../../model/docker-leader.js";
 import { parseImage } from "../../model/image-reference.js";
-import { type Connection, hasStatus, unlessStatus } from "../connection.js";
+import { type Connection, hasStatus } from "../connection.js";
 import { ClientError } from "../failure.js";
 import { Status } from "../rpc/status.js";
 
@@ -31,12 +32,16 @@ export function pinned(name: string, { digest, platform }: ClusterImage): Pinned
   return { image: `${name}@${digest}`, platforms: platform ? [platform] : [] };
 }
 
-/** Lists the cluster's images that these names may stand for. A manager of an earlier release has none. @throws ClientError */
+/** Lists the cluster's images that these names may stand for. A leader of an earlier release, or of Docker, has none. @throws ClientError */
 export async function findByNames(connection: Connection, texts: readonly string[]): Promise<readonly ClusterImage[]> {
   const names = [...new Set(texts.flatMap((text) => pushedName(text) ?? []))];
   if (names.length === 0) return [];
-  const answer = await unlessStatus(Status.UNIMPLEMENTED, connection.call(ClusterImagesService.list, { names }));
-  return answer?.images ?? [];
+  try {
+    return (await connection.call(ClusterImagesService.list, { names })).images;
+  } catch (error) {
+    if (hasStatus(error, Status.UNIMPLEMENTED) || isDockerLeaderRefusal(error)) return [];
+    throw error;
+  }
 }
 
 /** Explains the failure of a call about the cluster's images that an earlier release does not know. @throws the error or its explanation */
