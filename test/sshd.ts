@@ -28,6 +28,7 @@ export interface Sshd {
   readonly knownHosts: string;
   /** An ssh_config(5) with both, for `ssh -F` or as ~/.ssh/config. */
   readonly clientConfig: string;
+  readonly stop: () => Promise<void>;
 }
 
 const SSHD = join(PROJECT, "build/openssh-server/usr/sbin/sshd");
@@ -87,11 +88,14 @@ export async function startSshd(t: ExecutionContext, options: SshdOptions): Prom
   server.stderr.on("data", (text: Buffer) => {
     log = (log + text.toString()).slice(-MAX_LOG_LENGTH);
   });
-  t.teardown(async () => {
-    if (!t.passed) t.log(log);
+  const stop = async () => {
     server.stdin.destroy();
     await ended;
+  };
+  t.teardown(async () => {
+    if (!t.passed) t.log(log);
+    await stop();
   });
   await until("sshd listens", () => log.includes("Server listening on"));
-  return { key: path("key"), knownHosts: path("known-hosts"), clientConfig: path("ssh-config") };
+  return { key: path("key"), knownHosts: path("known-hosts"), clientConfig: path("ssh-config"), stop };
 }

@@ -5,12 +5,13 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { PROJECT } from "../sources.js";
-import { startSshd } from "../sshd.js";
+import { type Sshd, startSshd } from "../sshd.js";
 import { SystemdBed } from "./systemd-bed.js";
 
 const REPOSITORY = join(PROJECT, "build/host-packages");
 const TSCTL = join(PROJECT, "build/src/cli/tsctl.cjs");
 const USER = "me";
+const servers = new WeakMap<SystemdBed, Sshd>();
 
 export interface SshHostsOptions {
   readonly hosts: number;
@@ -122,6 +123,13 @@ export async function bootSshHosts(
   return { hosts, laptop: new Laptop(laptop!, laptopAddress) };
 }
 
+/** Shuts a host down in order. Its sshd ends first: systemd's last SIGSTOP would also stop the nsenter that has to collect it. */
+export async function shutDown({ bed }: SshHost): Promise<void> {
+  await servers.get(bed)!.stop();
+  await bed.shutDown();
+  await bed.powerOff();
+}
+
 /** Boots a host that was off, as far as its network and sshd. */
 export async function bootAgain(t: ExecutionContext, host: SshHost, laptop: Laptop): Promise<void> {
   await host.bed.powerOn();
@@ -143,7 +151,8 @@ async function connect({ name, address, bed }: SshHost, laptop: SystemdBed): Pro
 
 async function serveSsh(t: ExecutionContext, { address, bed }: SshHost): Promise<void> {
   const folder = join(bed.shared, "ssh");
-  await startSshd(t, { onHost: (command) => bed.command(command), address, folder, folderOnHosts: "/bed/ssh" });
+  const onHost = (command: readonly string[]) => bed.command(command);
+  servers.set(bed, await startSshd(t, { onHost, address, folder, folderOnHosts: "/bed/ssh" }));
 }
 
 async function prepareHost(t: ExecutionContext, host: SshHost, options: SshHostsOptions) {
