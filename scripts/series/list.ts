@@ -39,6 +39,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/address-change",
     "cluster/at-most-one",
     "cluster/copy",
+    "cluster/full-upgrade",
     "cluster/identity-rotation",
     "cluster/identity-storm",
     "cluster/ipv6",
@@ -153,6 +154,7 @@ export const NEED_COMMIT: Readonly<Record<string, readonly string[]>> = {
   "2b5ef5b7": [
     "agent/ingress/released-proxy",
     "cluster/access-old-node",
+    "cluster/full-upgrade",
     "cluster/one-off-old-node",
     "cluster/primaries-old-node",
     "packaging/upgrade",
