@@ -3,7 +3,7 @@
  * A file that no series names runs in `npm test`.
  */
 
-export type Series = "test" | "promises" | "timed" | "soak" | "replication" | "systems" | "engines";
+export type Series = "test" | "promises" | "timed" | "soak" | "replication" | "life" | "systems" | "engines";
 
 /** The series beside `npm test`. A file may be in several. */
 export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>> = {
@@ -95,6 +95,8 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
   ],
   /** `npm run replication`: replicated databases under random operations and power losses. */
   replication: ["cluster/replication"],
+  /** `npm run life`: an hour in the life of a cluster. */
+  life: ["life/working-life"],
   /** `npm run systems`: these need whole machines. */
   systems: ["systems/*"],
   /** `npm run engines`: these need programs that Debian 12 lacks. */

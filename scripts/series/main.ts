@@ -75,7 +75,8 @@ async function runAndRecord(unit: Unit, isAlone: boolean, signal: AbortSignal): 
   const log = join(recordFolder(), `${begun.toISOString().slice(0, 19)}-${unit.name.replaceAll("/", "-")}.log`);
   const commitBefore = currentCommit();
   const progress = setInterval(() => console.log(`  … ${unit.name} has run for ${elapsed()} s`), PROGRESS_MS);
-  const outcome = await runUnit(unit, { project: PROJECT, log, limitMs: PART_MINUTES * 60_000, isAlone, signal });
+  const limitMs = (unit.limitMinutes ?? PART_MINUTES) * 60_000;
+  const outcome = await runUnit(unit, { project: PROJECT, log, limitMs, isAlone, signal });
   clearInterval(progress);
   if (signal.aborted) {
     console.log(`  - ${unit.name} was interrupted. What it has left behind is at the end of ${log}`);

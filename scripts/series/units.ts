@@ -1,4 +1,4 @@
-/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes. */
+/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes, apart from the working life. */
 import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
 import { debianKernelSuites, kernelSuites } from "../bed/kernel-suites.js";
 import { filesOf, parseOptions } from "../engines/options.js";
@@ -12,6 +12,8 @@ export interface Unit {
   readonly variables?: Readonly<Record<string, string>>;
   /** What to expect until a run has measured it. */
   readonly minutes: number;
+  /** When it is stopped, if that is later than a part ends. */
+  readonly limitMinutes?: number;
   /** Why it is never run. */
   readonly leftOut?: string;
 }
@@ -28,6 +30,7 @@ export function allUnits(project: string): readonly Unit[] {
     { name: "promises", script: ["test:promises"], minutes: 30 },
     ...filesOfSeries("soak").flatMap(dividedSoak),
     ...filesOfSeries("replication").flatMap((unit) => divided(unit, "REPLICATION_SEEDS", ranges(50, 5))),
+    ...filesOfSeries("life").map((unit) => ({ ...unit, minutes: 70, limitMinutes: 120 })),
     ...kernelSuites(project).map((path) => ({
       name: `kernels/${nameOf(path)}`,
       script: ["kernels", path],
@@ -46,7 +49,7 @@ export function allUnits(project: string): readonly Unit[] {
   ];
 }
 
-function filesOfSeries(series: "soak" | "replication" | "systems"): readonly Unit[] {
+function filesOfSeries(series: "soak" | "replication" | "life" | "systems"): readonly Unit[] {
   const { names, leftOut } = select(series);
   const unitOf = (name: string): Unit => ({
     name: name.startsWith(`${series}/`) ? name : `${series}/${name}`,
