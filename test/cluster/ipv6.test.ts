@@ -268,7 +268,7 @@ function said(t: ExecutionContext, cluster: Cluster): void {
   t.regex(seen, /tasks\.web AAAA/);
   const wrong = cluster.outcome(["network", "create", "--ipv6", "--ingress", "mesh"]);
   t.not(wrong.status, 0);
-  t.regex(wrong.stderr, /published ports are IPv4 only/);
+  t.regex(wrong.stderr, /an ingress network cannot have IPv6/);
 }
 
 /** Checks that tasks have IPv6 only on their network: no link-local address, no default route, and none on the links to ingress and the host. */

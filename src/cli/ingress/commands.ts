@@ -44,7 +44,7 @@ export const INGRESS_GROUP: GroupEntry = {
           usage: "set <name> [key=value...]",
           summary: "Create a policy, or change some of its keys",
           details:
-            'The keys are allow, listen, rate-limit, basic-auth, forward-auth, forward-auth-headers, request-header.NAME, header.NAME, hsts, cors, cors-credentials and compress. A route takes a policy by the label tswarm.http.policy, and all routes take the policy "default"',
+            'The keys are deny, allow, listen, trusted-proxies-only, rate-limit, basic-auth, forward-auth, forward-auth-headers, request-header.NAME, header.NAME, hsts, cors, cors-credentials, compress and retry. A route takes a policy by the label tswarm.http.policy, and all routes take the policy "default"',
           load: async () => (await import("./policy.js")).POLICY_SET_COMMAND,
         },
         {

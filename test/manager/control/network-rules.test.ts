@@ -58,7 +58,7 @@ const BAD: readonly (readonly [NetworkSpec, string])[] = [
   ],
   [
     NetworkSpec.fromPartial({ annotations: { name: "n" }, ipv6Enabled: true, ingress: true }),
-    "an ingress network with IPv6 is not available in this version of tswarm: published ports are IPv4 only",
+    "an ingress network cannot have IPv6: leave that out, since published ports serve IPv6 clients without it",
   ],
   [withMtu(true, "1329"), "com.docker.network.driver.mtu: 1329 is too small for IPv6, which needs 1330 on an overlay"],
 ];

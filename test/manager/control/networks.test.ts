@@ -37,7 +37,7 @@ const BAD_NETWORKS: readonly (readonly [fields: NetworkFields, code: status, tex
     INVALID_ARGUMENT,
     '"x" is not a VXLAN ID',
   ],
-  [{ ipv6Enabled: true, ingress: true }, UNIMPLEMENTED, /published ports are IPv4 only$/],
+  [{ ipv6Enabled: true, ingress: true }, UNIMPLEMENTED, /an ingress network cannot have IPv6/],
   [subnet("fd00::/64"), INVALID_ARGUMENT, "ipam configuration: an IPv6 subnet needs IPv6 enabled"],
   [subnet("10.5.0.0"), INVALID_ARGUMENT, "ipam configuration: invalid subnet 10.5.0.0"],
   [

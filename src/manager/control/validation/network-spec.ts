@@ -63,7 +63,7 @@ export function checkNetworkSpec(spec: NetworkSpec): void {
     throw unimplemented(`IPAM driver "${ipamDriver}" is not available: only default is supported`);
   if (spec.ingress && spec.ipv6Enabled) {
     throw unimplemented(
-      "an ingress network with IPv6 is not available in this version of tswarm: published ports are IPv4 only",
+      "an ingress network cannot have IPv6: leave that out, since published ports serve IPv6 clients without it",
     );
   }
   checkOptions(spec.driverConfig?.options ?? {}, spec.ipv6Enabled);
