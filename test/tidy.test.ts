@@ -9,10 +9,10 @@ import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 const MAX_LINES = 500;
 const MAX_BLOB_BYTES = 1 << 20;
 const KNOWN_TYPES =
-  /\.(tsx?|c|css|png|mjs|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
+  /\.(tsx?|c|css|png|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
 
 const files = projectFiles();
-const code = files.filter((path) => /\.(tsx?|css|mjs|sh)$/.test(path));
+const code = files.filter((path) => /\.(tsx?|css|[cm]js|sh)$/.test(path));
 
 test("no source file has more than 500 lines", (t) => {
   const long = code
@@ -44,7 +44,7 @@ test("no dead files: every module is imported or started", (t) => {
   }
   for (const module of Object.values(BUNDLES)) imported.add(module);
   const texts = files
-    .filter((path) => /\.(tsx?|mjs|sh|json|md)$/.test(path))
+    .filter((path) => /\.(tsx?|[cm]js|sh|json|md)$/.test(path))
     .map((path) => ({ path, text: sourceText(path) }));
   // Files that start a program contain its file name; those in the same folder may contain the name without extension.
   const named = (path: string): boolean => {
