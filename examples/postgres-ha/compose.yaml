@@ -2,13 +2,13 @@
 services:
   db:
     build: .
-    command: patroni /etc/patroni.yaml
+    # Patroni remembers the address of a name for ten minutes, and could not hand over to a member that was replaced since.
+    command: sh -c 'PATRONI_RESTAPI_CONNECT_ADDRESS=$$(hostname -i | cut -d" " -f1):8008 exec patroni /etc/patroni.yaml'
     init: true
     hostname: db{{.Task.Slot}}
     environment:
       PATRONI_NAME: db{{.Task.Slot}}
       PATRONI_POSTGRESQL_CONNECT_ADDRESS: db{{.Task.Slot}}:5432
-      PATRONI_RESTAPI_CONNECT_ADDRESS: db{{.Task.Slot}}:8008
       PATRONI_RESTAPI_USERNAME: patroni
       PATRONICTL_CONFIG_FILE: /etc/patroni.yaml
     configs:
