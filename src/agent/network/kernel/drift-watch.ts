@@ -26,8 +26,9 @@ const WITH_ENTRIES: readonly ChangedObject[] = [...ROUTING, "neighbour"];
 /** Room for the announcements of about fifty new tasks, and the most reads that take them. */
 const HOST_QUEUE_BYTES = 1 << 20;
 const MAX_HOST_READS = 8;
-/** The most sandboxes whose settings one resync reads. On a node with more, they take turns. */
-const SETTINGS_BATCH = 100;
+/** Reading settings is most of an idle resync's work, so the sandboxes take turns. Each has its turn within so many resyncs. */
+const SETTINGS_TURNS = 10;
+const MIN_SETTINGS_BATCH = 4;
 
 export interface Survey {
   /** The sandboxes whose rules or routes may have changed. */
@@ -121,7 +122,7 @@ export class DriftWatch {
 
   #hasSettings(wanted: NodeWanted): boolean {
     const first = this.#nextSettings < wanted.sandboxes.length ? this.#nextSettings : 0;
-    this.#nextSettings = first + SETTINGS_BATCH;
+    this.#nextSettings = first + Math.max(MIN_SETTINGS_BATCH, Math.ceil(wanted.sandboxes.length / SETTINGS_TURNS));
     const networks = wanted.networks.map((network) => ({ ...network, remotes: [] }));
     const part = { ...wanted, networks, sandboxes: wanted.sandboxes.slice(first, this.#nextSettings) };
     return [...expectedNode(part, this.#nodeId).namespaces.values()].every((namespace) => {
