@@ -21,12 +21,16 @@ const USAGE = `usage: npm run all -- [--status] [--list] [--keep-earlier] [--min
   NAME            only these units, in this order: a series, a folder or a
                   file, such as soak, soak/https or soak/https/routes
 
+After Ctrl-C the running units finish and clean up. A second one kills them.
+
 The exit status is 0 when all of these units have passed, 1 when one has
 failed, and 3 when some have yet to run.`;
 
 const PROJECT = resolve(import.meta.dirname, "../../..");
 const PART_MINUTES = 40;
 const PROGRESS_MS = 60_000;
+/** npm passes a Ctrl-C on, so that it arrives twice within this time. */
+const FORWARDED_MS = 500;
 const CHANGED = " with changes";
 
 const git = (...args: readonly string[]) => execFileSync("git", args, { cwd: PROJECT, encoding: "utf8" }).trim();
@@ -92,12 +96,19 @@ async function runAndRecord(unit: Unit, isAlone: boolean, signal: AbortSignal): 
 async function runPart(options: ReturnType<typeof readOptions>): Promise<void> {
   mkdirSync(recordFolder(), { recursive: true });
   const interrupted = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, () => interrupted.abort());
+  let endingMs: number | undefined;
+  for (const signal of ["SIGTERM", "SIGHUP"]) process.once(signal, () => interrupted.abort());
+  // A unit that is killed leaves its namespaces and mounts behind.
+  process.on("SIGINT", () => {
+    if (endingMs === undefined) console.log("The running units finish. Press Ctrl-C again to kill them.");
+    endingMs ??= performance.now();
+    if (performance.now() - endingMs > FORWARDED_MS) interrupted.abort();
+  });
   const endMs = performance.now() + options.minutes * 60_000;
   const due = dueOf(readStandings(options.units), options["keep-earlier"]);
   const waiting = new Set(due);
   const runUnits = async () => {
-    while (!interrupted.signal.aborted) {
+    while (endingMs === undefined && !interrupted.signal.aborted) {
       const next = nextOf([...waiting], (endMs - performance.now()) / 1000, waiting.size === due.length);
       if (!next) return;
       waiting.delete(next);

@@ -22,6 +22,7 @@ const FILE_MINUTES = 5;
 const PART_MINUTES = 20;
 /** The parts of `npm run crash`, which together have its default size. */
 const CRASH_PARTS = 10;
+const GUIDES_IN_PART = 8;
 const EMULATION = "it needs hours of emulation";
 
 export function allUnits(project: string): readonly Unit[] {
@@ -64,8 +65,18 @@ function filesOfSeries(series: "soak" | "replication" | "life" | "systems"): rea
 
 function dividedSoak(unit: Unit): readonly Unit[] {
   if (unit.name === "soak/cluster/database") return divided(unit, "DATABASE_SEEDS", ranges(200, 20));
-  if (unit.name === "soak/guides/guides") return divided(unit, "GUIDES", Object.keys(WALKTHROUGHS));
-  return [unit];
+  return unit.name === "soak/guides/guides" ? dividedGuides(unit) : [unit];
+}
+
+/** Booting the machines takes longer than following a guide, so several guides share them. */
+function dividedGuides(unit: Unit): readonly Unit[] {
+  const guides = Object.keys(WALKTHROUGHS);
+  return Array.from({ length: Math.ceil(guides.length / GUIDES_IN_PART) }, (_, part) => ({
+    ...unit,
+    name: `${unit.name}/${part + 1}`,
+    variables: { GUIDES: guides.slice(part * GUIDES_IN_PART, (part + 1) * GUIDES_IN_PART).join(",") },
+    minutes: PART_MINUTES,
+  }));
 }
 
 function dividedSystems(unit: Unit, project: string): readonly Unit[] {
@@ -96,6 +107,8 @@ function engineUnits(project: string): readonly Unit[] {
     if (kernel === "debian") {
       return [{ name: "engines/debian-kernel", script, minutes: 0, leftOut: EMULATION }];
     }
+    // `npm test` and the soak run the same files on this engine, which is the machine's.
+    if (release === "bookworm") return [];
     return filesOf(combination, options).map((path) => ({
       name: `engines/${release}-${store}/${nameOf(path)}`,
       script: [...script, path],
