@@ -85,12 +85,10 @@ export class BackupScheduler implements Reconciler {
       };
     }
     const upcoming = upcomingRuns(read, subjects, now);
-    const group = nextGroup(
-      read,
-      upcoming.filter(({ atMs }) => atMs <= now.hostMs),
-    );
+    const due = upcoming.filter(({ atMs }) => atMs <= now.hostMs);
+    const group = nextGroup(read, due, now.hostMs);
     if (group.length > 0) return { change: (tx) => this.#beginRuns(tx, group, now) };
-    // What is due and has to wait is looked at again when a run or a pin changes.
+    // What is due and has to wait is looked at again when a run or a pin changes, and after the longest pause.
     const next = upcoming.find(({ atMs }) => atMs > now.hostMs);
     return { wakeMs: this.#loopClock.now() + Math.ceil(Math.min((next?.atMs ?? Infinity) - now.hostMs, MAX_PAUSE_MS)) };
   }

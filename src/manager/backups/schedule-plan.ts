@@ -1,8 +1,11 @@
 /** Decides when a backup is due or overdue, which runs begin, and which records have had their time. The functions read the store and nothing else. */
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { type BackupRecord, type BackupRun, BackupRun_Phase as Phase } from "../../api/generated/tswarm/v1/backups.js";
 import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
+import { isWanted, stateOf } from "../task-life.js";
 import { volumeGroup } from "../volumes/move-start.js";
 import { PINS } from "../volumes/records.js";
 import { BACKUPS, isRunning, newestRun, RUNS, recordOf, subjectKey, TARGETS } from "./records.js";
@@ -14,6 +17,8 @@ const MINUTE_MS = 60_000;
 const RETRY_MS: readonly number[] = [MINUTE_MS, 5 * MINUTE_MS, 25 * MINUTE_MS];
 /** How long after its time a backup is overdue. It covers all attempts. */
 const GRACE_MS = 60 * MINUTE_MS;
+/** How long after its time a dump waits for a task that is starting. */
+const DUMP_WAIT_MS = 3 * MINUTE_MS;
 /** How long the failure of something without a schedule shows, and how long the record of a volume outlives it. */
 const KEEP_RECORD_MS = 24 * 60 * MINUTE_MS;
 /** How long a run stays that no record refers to, so that a client that follows it learns of its end. */
@@ -112,7 +117,7 @@ export function upcomingRuns(read: StoreReader, subjects: readonly WantedSubject
  * Chooses the runs that begin now. Volumes that share a task and are due form a group, for which that task is stopped once.
  * @returns none when all that are due have to wait
  */
-export function nextGroup(read: StoreReader, due: readonly Due[]): readonly Due[] {
+export function nextGroup(read: StoreReader, due: readonly Due[], hostMs: number): readonly Due[] {
   const state = due.find(({ subject }) => subject.volume === "");
   if (state) return [state];
   const running = RUNS.all(read).filter((run) => run.volume !== "" && isRunning(run));
@@ -121,7 +126,8 @@ export function nextGroup(read: StoreReader, due: readonly Due[]): readonly Due[
   for (const { nodeId, groupId } of running) getOrAdd(groupsOn, nodeId, () => new Set()).add(groupId);
   // The replicas of a service take turns, so that it stays up.
   const stopping = new Set(running.flatMap(({ serviceIds }) => serviceIds));
-  const mayBegin = ({ subject }: Due) => {
+  const mayBegin = ({ subject, atMs }: Due) => {
+    if (hostMs < atMs + DUMP_WAIT_MS && isDumpTaskStarting(read, subject)) return false;
     const { nodeId, moveId } = PINS.get(read, subject.volume)!;
     const hasRoom = (groupsOn.get(nodeId)?.size ?? 0) < MAX_GROUPS_PER_NODE;
     return moveId === "" && hasRoom && !subject.labels!.serviceIds.some((id) => stopping.has(id));
@@ -132,4 +138,14 @@ export function nextGroup(read: StoreReader, due: readonly Due[]): readonly Due[
     if (group.every(mayBegin)) return group;
   }
   return [];
+}
+
+/** Whether the volume's dump has no task to run in yet, as during an update of its service. */
+function isDumpTaskStarting(read: StoreReader, { volume, labels }: WantedSubject): boolean {
+  if (!labels?.policy?.dump) return false;
+  const states = read
+    .find("task", "service", labels.dumpServiceId)
+    .filter((task) => isWanted(task) && volumeUses(task).some(({ name }) => name === volume))
+    .map(stateOf);
+  return !states.includes(TaskState.RUNNING) && states.some((state) => state < TaskState.RUNNING);
 }

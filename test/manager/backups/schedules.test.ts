@@ -1,5 +1,6 @@
 /** Tests when the leader begins backups. The clock starts at midnight UTC. */
 import test from "ava";
+import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { BackupRun_Phase as Phase } from "../../../src/api/generated/tswarm/v1/backups.js";
 import { timestampMs } from "../../../src/api/time.js";
 import { BACKUPS, RUNS } from "../../../src/manager/backups/records.js";
@@ -58,6 +59,28 @@ test("a scheduled backup waits for a move, and follows it", async (t) => {
   for (let round = 0; round < 2; round++) await world.pass(1000);
   t.like(world.status().run, { phase: Phase.DONE, nodeId: "c" });
 });
+
+for (const [outcome, hasStarted, run] of [
+  ["runs in its new task", true, { phase: Phase.DONE, attempt: 1 }],
+  ["fails when no task has started after three minutes", false, { phase: Phase.FAILED, attempt: 1 }],
+] as const) {
+  test(`a dump whose time falls into an update ${outcome}`, async (t) => {
+    const labels = { ...NIGHTLY, ...labelled({ dump: "pg_dumpall" }) };
+    const world = await BackupWorld.of(t, { labels });
+    await world.pass(3 * HOUR_MS - 2000);
+    world.volumes.stalls = (task) => task.desiredState === TaskState.RUNNING;
+    await world.deploy("db", { labels, image: "two" });
+    await world.pass(2000);
+    await world.pass(2 * MINUTE_MS);
+    t.deepEqual([world.volumes.running("db"), world.status().run], [[], undefined]);
+    if (hasStarted) {
+      const [task] = world.volumes.store.view((read) => read.all("task")).filter(world.volumes.stalls);
+      await world.volumes.report(task!, TaskState.RUNNING);
+    }
+    await world.pass(MINUTE_MS);
+    t.like(world.status().run, run);
+  });
+}
 
 test("the volumes of a task are backed up at one moment, with one stop", async (t) => {
   const volumes = ["data", "wal", mount("cache", { schedule: "off" })];
