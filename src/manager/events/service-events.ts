@@ -58,14 +58,16 @@ export function serviceUpdate(
   { changes, isRequested }: { readonly changes: readonly FieldChange[]; readonly isRequested: boolean },
   read: StoreReader,
 ): NewEvent | undefined {
-  const isNewState = service.updateStatus?.state !== before.updateStatus?.state;
+  // The leader clears the state when the pre-start steps have passed, and the update then begins.
+  const isCleared = !isRequested && service.updateStatus === undefined;
+  const isNewState = service.updateStatus?.state !== before.updateStatus?.state && !isCleared;
   // The runs of a schedule are in their own list.
   const isNewRun =
     service.jobStatus?.jobIteration?.index !== before.jobStatus?.jobIteration?.index &&
     (isRequested || !isScheduled(service));
   if (changes.length === 0 && !isNewState && !isNewRun) return undefined;
   const note = rollbackNote(before, service);
-  const isProgress = !isRequested && isNewState && service.updateStatus !== undefined;
+  const isProgress = !isRequested && isNewState;
   let text = ` updated${changesText(changes) || " without changes"}`;
   if (isProgress) text = `: ${statusText(before, service, read)}`;
   else if (note !== "") text = ` ${note.replace("rollback", "rolled back")}${changesText(changes)}`;

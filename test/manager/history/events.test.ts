@@ -90,6 +90,10 @@ const CASES: readonly (readonly [title: string, steps: readonly Step[], ...event
   ["alice removes a service", [(tx) => tx.remove("service", "s1")], "remove: service web removed"],
   ["an update starts", [updateIs(UpdateState.UPDATING, "update in progress")], "update: service web: update started"],
   [
+    "the pre-start steps of an update have passed",
+    [updateIs(UpdateState.UPDATING, ""), (tx) => change(tx, "service", "s1", { updateStatus: undefined })],
+  ],
+  [
     "an update is paused",
     [taskIs(TaskState.FAILED, "exit 1"), updateIs(UpdateState.PAUSED, `update paused ${FAILURE}`)],
     "!update: service web: update paused due to failure or early termination of task web.1 on h1 (exit 1)",
