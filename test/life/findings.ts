@@ -38,7 +38,7 @@ export async function findingsOf(life: Life, span: Span): Promise<Readonly<Recor
     "minutes without exactly one run of the job": wrongMinutes(
       await rowsOf(life, hosts.all[0]!, "reports"),
       span,
-      life.powerLosses,
+      life,
     ),
     "problems that why finds": await eventually(problems),
     "errors whose end was not sent": await eventually(async () => unresolvedErrors(notices)),

@@ -24,6 +24,8 @@ export class Life {
   readonly faults: Fault[] = [];
   /** Each lasts until the cluster is whole again. */
   readonly powerLosses: Span[] = [];
+  /** Each lasts until its host is empty. */
+  readonly drains: Span[] = [];
   /** The drains that took the VPN's gateway from its host. */
   readonly gatewayMoves: Span[] = [];
   readonly #diary: string[] = [];

@@ -86,7 +86,9 @@ async function whileDrained(life: Life, host: SshHost, work: () => Promise<void>
   const hasGateway = await life.runs(host, "shop_gateway");
   await life.type(`tsctl node update --availability drain ${host.name}`);
   await life.until(`${host.name} runs no container`, async () => (await host.bed.run("docker ps --quiet")) === "");
-  if (hasGateway) life.gatewayMoves.push({ fromMs, toMs: Date.now() });
+  const span = { fromMs, toMs: Date.now() };
+  life.drains.push(span);
+  if (hasGateway) life.gatewayMoves.push(span);
   life.note(`  ${host.name} is empty`);
   await work();
   await life.type(`tsctl node update --availability active ${host.name}`);

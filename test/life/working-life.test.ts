@@ -2,7 +2,7 @@
  * A whole working life: three installed hosts run an application, a replicated database, a VPN, a schedule, backups and notifications under load, through
  * seeded deployments, drains, reboots and power losses. LIFE_MINUTES shortens it, and TEST_SEED repeats its steps. Needs root.
  */
-import test from "ava";
+import test, { type ExecutionContext } from "ava";
 import { SEED } from "../chance.js";
 import { deployApplications } from "./applications.js";
 import { findingsOf } from "./findings.js";
@@ -24,11 +24,16 @@ const EVENTFUL_SHARE = 2 / 3;
 
 test(`a cluster works for ${MINUTES} minutes with the seed ${SEED}`, async (t) => {
   t.timeout((MINUTES + 60) * MINUTE_MS);
-  const hosts = await Hosts.setUp(t);
-  const life = new Life(hosts);
-  t.teardown(async () => {
-    if (!t.passed) t.log(await life.report());
+  const life = new Life(await Hosts.setUp(t));
+  // A teardown would be too late for the report: those of the hosts that have rebooted run before it.
+  await liveAndJudge(t, life).catch(async (error: unknown) => {
+    t.log(await life.report());
+    throw error;
   });
+});
+
+async function liveAndJudge(t: ExecutionContext, life: Life): Promise<void> {
+  const { hosts } = life;
   life.note("the hosts are a cluster");
   await deployApplications(hosts);
   await life.begin();
@@ -56,4 +61,4 @@ test(`a cluster works for ${MINUTES} minutes with the seed ${SEED}`, async (t) =
   t.deepEqual(await findingsOf(life, { fromMs, toMs: Date.now() }), {});
   // A shorter life ends soon after a reboot, and before the stacks have all the releases that they keep.
   if (MINUTES >= FULL_MINUTES) t.deepEqual(growing(footprints), [], "figures that still grow");
-});
+}

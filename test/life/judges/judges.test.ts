@@ -81,17 +81,18 @@ test("each error needs an end of its own", (t) => {
   t.is(unresolvedErrors([...once, notice("host1", 3), notice("host2", 4, "resolved")]).length, 1);
 });
 
-test("each whole minute needs one run, except around a power loss", (t) => {
-  const wrong = (startsS: readonly number[], ...losses: readonly ReturnType<typeof span>[]) =>
+test("each whole minute needs one run, except around a power loss or a drain", (t) => {
+  const wrong = (startsS: readonly number[], events: Partial<Parameters<typeof wrongMinutes>[2]> = {}) =>
     wrongMinutes(
       startsS.map((seconds) => seconds * 1000),
       span(30, 270),
-      losses,
+      { powerLosses: [], drains: [], ...events },
     );
   t.deepEqual(wrong([61, 122, 122, 183]), []);
   t.deepEqual(wrong([61, 183, 190]), ["00:02:00.000: 0 runs", "00:03:00.000: 2 runs"]);
-  t.deepEqual(wrong([61, 183, 190], span(130, 140)), []);
-  t.deepEqual(wrong([183, 190], span(130, 140)), ["00:01:00.000: 0 runs"]);
+  t.deepEqual(wrong([61, 183, 190], { powerLosses: [span(130, 140)] }), []);
+  t.deepEqual(wrong([183, 190], { powerLosses: [span(130, 140)] }), ["00:01:00.000: 0 runs"]);
+  t.deepEqual(wrong([61, 183, 190], { drains: [span(130, 185)] }), ["00:02:00.000: 0 runs"]);
 });
 
 test("a backup is late from its scheduled time until it is made", (t) => {
