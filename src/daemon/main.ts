@@ -1,8 +1,10 @@
 /** `tswarmd`, the daemon of a node. */
 import "./linux-only.js";
+import { returnFreeMemoryRegularly } from "../../native-bindings/free-memory.js";
 import { notifier } from "../../native-bindings/service-notifier.js";
 import { isUnitProcess } from "../agent/daemon-unit.js";
 import { announceRestart } from "../agent/session/restart-announcement.js";
+import { useSmallBufferPool } from "../async/buffer-pool.js";
 import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { captureStrayOutput, isJournal, logTo } from "../log/log.js";
 import { logLine } from "../log/log-line.js";
@@ -51,6 +53,8 @@ async function announce({ member }: LocalNode): Promise<void> {
 
 async function run(flags: RunFlags, state: StateDirectory): Promise<void> {
   optimizeOnlyHotCode();
+  useSmallBufferPool();
+  returnFreeMemoryRegularly();
   setLevel(flags.logLevel);
   captureStrayOutput(log, fail);
   const systemd = notifier(process.env, log);

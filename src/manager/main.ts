@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { logVerbosity, setLogVerbosity } from "@grpc/grpc-js";
 import type { Notifier } from "../../native-bindings/service-notifier.js";
 import { InitClusterRequest } from "../api/generated/tswarm/v1/node.js";
+import { useSmallBufferPool } from "../async/buffer-pool.js";
 import { optimizeOnlyHotCode } from "../async/optimizer.js";
 import { readLogLevel } from "../log/level.js";
 import { captureStrayOutput, isJournal, type Log, logTo } from "../log/log.js";
@@ -157,7 +158,7 @@ function onParentGone(action: () => void): void {
 }
 
 /**
- * Returns the notifier when systemd has started this process. Only then are native bindings needed, because Node cannot send a datagram to a unix
+ * Returns the notifier when systemd has started this process. Only then are native bindings loaded, because Node cannot send a datagram to a unix
  * socket.
  */
 async function systemdOf(log: Log): Promise<Notifier | undefined> {
@@ -183,9 +184,11 @@ function followDaemon(stateDir: string, whileExists: string | undefined, stop: (
 async function main(): Promise<void> {
   const { manager: options, whileExists } = readCommand(process.argv.slice(2));
   optimizeOnlyHotCode();
+  useSmallBufferPool();
   setLevel(readLogLevel(options.stateDir));
   captureStrayOutput(log, fail);
   const systemd = await systemdOf(options.log);
+  if (systemd) (await import("../../native-bindings/free-memory.js")).returnFreeMemoryRegularly();
   // gRPC's own log is off, because its errors reach this program anyway.
   setLogVerbosity(logVerbosity.NONE);
   let isEnding = false;

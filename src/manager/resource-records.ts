@@ -1,6 +1,8 @@
 /** Stores records as Resource objects. Managers of earlier releases keep those without reading them, but could not decode a new kind of object. */
+
 import type { Resource } from "../api/generated/docker/swarmkit/v1/objects.js";
 import { getOrAdd } from "../async/get-or-add.js";
+import { ownBytes } from "../raft/core/own-bytes.js";
 import type { StoreReader } from "../store/tables.js";
 import type { Transaction } from "../store/transaction.js";
 import type { Selector } from "../store/watch-hub.js";
@@ -63,7 +65,7 @@ export class Records<Value> {
    */
   put(tx: RecordWriter, value: Value, maxBytes = Number.POSITIVE_INFINITY): boolean {
     const id = this.idOf(this.#keyOf(value));
-    const payload = { typeUrl: this.#typeUrl, value: Buffer.from(this.#codec.encode(value).finish()) };
+    const payload = { typeUrl: this.#typeUrl, value: ownBytes(this.#codec.encode(value).finish()) };
     if (payload.value.length > maxBytes) return false;
     const before = tx.get("resource", id);
     if (before && payload.value.equals(before.payload!.value)) return true;

@@ -3,7 +3,7 @@ import type { SshHost } from "../packaging/ssh-hosts.js";
 import type { Life } from "./life.js";
 import type { Footprint } from "./record.js";
 
-/** Prints lines of a name and a number. A unit's cgroup also has the children of its daemon. */
+/** Prints lines of a name and a number. A unit's cgroup also has the children of its daemon. Pushed images stay for an hour, so they are left out. */
 const MEASURE = `for unit in tswarmd tswarm-manager; do
   for pid in $(cat /sys/fs/cgroup/system.slice/$unit.service/cgroup.procs); do
     awk -v unit=$unit '/^RssAnon/ { print "KiB of memory of " unit, $2 }' /proc/$pid/status || continue
@@ -11,8 +11,8 @@ const MEASURE = `for unit in tswarmd tswarm-manager; do
   done
 done
 for folder in /var/lib/swarmd /run/tswarm; do
-  echo "files in $folder $(find $folder | wc -l)"
-  echo "KiB in $folder $(du -sk $folder | cut -f1)"
+  echo "files in $folder $(find $folder -name image-blobs -prune -o -print | wc -l)"
+  echo "KiB in $folder $(du -sk --exclude image-blobs $folder | cut -f1)"
 done`;
 
 export async function footprintOf(hosts: readonly SshHost[]): Promise<Footprint> {

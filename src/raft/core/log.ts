@@ -1,4 +1,5 @@
 import type { Entry, SnapshotMetadata } from "../../api/generated/raftpb/raft.js";
+import { ownBytes } from "./own-bytes.js";
 import { PendingWrites } from "./pending-writes.js";
 
 /** The bytes that an entry takes on the wire besides its data: type, term, index and lengths. */
@@ -138,7 +139,8 @@ export class RaftLog {
   /** Appends entries after the last one. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
-      this.#entries.push(entry);
+      const Data = ownBytes(entry.Data);
+      this.#entries.push(Data === entry.Data ? entry : { ...entry, Data });
       this.#bytes += entryBytes(entry);
     }
   }

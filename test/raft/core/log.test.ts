@@ -195,3 +195,11 @@ test("what is committed is not dropped, and what was not handed out is not appli
   t.throws(() => log.appliedTo(1), { instanceOf: RangeError });
   t.throws(() => log.compact(snapshotAt(1, 1), 2), { instanceOf: RangeError });
 });
+
+test("an entry keeps no more memory alive than the log counts for it", (t) => {
+  const log = new RaftLog(snapshotAt(0, 0), [], 0, 0);
+  const packet = Buffer.alloc(65_536, "abc");
+  log.append([{ ...entry(1, 1), Data: packet.subarray(1, 4) }]);
+  const { Data } = log.at(1)!;
+  t.deepEqual([Data.toString(), Data.buffer.byteLength], ["bca", 3]);
+});
