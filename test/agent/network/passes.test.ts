@@ -87,6 +87,19 @@ kernelTest(
   },
 );
 
+kernelTest("the sandboxes of a quiet node take turns, until the settings of all are repaired", NEEDS, async (t) => {
+  const { host, apply, resync, drift } = realPlane(t);
+  const names = Array.from({ length: 9 }, (_, at) => `t${at}`);
+  t.deepEqual(apply(...START, ...names.map((name, at) => localTask(name, 1, 10 + at))), []);
+  for (const name of names) {
+    await until("a resync reads no sandbox", () => resync().length === 0);
+    setSysctl(sandboxNamespace(host.nodeId, name), "ipv4/conf/all/send_redirects", "1");
+    t.notDeepEqual(drift(), [], `the change in ${name} shows`);
+    for (let turn = 0; turn < 3; turn++) resync();
+    t.deepEqual(drift(), [], `${name} is repaired`);
+  }
+});
+
 kernelTest(
   "after each pass of a random series of changes, the kernel has all that is wanted and no more",
   NEEDS,
