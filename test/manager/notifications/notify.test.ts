@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { runTsctl } from "../../../scripts/fabric/tsctl.js";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
@@ -256,15 +257,19 @@ test.serial("an automatic rollback is sent, and one that was asked for is not", 
     processService("web", 1, { update: { failureAction: FailureAction.ROLLBACK } }),
   );
   await cluster.untilRunning(id, 1);
-  const change = async (line: string) => {
+  const change = async (line: string, outcome: string) => {
     t.is((await tsctl(line)).status, 0);
+    // The agent's reports take real time, which the manager's clock would outrun.
+    await until(outcome, async () => {
+      await cluster.pass(1000);
+      return cluster.service(id)!.updateStatus?.message === outcome;
+    });
     await cluster.pass(180_000);
   };
-  await change("service update -d --env-add A=1 web");
-  await change("service rollback -d web");
-  t.regex(cluster.service(id)!.updateStatus!.message, /^rollback completed/);
+  await change("service update -d --env-add A=1 web", "update completed");
+  await change("service rollback -d web", "rollback completed");
   t.deepEqual(titles("a"), []);
   cluster.agents[0]!.outcome = ({ spec }) => (spec!.forceUpdate > 0 ? TaskState.FAILED : TaskState.RUNNING);
-  await change("service update -d --force web");
+  await change("service update -d --force web", "rollback completed");
   t.deepEqual(titles("a"), ["Warning: service web: its update has failed, and was rolled back"]);
 });
