@@ -86,7 +86,7 @@ export class CommittedState implements StoreReader {
     }
     if (events.length === 0) return;
     const commit = { version, events };
-    this.history.add(commit, bytes);
+    this.history.add(commit, bytes, this.#lastTimeMs);
     this.hub.publish(commit);
   }
 

@@ -12,13 +12,24 @@ const MAX_EVENTS = 10_000;
  * five entries of the largest size.
  */
 const MAX_BYTES = 8 * 1024 * 1024;
+/**
+ * Beyond the newest MIN_EVENTS, a commit is kept for as long as Kubernetes keeps one. The limits above are for bursts: without this one, every
+ * manager would reach them in time, and stay there.
+ */
+const MAX_AGE_MS = 300_000;
+const MIN_EVENTS = 1000;
 /** The array is truncated when this number of its commits, and at least half of them, have been discarded. This amortizes the cost of copying it. */
 const MIN_TRUNCATION = 1024;
 
+interface KeptCommit {
+  readonly commit: Commit;
+  readonly bytes: number;
+  readonly timeMs: number;
+}
+
 export class History {
   /** The commits by version. Those before #head are discarded. */
-  #commits: (Commit | undefined)[] = [];
-  #sizes: number[] = [];
+  #commits: (KeptCommit | undefined)[] = [];
   #head = 0;
   #events = 0;
   #bytes = 0;
@@ -29,16 +40,18 @@ export class History {
     return this.#floor;
   }
 
-  /** Appends a commit, and discards the oldest ones beyond the limits. @param bytes the size of the commit's log entry */
-  add(commit: Commit, bytes: number): void {
-    this.#commits.push(commit);
-    this.#sizes.push(bytes);
+  /**
+   * Appends a commit, and discards the oldest ones beyond the limits.
+   * @param bytes the size of the commit's log entry
+   * @param timeMs the cluster's time at the commit
+   */
+  add(commit: Commit, bytes: number, timeMs = 0): void {
+    this.#commits.push({ commit, bytes, timeMs });
     this.#events += commit.events.length;
     this.#bytes += bytes;
-    while (this.#events > MAX_EVENTS || this.#bytes > MAX_BYTES) this.#forgetOldest();
+    while (this.#events > MAX_EVENTS || this.#bytes > MAX_BYTES || this.#hasExpired(timeMs)) this.#forgetOldest();
     if (this.#head >= MIN_TRUNCATION && this.#head * 2 >= this.#commits.length) {
       this.#commits = this.#commits.slice(this.#head);
-      this.#sizes = this.#sizes.slice(this.#head);
       this.#head = 0;
     }
   }
@@ -46,7 +59,6 @@ export class History {
   /** Discards all commits, because the state was replaced and the changes that led to it are unknown. */
   reset(version: number): void {
     this.#commits = [];
-    this.#sizes = [];
     this.#head = 0;
     this.#events = 0;
     this.#bytes = 0;
@@ -74,18 +86,22 @@ export class History {
     let high = this.#commits.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.#commits[middle]!.version > version) high = middle;
+      if (this.#commits[middle]!.commit.version > version) high = middle;
       else low = middle + 1;
     }
-    return this.#commits.slice(low) as Commit[];
+    return this.#commits.slice(low).map((kept) => kept!.commit);
+  }
+
+  #hasExpired(nowMs: number): boolean {
+    return this.#events > MIN_EVENTS && nowMs - this.#commits[this.#head]!.timeMs > MAX_AGE_MS;
   }
 
   #forgetOldest(): void {
-    const oldest = this.#commits[this.#head]!;
+    const { commit, bytes } = this.#commits[this.#head]!;
     this.#commits[this.#head] = undefined;
-    this.#floor = oldest.version;
-    this.#events -= oldest.events.length;
-    this.#bytes -= this.#sizes[this.#head]!;
+    this.#floor = commit.version;
+    this.#events -= commit.events.length;
+    this.#bytes -= bytes;
     this.#head++;
   }
 }

@@ -136,7 +136,7 @@ export class Store {
     return end;
   }
 
-  /** Returns the commits after a version, oldest first. About 10,000 events are kept. @throws HistoryError */
+  /** Returns the commits after a version, oldest first. Up to 10,000 events are kept. @throws HistoryError */
   commitsAfter(version: number): readonly Commit[] {
     return this.#state.history.after(version, this.#state.version);
   }

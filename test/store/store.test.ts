@@ -217,3 +217,17 @@ test("ids have 25 characters of base 36", (t) => {
     "0".repeat(25),
   );
 });
+
+test("a burst of changes is kept for five minutes, and the last thousand for good", async (t) => {
+  const clock = new ManualClock(1_000_000);
+  const store = newStore(clock);
+  const create = () => store.update((tx) => tx.create("task", task(`t${store.version}`)));
+  const kept = () => store.commitsAfter(store.oldestVersion).length;
+  while (store.version < 1500) await create();
+  clock.advance(299_000);
+  await create();
+  t.is(kept(), 1501);
+  clock.advance(3_600_000);
+  await create();
+  t.is(kept(), 1000);
+});
