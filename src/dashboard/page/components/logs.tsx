@@ -15,6 +15,7 @@ import { NoMatch, Search } from "./paging.js";
 
 /** Within this many pixels of the end, the log counts as scrolled to the end. */
 const END_PX = 8;
+const KEYS_THAT_SCROLL_UP: readonly string[] = ["ArrowUp", "PageUp", "Home"];
 
 interface LogsProps {
   /** Of the service or the task. */
@@ -59,6 +60,10 @@ export function Logs({ name, namesTasks = false, hasEnded = false }: LogsProps) 
     if (scrollTop > lastTop.current && isAtEnd && getSelection()?.isCollapsed !== false) setFrozen(undefined);
     lastTop.current = scrollTop;
   };
+  // The browser scrolls some frames after a key or the wheel, and a line that arrives in between would undo that.
+  const beginsToScroll = (isUpward: boolean) => {
+    if (isUpward && box.current!.scrollTop > 0) setFrozen(lines);
+  };
   const controls = (
     <>
       {!hasEnded && !hasRange && (
@@ -88,8 +93,18 @@ export function Logs({ name, namesTasks = false, hasEnded = false }: LogsProps) 
           <NoOutput hasEnded={hasEnded} />
         ))}
       {lines && lines.length > 0 && (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
-        <div ref={box} class="log" role="log" aria-live="off" aria-label="Log" tabIndex={0} onScroll={scrolled}>
+        <div
+          ref={box}
+          class="log"
+          role="log"
+          aria-live="off"
+          aria-label="Log"
+          // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
+          tabIndex={0}
+          onScroll={scrolled}
+          onWheel={({ deltaY }) => beginsToScroll(deltaY < 0)}
+          onKeyDown={({ key }) => beginsToScroll(KEYS_THAT_SCROLL_UP.includes(key))}
+        >
           {lines.map((line) => (
             <Line key={line.number} line={line} namesTask={namesTasks} />
           ))}
