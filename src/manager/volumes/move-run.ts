@@ -128,8 +128,9 @@ export class MoveRun {
     const { store, caller } = this.#deps;
     let problem: string | undefined;
     let isDone = true;
-    for (const [at, request] of stepsOf(move, [], []).entries()) {
-      if (this.#answers[at] || !store.view((read) => needsCleanUp(move, request, read))) continue;
+    for (const [at, planned] of stepsOf(move, [], []).entries()) {
+      const request = store.view((read) => dueCleanUp(move, planned, read));
+      if (this.#answers[at] || !request) continue;
       try {
         const answer = await caller.ask(VolumeTransferService.step, request, CALL_TIMEOUT_MS);
         if (answer.isDone) this.#answers[at] = answer;
@@ -137,7 +138,7 @@ export class MoveRun {
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
         // The target forgets the transfer by itself when it restarts, so the old copy's day does not wait for it.
-        if (request.step?.$case !== "finish") problem ??= stepError(move, request, error);
+        if (planned.step?.$case !== "finish") problem ??= stepError(move, request, error);
       }
     }
     if (problem === undefined) return isDone ? this.#write(move, advanced(move, [], store.clock.now())) : 0;
@@ -215,16 +216,15 @@ function stepError(move: VolumeMove, { nodeId }: TransferStepRequest, error: Sta
   return nodeError(nodeId === move.fromNodeId ? move.fromNodeName : move.toNodeName, error);
 }
 
-/** Whether a step of a clean-up is still to be taken. A copy that has become the volume meanwhile must stay as it is. */
-function needsCleanUp(move: VolumeMove, { nodeId, volume, step }: TransferStepRequest, read: StoreReader): boolean {
-  if (!read.get("node", nodeId)) return false;
-  const removesCopy = step?.$case === "retire" || (step?.$case === "discard" && nodeId === move.toNodeId);
-  if (!removesCopy || PINS.get(read, volume)?.nodeId !== nodeId) return true;
-  // What a later move has brought is not this one's to discard, so only this one's staging volume goes.
-  const hasBrought = ({ phase, toNodeId, volumes, since }: VolumeMove) =>
-    (phase === Phase.SWITCHED || phase === Phase.DONE) &&
-    toNodeId === nodeId &&
-    timestampMs(since) > timestampMs(move.since) &&
-    volumes.some(({ name }) => name === volume);
-  return step?.$case === "discard" && MOVES.all(read).some(hasBrought);
+/** Returns what is still to be done of a step of a clean-up. A copy that has become the volume meanwhile must stay as it is. */
+function dueCleanUp(
+  move: VolumeMove,
+  planned: TransferStepRequest,
+  read: StoreReader,
+): TransferStepRequest | undefined {
+  const { nodeId, volume, step } = planned;
+  if (!read.get("node", nodeId)) return undefined;
+  if (PINS.get(read, volume)?.nodeId !== nodeId) return planned;
+  if (step?.$case === "retire") return undefined;
+  return nodeId === move.toNodeId ? { ...planned, step: { $case: "finish", value: {} } } : planned;
 }

@@ -252,6 +252,16 @@ test("discard removes a committed copy, also after a restart, and never a volume
   t.deepEqual(await target.namesLike(other.name), [other.name]);
 });
 
+test("finish removes a copy that is only staged, and leaves the volume that the target has got meanwhile", async (t) => {
+  const move = await newMove(t);
+  const { target, name } = move;
+  await move.begin();
+  await move.copy("live");
+  await target.volumes.create(draft(name));
+  await move.step(target, { $case: "finish", value: {} });
+  t.deepEqual(await target.namesLike(name), [name]);
+});
+
 for (const since of ["has finished", "has given the volume to a task"] as const) {
   test(`a manager from a backup cannot discard or retire a volume when the node ${since}`, async (t) => {
     const move = await newMove(t);

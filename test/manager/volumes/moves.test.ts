@@ -279,6 +279,21 @@ test("a release after a move does not start on the copy that the source has yet 
   t.regex(world.reason("db")!, /^volume data must start empty, but no node without an old copy can run the task/);
 });
 
+test("the target of a failed move loses its staged copy, also when it has become the holder meanwhile", async (t) => {
+  const world = await withDatabase(t);
+  world.onStep = (request) => ["inspect", "receive", "copy"].includes(nameOf(request));
+  const record = await move(world);
+  await world.volumes.pins.cancelMove({ name: "data" });
+  await world.setNode("c", "drained");
+  await world.setNode("a", "drained");
+  await world.volumes.pins.release("data");
+  await world.pass(1000);
+  t.deepEqual([record().phase, world.nodesOf("db")], [Phase.FAILED, ["b"]]);
+  world.onStep = () => true;
+  await world.pass(6000);
+  t.deepEqual([record().phase, [...world.disks.get("b")!.keys()]], [Phase.ABANDONED, ["data"]]);
+});
+
 test("a job that completes while a move stops it does not run again, even without a task history", async (t) => {
   const world = await withDatabase(t, { mode: { $case: "replicatedJob", value: { totalCompletions: 1 } } });
   const spec = { orchestration: { taskHistoryRetentionLimit: 0 } };

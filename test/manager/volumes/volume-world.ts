@@ -335,7 +335,7 @@ export class VolumeWorld {
     if (step?.$case === "copy") this.put(step.value.toNodeId, staged, { rows: [...disk.get(volume)!.rows] });
     else if (step?.$case === "commit") rename(staged, volume);
     else if (step?.$case === "retire") rename(volume, step.value.oldCopyName);
-    else if (step?.$case === "discard") disk.delete(staged);
+    else if (step?.$case === "discard" || step?.$case === "finish") disk.delete(staged);
     return TransferStepResponse.fromPartial({ isDone: true });
   }
 }

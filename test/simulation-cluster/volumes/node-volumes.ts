@@ -24,8 +24,8 @@ export interface Receiver {
 
 interface Transfer {
   readonly steps: Map<string, Promise<StepResult>>;
-  /** The step that has ended the transfer. Others do nothing from then on. */
-  ending?: Step["$case"];
+  /** From then on, only the steps that end a transfer do anything. */
+  hasEnded?: true;
 }
 
 const WAIT_MS = 1000;
@@ -82,10 +82,10 @@ export class SimulatedNodeVolumes {
     const transfer: Transfer = this.#transfers.get(key) ?? { steps: new Map() };
     this.#transfers.set(key, transfer);
     const checkOpen = () => {
-      if ((transfer.ending ?? kind) !== kind) throw failedPrecondition(`the move of volume ${volume} has ended`);
+      if (transfer.hasEnded && !isEnding) throw failedPrecondition(`the move of volume ${volume} has ended`);
     };
     checkOpen();
-    if (isEnding) transfer.ending = kind;
+    if (isEnding) transfer.hasEnded = true;
     const name = "pass" in step!.value ? `${kind} ${step!.value.pass}` : kind;
     let result = transfer.steps.get(name);
     if (!result) {
@@ -133,7 +133,7 @@ export class SimulatedNodeVolumes {
       discard: () => {
         for (const one of [name, staging]) if (disk.copies.get(one)?.movedIn === moveId) disk.copies.delete(one);
       },
-      finish: () => undefined,
+      finish: () => void disk.copies.delete(staging),
     };
     if (step.$case === "copy") return this.#copy(name, step.value);
     if (step.$case === "retire") return () => this.#retire(name, step.value.oldCopyName);

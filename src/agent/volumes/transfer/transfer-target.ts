@@ -79,6 +79,12 @@ export class TransferTarget {
     await this.#removeOwn(stagingName(this.#context.id));
   }
 
+  /** Leaves a committed copy to the cluster, and removes one that was only staged. @throws VolumeError */
+  async finish(): Promise<void> {
+    await this.#context.endClaim();
+    await this.discard();
+  }
+
   #received(): Volume {
     if (this.#staging) return this.#staging;
     throw new VolumeError(`this node is not receiving volume ${this.#name}`, "refused");

@@ -174,6 +174,7 @@ class Transfer {
         await this.#target.discard();
         return {};
       case "finish":
+        await this.#target.finish();
         return {};
     }
   }
