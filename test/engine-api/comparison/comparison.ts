@@ -154,7 +154,7 @@ export const INIT: Row = {
 
 /** Makes the second node of each side a worker, with the id `{node2}`. */
 export const JOIN: readonly Row[] = [
-  { ask: "GET /swarm", keep: { token: "JoinTokens.Worker" } },
+  { ask: "GET /swarm", keep: { token: "JoinTokens.Worker" }, differs: /\.Labels\.tswarm\./ },
   {
     ask: "POST /swarm/join",
     body: { ListenAddr: "0.0.0.0:2377", RemoteAddrs: ["{address}:2377"], JoinToken: "{token}" },
