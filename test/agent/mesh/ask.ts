@@ -5,13 +5,14 @@
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { connectTcp, type Namespace, openNamespace, openUdpSocket } from "../../../netns/index.js";
-import { nextSourcePort } from "../../kernel/source-port.js";
+import type { LocalAddress } from "../../../netns/sockets.js";
+import { nextSource } from "../../kernel/source-port.js";
 
 /** The timeout of a request, long enough for User-Mode Linux. */
 const PATIENCE_MS = 20_000;
 
 interface AskOptions {
-  /** The source port of the first datagram. Each further one uses the next port. */
+  /** The source port of the first request. Each further one uses the next port. */
   readonly firstPort?: number;
   readonly bytes?: number;
   readonly patienceMs?: number | undefined;
@@ -30,18 +31,24 @@ export async function ask(
   const answers: string[] = [];
   for (let index = 0; index < count; index++) {
     const signal = AbortSignal.timeout(patienceMs);
-    const from = firstPort === undefined ? nextSourcePort() : firstPort + index;
+    const from = nextSource(address, firstPort === undefined ? undefined : firstPort + index);
     const answer =
       protocol === "tcp"
-        ? overTcp(namespace, address, port, signal)
+        ? overTcp(namespace, address, port, from, signal)
         : overUdp(namespace, address, port, from, "x".repeat(bytes), signal);
     answers.push(await answer.catch((error) => `error ${(error as NodeJS.ErrnoException).code}`));
   }
   return answers;
 }
 
-async function overTcp(namespace: Namespace, address: string, port: number, signal: AbortSignal): Promise<string> {
-  const connection = connectTcp(namespace, { address, port });
+async function overTcp(
+  namespace: Namespace,
+  address: string,
+  port: number,
+  from: LocalAddress,
+  signal: AbortSignal,
+): Promise<string> {
+  const connection = connectTcp(namespace, { address, port }, from);
   signal.addEventListener("abort", () =>
     connection.destroy(Object.assign(new Error("no answer"), { code: "TIMEOUT" })),
   );
@@ -55,11 +62,11 @@ async function overUdp(
   namespace: Namespace,
   address: string,
   port: number,
-  from: number,
+  from: LocalAddress,
   datagram: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const socket = await openUdpSocket(namespace, { address: address.includes(":") ? "::" : "0.0.0.0", port: from });
+  const socket = await openUdpSocket(namespace, from);
   try {
     const connected = once(socket, "connect", { signal });
     socket.connect(port, address);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import type { Socket as TcpSocket } from "node:net";
 import type { Namespace } from "../../../netns/namespace.js";
 import { connectTcp, type LocalAddress, listenTcp, openUdpSocket } from "../../../netns/sockets.js";
-import { nextSourcePort } from "../../kernel/source-port.js";
+import { nextSource, nextSourcePort } from "../../kernel/source-port.js";
 
 /** The timeout that fails a test. It is far longer than any answer takes, even on an emulated machine with SYN retransmissions. */
 const SILENCE_MS = 60_000;
@@ -60,7 +60,7 @@ export interface TcpConversation {
 }
 
 export function openTcp(namespace: Namespace, to: Target, from?: LocalAddress): TcpConversation {
-  const connection = connectTcp(namespace, to, from);
+  const connection = connectTcp(namespace, to, sourceOf(to, from));
   const failed = new Promise<string>((resolve) => {
     connection.on("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
   });
@@ -79,10 +79,7 @@ export function openTcp(namespace: Namespace, to: Target, from?: LocalAddress): 
 
 /** @returns the answer, or the code of the error that an ICMP message brought */
 export async function askUdp(namespace: Namespace, to: Target, from?: LocalAddress): Promise<string> {
-  const socket = await openUdpSocket(
-    namespace,
-    from ?? { address: to.address.includes(":") ? "::" : "0.0.0.0", port: nextSourcePort() },
-  );
+  const socket = await openUdpSocket(namespace, sourceOf(to, from));
   try {
     socket.connect(to.port, to.address);
     await once(socket, "connect");
@@ -102,7 +99,7 @@ export async function askUdp(namespace: Namespace, to: Target, from?: LocalAddre
  * By the time it resolves, the earlier messages have either arrived or been dropped.
  */
 export async function sendInOrder(namespace: Namespace, address: string, ports: readonly number[]): Promise<void> {
-  const socket = await openUdpSocket(namespace, { address: "0.0.0.0", port: nextSourcePort() });
+  const socket = await openUdpSocket(namespace, nextSource(address));
   try {
     const last = ports.at(-1);
     const answered = new Promise<string>((resolve) => {
@@ -116,6 +113,12 @@ export async function sendInOrder(namespace: Namespace, address: string, ports: 
   } finally {
     socket.close();
   }
+}
+
+/** Never leaves the choice of the port to the kernel, because the flows of earlier tests are still tracked. */
+function sourceOf(to: Target, from: LocalAddress | undefined): LocalAddress {
+  if (!from) return nextSource(to.address);
+  return from.port === 0 ? { ...from, port: nextSourcePort() } : from;
 }
 
 async function withinSilence(outcome: Promise<string>): Promise<string> {
