@@ -1,7 +1,8 @@
 /** What a node makes of the repositories that an interrupted `restic init`, a lost file or a deletion leaves, with the real restic. */
 import { execFileSync, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import test, { type ExecutionContext } from "ava";
@@ -63,6 +64,39 @@ async function bedWithPassword(t: ExecutionContext): Promise<ResticBed> {
   return bed;
 }
 
+/** Gives a key an id that fits. The id is the hash of the key's file, which may end in white space. */
+function changeKeyId(bed: ResticBed, key: string, fits: (id: string) => boolean): void {
+  const folder = join(folderOf(bed), "keys");
+  const idOf = (text: string) => createHash("sha256").update(text).digest("hex");
+  let content = readFileSync(join(folder, key), "utf8");
+  while (!fits(idOf(content))) content += " ";
+  rmSync(join(folder, key));
+  writeFileSync(join(folder, idOf(content)), content);
+}
+
+/**
+ * Serves an empty repository with three keys: a stray one that restic tries first, the right one, and one with another password.
+ * @param digits the first digit of the id of each
+ */
+async function bedWithThreeKeys(
+  t: ExecutionContext,
+  digits: Readonly<Record<"stray" | "right" | "operator", string>>,
+): Promise<ResticBed> {
+  const bed = await ResticBed.of(t);
+  await bed.run(CREATE);
+  const right = keysOf(bed)[0]!;
+  shell(bed.folder, "echo another >second");
+  bed.byHand("key", "add", `--new-password-file=${join(bed.folder, "second")}`);
+  const operator = keysOf(bed).find((key) => key !== right)!;
+  const stray = interruptInit(bed, join(bed.folder, "other"));
+  cpSync(join(bed.folder, "other", "keys", stray), join(folderOf(bed), "keys", stray));
+  changeKeyId(bed, stray, (id) => id.startsWith(digits.stray));
+  changeKeyId(bed, right, (id) => id.startsWith(digits.right));
+  changeKeyId(bed, operator, (id) => id.startsWith(digits.operator));
+  await serve(t, bed);
+  return bed;
+}
+
 test.serial("a folder whose init was interrupted gets one key, and a backup", async (t) => {
   const bed = await ResticBed.of(t);
   const stray = interruptInit(bed);
@@ -84,15 +118,19 @@ test.serial("a server whose init was interrupted is left with one key, or the er
 });
 
 test.serial("an empty repository with a stray key loses that one, and keeps a key of the operator's", async (t) => {
-  const bed = await bedWithPassword(t);
-  await bed.run(CREATE);
-  shell(bed.folder, "echo another >second");
-  bed.byHand("key", "add", `--new-password-file=${join(bed.folder, "second")}`);
-  addStrayKeys(bed);
-  t.is(keysOf(bed).length, 3);
+  const bed = await bedWithThreeKeys(t, { stray: "0", operator: "1", right: "2" });
+  const [, ...others] = keysOf(bed);
   t.is((await bed.run(CREATE, COPY)).length, 1);
-  t.is(keysOf(bed).length, 2);
+  t.deepEqual(keysOf(bed), others);
   t.regex(bed.byHand("check"), /no errors were found/);
+});
+
+test.serial("if the operator's key hides the right one, the error names the stray key to move away", async (t) => {
+  const bed = await bedWithThreeKeys(t, { stray: "0", operator: "2", right: "2" });
+  const stray = keysOf(bed)[0]!;
+  await t.throwsAsync(bed.run(CREATE), { message: new RegExp(`its key ${stray} .* move this one out`) });
+  shell(folderOf(bed), `mv keys/${stray} ..`);
+  t.is((await bed.run(CREATE, COPY)).length, 1);
 });
 
 test.serial("a repository with backups and a stray key works, and keeps all keys", async (t) => {
@@ -100,6 +138,7 @@ test.serial("a repository with backups and a stray key works, and keeps all keys
   const [first] = await bed.run(CREATE, COPY);
   addStrayKeys(bed);
   const keys = keysOf(bed);
+  t.log(`keys: ${keys.join(", ")}`);
   t.deepEqual(readdirSync(await bed.restore(first!)), ["table"]);
   await bed.run(CREATE, COPY);
   t.is((await bed.run(LIST)).length, 2);

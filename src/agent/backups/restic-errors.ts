@@ -106,12 +106,10 @@ export function resticFailure(
   }
   const key = /config or key (\w+) is damaged/.exec(text)?.[1];
   if (key !== undefined) {
-    const remedy = 'put back the file "config", or move the repository away';
-    return new ResticError(
-      `${name} is damaged: its key ${key} does not open its configuration: ${remedy}`,
-      "other",
-      key,
-    );
+    const problem = `${name} is damaged: its key ${key} does not open its configuration`;
+    const ifStray = 'if its folder "keys" has other keys, move this one out of the repository';
+    const otherwise = 'otherwise put back the file "config", or move the repository away';
+    return new ResticError(`${problem}: ${ifStray}; ${otherwise}`, "other", key);
   }
   if (status === STATUS.missing || lines.includes(NO_REPOSITORY) || find(MISSING) || MISSING_ON_AZURE.test(text)) {
     return new ResticError(`${name} does not exist: check the target's location`, "missing");
