@@ -74,10 +74,10 @@ test.serial(
   "a post_start that cannot run fails the deployment, and a label that cannot be read is refused",
   async (t) => {
     t.not((await deploy({ post_start: [{ command: "absent" }] })).status, 0);
-    const error = /post_start hook 1 exited with status 12[67]: .*absent/;
-    t.regex(flat("service ps --no-trunc shop_db"), error);
+    t.regex(flat("service ps --no-trunc shop_db"), /post_start hook 1 exited with status 12[67]: .*absent/);
+    const cause = /post_start hook 1 exited with status 12[67]; output: .*absent/;
     await cluster.until("why names the hook", async () =>
-      error.test((await cluster.outcomeMeanwhile(["why"])).stdout.replace(/\s+/g, " ")),
+      cause.test((await cluster.outcomeMeanwhile(["why"])).stdout.replace(/\s+/g, " ")),
     );
     const update = ["service", "update", "--container-label-add", "com.tswarm.pre-stop=[{", "shop_db"];
     t.regex((await cluster.outcomeMeanwhile(update)).stderr, /label com.tswarm.pre-stop: it is not a JSON list/);
