@@ -50,6 +50,9 @@ kernelTest.serial(
         };
         const answer = async (patienceMs?: number) =>
           (await ask(cluster.host("client").namespace, "tcp", SIX.host1, 8080, 1, { patienceMs }))[0];
+        // doctor asks the daemon for its ports before it reads the sockets, so it warns of one that opens in between.
+        const untilRelayed = (port: number) =>
+          cluster.until(`port ${port} is relayed`, () => shell(`ss -Hltn sport = :${port}`) !== "");
         const problems = () => {
           const tsctl = `${process.execPath} ${join(BUILD, "src/cli/main.js")} -s ${cluster.socket}`;
           const report = JSON.parse(shell(`${tsctl} doctor --format json || true`)) as Record<
@@ -69,6 +72,7 @@ kernelTest.serial(
         );
         await cluster.until("the port is open", async () => (await answer(2000)) === `echo ${SIX.client}`);
         t.notRegex(warnings("service", "update", "--publish-add", "7000:80", "--detach", "web"), /IPv6/);
+        await untilRelayed(7000);
 
         const found = problems();
         t.deepEqual(
@@ -101,6 +105,7 @@ kernelTest.serial(
           warnings("service", "update", "--publish-add", "7001:80", "--detach", "web"),
           /closes port 7001\/tcp .*policy of chain FORWARD/,
         );
+        await untilRelayed(7001);
         t.deepEqual(
           problems().map(({ name }) => name),
           ["IPv6 to tasks", "IPv6 from tasks"],

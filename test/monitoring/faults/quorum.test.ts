@@ -80,6 +80,8 @@ test.serial("why names two dead managers of three, also after a restart, and its
 test.serial("why names a manager that hangs on a host that is alive", async (t) => {
   const hosts = MANAGERS.slice(0, 2);
   await withCluster(t, "fm", { ...SETTING, hosts, managers: hosts }, async (cluster) => {
+    // Nodes learn from the managers whom to gossip with.
+    await untilSays(t, cluster, "net members", /host1 1\/1 alive/);
     cluster.pauseManager("host2");
     const page = await untilSays(t, cluster, "why", /no answer from the manager on host2/, /host2: alive by gossip/);
     const { output } = runSuggested(cluster, /ssh .*/.exec(page)![0]);
