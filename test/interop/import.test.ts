@@ -139,7 +139,8 @@ const moveOneHost = test.macro((t: ExecutionContext, isLocked: boolean) =>
 
     const report = shop.import(shop.backup, ...flags);
     t.regex(report, /1 node, 1 service, 2 networks, 1 secret, 1 config.*tsctl node update --availability active/);
-    t.notRegex(report, /cannot run|differently/);
+    t.notRegex(report, /cannot run/);
+    t.deepEqual(new Set(report.match(/(?<= - )[^:]+/g)), new Set(["stack shop"]), "only the notes on Compose keys");
     await cluster.startDaemon("m");
     if (isLocked) {
       t.false(await managerRuns(cluster.socket));
