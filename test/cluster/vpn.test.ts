@@ -222,5 +222,8 @@ step("the only manager runs tasks without the mesh, and leaves it when it is tol
   await cluster.stopDaemon("host1");
   await cluster.startDaemon("host1", "--advertise-addr", "eth0");
   await cluster.until("host1 uses eth0", () => logOf("host1").includes(`overlay traffic via ${address} (eth0)`));
-  t.notRegex(await doctor("host1"), /tailscale0/);
+  // Until then doctor warns that the mesh's firewall rules block the addresses of these nodes.
+  await bed.tsctl("node", "rm", "--force", "host2", "host3");
+  await cluster.until("doctor no longer names the mesh", async () => !(await doctor("host1")).includes(LINK));
+  t.regex(await doctor("host1"), /this host can be a node/);
 });
