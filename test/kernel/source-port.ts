@@ -14,7 +14,12 @@ export function nextSourcePort(): number {
   return port;
 }
 
+/** Returns the wildcard address of the given address's family. */
+export function anyAddress(address: string): string {
+  return address.includes(":") ? "::" : "0.0.0.0";
+}
+
 /** The local address of a new flow to `destination`. */
 export function nextSource(destination: string, port = nextSourcePort()): LocalAddress {
-  return { address: destination.includes(":") ? "::" : "0.0.0.0", port };
+  return { address: anyAddress(destination), port };
 }

@@ -5,8 +5,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
 import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
-import { nextSourcePort } from "../../kernel/source-port.js";
-import { anyAddress } from "./servers.js";
+import { anyAddress, nextSource, nextSourcePort } from "../../kernel/source-port.js";
 import type { TestHost } from "./test-network.js";
 
 /** The timeout is long enough for User-Mode Linux, which is twenty times slower than the machine. */
@@ -114,7 +113,7 @@ export class UdpCaller {
   private constructor(readonly socket: UdpSocket) {}
 
   static async open(from: TestHost, address: string, port: number): Promise<UdpCaller> {
-    const socket = await openUdpSocket(from.namespace, { address: anyAddress(address), port: nextSourcePort() });
+    const socket = await openUdpSocket(from.namespace, nextSource(address));
     const connected = once(socket, "connect");
     socket.connect(port, address);
     await connected;

@@ -1,6 +1,7 @@
 /** Servers that answer with their name and the client's address: `web-1 10.77.0.9`. */
 import type { Socket } from "node:net";
 import { listenTcp, type Namespace, openUdpSocket } from "../../../netns/index.js";
+import { anyAddress } from "../../kernel/source-port.js";
 
 export interface Server {
   close(): Promise<void>;
@@ -41,9 +42,4 @@ export async function serveUdp({ name, address: own, namespace }: Place, port: n
   // An answer to a client that is gone comes back as ECONNREFUSED.
   socket.on("error", () => undefined);
   return { close: () => new Promise((resolve) => socket.close(() => resolve())) };
-}
-
-/** Returns the wildcard address of the given address's family. */
-export function anyAddress(address: string): string {
-  return address.includes(":") ? "::" : "0.0.0.0";
 }
