@@ -20,6 +20,13 @@ export interface Unit {
 
 const FILE_MINUTES = 5;
 const PART_MINUTES = 20;
+/** The files of the soak that take much longer than the others. */
+const LONG_FILES: Readonly<Record<string, number>> = {
+  "cluster/service-updates": 30,
+  "interop/interrupted-move": 20,
+  "manager/budgets/simulation": 20,
+  "monitoring/notifications": 20,
+};
 /** The parts of `npm run crash`, which together have its default size. */
 const CRASH_PARTS = 10;
 const GUIDES_IN_PART = 8;
@@ -55,7 +62,7 @@ function filesOfSeries(series: "soak" | "replication" | "life" | "systems"): rea
   const unitOf = (name: string): Unit => ({
     name: name.startsWith(`${series}/`) ? name : `${series}/${name}`,
     script: [series, pathOf(name)],
-    minutes: FILE_MINUTES,
+    minutes: LONG_FILES[name] ?? FILE_MINUTES,
   });
   return [
     ...names.map(unitOf),

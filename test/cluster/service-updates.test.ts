@@ -47,6 +47,7 @@ test(`${SERVICES} services, updated ${UPDATES} times each, leave no memory behin
         () => `all run release ${update}; ${run().length} run`,
       );
       figures.push(managers.all.map(({ process: { pid } }) => memoryOf(pid!)));
+      if (update % 10 === 0) console.log(`update ${update} of ${UPDATES}: ${figures.at(-1)!.join(", ")} MiB`);
     }
     for (const at of managers.all.keys()) {
       const own = figures.map((all) => all[at]!);
