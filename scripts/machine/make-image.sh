@@ -11,7 +11,9 @@ project="$(cd "$(dirname "$0")/../.." && pwd)"
 
 # The packages that Debian's installer selects by default.
 standard=systemd-sysv,dbus,udev,iproute2,openssh-server,linux-image-amd64,initramfs-tools,ca-certificates,kmod,less,procps,python3,nftables,apparmor
-later=(curl network-manager firewalld $(sed -n 's/^Depends: //p' "$project/packaging/debian/control.txt" | tr ',' '\n' | sed 's/|.*//; s/(.*//'))
+# apt installs what tswarm recommends too, and what those packages recommend.
+with_tswarm=($(sed -nE 's/^(Depends|Recommends): //p' "$project/packaging/debian/control.txt" | tr ',' '\n' | sed 's/|.*//; s/(.*//'))
+for_tests=(curl network-manager firewalld)
 
 stamp="$(cat "$0" "$project/packaging/debian/control.txt" | sha256sum)"
 if [ "$(cat "$folder/stamp" 2>/dev/null)" = "$stamp" ]; then exit 0; fi
@@ -28,7 +30,8 @@ install -D -m 600 "$folder/key.pub" "$tree/root/.ssh/authorized_keys"
 cp /etc/resolv.conf "$tree/etc/resolv.conf"
 chroot "$tree" apt-get update -qq
 chroot "$tree" apt-get clean
-chroot "$tree" apt-get install -y -qq --no-install-recommends --download-only "${later[@]}"
+chroot "$tree" apt-get install -y -qq --download-only "${with_tswarm[@]}"
+chroot "$tree" apt-get install -y -qq --download-only --no-install-recommends "${for_tests[@]}"
 echo '/dev/vda / ext4 errors=remount-ro 0 1' >"$tree/etc/fstab"
 : >"$tree/etc/machine-id"
 : >"$tree/etc/resolv.conf"
