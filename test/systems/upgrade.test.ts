@@ -14,11 +14,12 @@ const CLIENT = `while [ ! -e /bed/enough ]; do
   sleep 0.1
 done >/bed/requests`;
 /** Returns the objects that the user has created. Docker's predefined networks are left out, because a later version added them. */
-async function stateOf(bed: SystemdBed): Promise<unknown> {
+async function stateOf(bed: SystemdBed): Promise<Record<string, unknown>> {
   const list = async (kind: string) =>
     JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly driver?: string }[];
   const networks = (await list("network")).filter(({ driver }) => driver === "overlay");
-  return { services: await list("service"), networks, secrets: await list("secret"), configs: await list("config") };
+  const objects = [...(await list("service")), ...networks, ...(await list("secret")), ...(await list("config"))];
+  return { count: objects.length, objects };
 }
 
 test(`from ${RELEASED} with a service running: nothing is lost, and there is a way back`, async (t) => {
@@ -52,7 +53,8 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   const isWell = async (what: string) => {
     await bed.until("systemctl is-active tswarmd.service tswarm-manager.service && tsctl node ls | grep -q Ready");
     t.is(await bed.until(ask), process, `${what}: the same process`);
-    t.deepEqual(await stateOf(bed), state, `${what}: the same state`);
+    // A later version may add fields.
+    t.like(await stateOf(bed), state, `${what}: the same state`);
   };
   await bed.run(`dpkg --install /bed/${next}`);
   await isWell("after the upgrade");
