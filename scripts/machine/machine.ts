@@ -5,13 +5,14 @@
 import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 const run = promisify(execFile);
 const BOOT_LIMIT_MS = 300_000;
 const COMMAND_LIMIT_MS = 300_000;
+const INSTALL_LIMIT_MS = 900_000;
 const GRACE_MS = 60_000;
 const SUBNET = "10.78.0";
 /** The address of the namespace itself, which acts as another host of the network. */
@@ -162,6 +163,8 @@ export class Machine {
     const { stdout } = await run("ip", ["netns", "exec", this.#network.name, ...command], {
       timeout: limitMs,
       maxBuffer: 64 << 20,
+    }).catch((error: Error & { killed?: boolean }) => {
+      throw error.killed ? new Error(`"${script}" did not end within ${limitMs / 1000} s`, { cause: error }) : error;
     });
     return stdout;
   }
@@ -171,10 +174,12 @@ export class Machine {
     return this.run(`for _ in $(seq 240); do if out=$(${script}); then echo "$out"; exit 0; fi; sleep 1; done; exit 1`);
   }
 
-  /** Copies a file to /root of the machine. @param path the path of the file on this host */
-  async copy(path: string): Promise<void> {
-    const command = ["scp", ...this.#sshOptions, path, `root@${this.address}:/root/`];
-    await run("ip", ["netns", "exec", this.#network.name, ...command], { timeout: COMMAND_LIMIT_MS });
+  /** Installs a Debian package with apt. @param path the path of the package on this host */
+  async install(path: string): Promise<void> {
+    await this.#network.outside("scp", ...this.#sshOptions, path, `root@${this.address}:/root/`);
+    // restic recommends fuse, which rebuilds the initrd. That takes minutes here, and QEMU boots a copy anyway.
+    await this.run("echo update_initramfs=no >>/etc/initramfs-tools/update-initramfs.conf");
+    await this.run(`apt-get install -y ./${basename(path)}`, INSTALL_LIMIT_MS);
   }
 
   /** Simulates a power failure: data that the machine has not written to its disk yet is lost. */

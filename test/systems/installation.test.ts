@@ -16,9 +16,8 @@ for (const [release, version] of Object.entries(RELEASES) as [Release, string][]
       const machine = network.add(release);
       await machine.boot();
       t.true((await machine.run("cat /etc/debian_version")).startsWith(version));
-      await machine.copy(builtPackage());
 
-      await machine.run("apt-get install -y ./tswarm_*.deb");
+      await machine.install(builtPackage());
       t.regex(await machine.run("tsctl init"), /tsctl join --token/);
       await machine.run(
         "tsctl service create --name web --publish 8080:80 --user nobody --dir /usr/share/doc -- python3 -m http.server 80",

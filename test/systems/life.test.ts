@@ -15,8 +15,8 @@ test.before(async (t) => {
   network = new MachineNetwork(PROJECT, "tsw-life");
   machine = network.add("bookworm");
   await machine.boot();
-  await machine.copy(builtPackage());
-  await machine.run("apt-get install -y ./tswarm_*.deb && tsctl init");
+  await machine.install(builtPackage());
+  await machine.run("tsctl init");
   await machine.run(`tsctl service create --name web --publish 8080:80 -- python3 -c '${SERVER}'`);
 });
 test.after.always(() => network?.remove());
