@@ -6,6 +6,7 @@ import {
   Client,
   Metadata,
   type ServiceError,
+  status,
 } from "@grpc/grpc-js";
 import { CHANNEL_OPTIONS } from "./transport-options.js";
 
@@ -54,9 +55,16 @@ export function callUnary<Request, Response>(
       settings.metadata ?? new Metadata(),
       options,
       (error: ServiceError | null, response?: Response) => {
-        if (error) reject(error);
+        if (error) reject(withPlainTimeout(error, settings.timeoutMs));
         else resolve(response as Response);
       },
     );
   });
+}
+
+/** Replaces grpc-js's account of its internal steps. `tsctl setup` recognizes the first two words, also in earlier releases. */
+function withPlainTimeout(error: ServiceError, timeoutMs: number): ServiceError {
+  if (error.code !== status.DEADLINE_EXCEEDED || !error.details.startsWith("Deadline exceeded after")) return error;
+  const details = `Deadline exceeded: no response within ${Math.round(timeoutMs) / 1000} s`;
+  return Object.assign(error, { details, message: error.message.replace(error.details, details) });
 }

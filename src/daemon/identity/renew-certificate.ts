@@ -28,6 +28,8 @@ export interface RenewalEndpoint {
   /** The "HOST:PORT" of the manager, or the path of its socket. */
   readonly address: string;
   readonly credentials: ChannelCredentials;
+  /** How long to wait for a tswarm manager, if not {@link CALL_TIMEOUT_MS}. */
+  readonly timeoutMs?: number;
 }
 
 export interface SwarmKitNode {
@@ -40,6 +42,8 @@ export interface SwarmKitNode {
 
 /** The timeout of one call: long enough to span an election, after which the next manager is tried. */
 const CALL_TIMEOUT_MS = 10_000;
+/** The timeout for the first certificate. There is no other manager to try, and on a slow host this one is still busy with its start. */
+const FIRST_TIMEOUT_MS = 60_000;
 /** The timeout of the status call to a SwarmKit manager. It is longer, because that call blocks until the certificate is signed. */
 const ISSUE_TIMEOUT_MS = 20_000;
 /** Errors that every other manager would return too, so that no other one is asked. */
@@ -73,13 +77,13 @@ export async function renewCertificate(
 }
 
 async function renewAt(
-  { address, credentials }: RenewalEndpoint,
+  { address, credentials, timeoutMs = CALL_TIMEOUT_MS }: RenewalEndpoint,
   request: RenewalRequest,
   node: SwarmKitNode,
 ): Promise<IssuedCertificate> {
   const client = openChannel(grpcTarget(address), credentials, true);
   try {
-    return await callUnary(client, NodeIdentityService.renew, request, { timeoutMs: CALL_TIMEOUT_MS });
+    return await callUnary(client, NodeIdentityService.renew, request, { timeoutMs });
   } catch (error) {
     if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
     const renew = () => renewSwarmKit(client, request, node);
@@ -120,7 +124,7 @@ async function renewSwarmKit(
 export async function firstCertificate(socket: string, nodeId: string): Promise<NodeCertificate> {
   const { csrPem, keyPem } = makeCsr();
   const issued = await renewCertificate(
-    [{ address: socket, credentials: skipVerifyCredentials() }],
+    [{ address: socket, credentials: skipVerifyCredentials(), timeoutMs: FIRST_TIMEOUT_MS }],
     { role: NodeRole.WORKER, csr: Buffer.from(csrPem) },
     { nodeId, rootPem: "" },
   );
