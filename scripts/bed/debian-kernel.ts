@@ -21,7 +21,7 @@ const CLOCKS = {
   "instructions and idle time": BY_INSTRUCTIONS_OR_IDLE,
 };
 /** Defences against speculative execution and a fifth level of page tables only slow an emulated processor down. Measurements keep the defaults. */
-const QUICKER = "mitigations=off no5lvl";
+export const QUICKER = "mitigations=off no5lvl";
 /** A string instruction counts once for each byte. Without these CPU features the kernel copies and clears memory by words. */
 const NO_STRING_INSTRUCTIONS = "clearcpuid=erms,rep_good,fsrm";
 

@@ -8,6 +8,7 @@ import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, 
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { QUICKER } from "../bed/debian-kernel.js";
 
 const run = promisify(execFile);
 const BOOT_LIMIT_MS = 300_000;
@@ -107,7 +108,7 @@ export class Machine {
   async boot(...options: readonly string[]): Promise<void> {
     const name = `debian${this.#number}`;
     const settings = [
-      "root=/dev/vda rw console=ttyS0 quiet",
+      `root=/dev/vda rw console=ttyS0 quiet ${QUICKER}`,
       `systemd.hostname=${name} ip=${this.address}::${OUTSIDE}:255.255.255.0:::none`,
     ];
     const output = openSync(join(this.#network.folder, `qemu${this.#number}`), "w");
