@@ -3,6 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import test from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
+import { PREDEFINED_LABEL } from "../../src/model/node-local-networks.js";
 import { BED_ADDRESS, SystemdBed } from "../packaging/systemd-bed.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { RELEASED, releasedPackage } from "./released.js";
@@ -16,8 +17,8 @@ done >/bed/requests`;
 /** Returns the objects that the user has created. Docker's predefined networks are left out, because a later version added them. */
 async function stateOf(bed: SystemdBed): Promise<Record<string, unknown>> {
   const list = async (kind: string) =>
-    JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly driver?: string }[];
-  const networks = (await list("network")).filter(({ driver }) => driver === "overlay");
+    JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly labels: object }[];
+  const networks = (await list("network")).filter(({ labels }) => !(PREDEFINED_LABEL in labels));
   const objects = [...(await list("service")), ...networks, ...(await list("secret")), ...(await list("config"))];
   return { count: objects.length, objects };
 }
@@ -58,7 +59,7 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   };
   await bed.run(`dpkg --install /bed/${next}`);
   await isWell("after the upgrade");
-  await bed.run("tsctl service update --label-add seen=new web");
+  await bed.run("tsctl service update --label-add seen=new web && tsctl service update --label-rm seen web");
   await bed.run("touch /bed/enough; while systemctl is-active --quiet client; do sleep 0.1; done");
   const requests = readFileSync(join(bed.shared, "requests"), "utf8").trim().split("\n");
   t.true(requests.length > 20);
@@ -69,4 +70,9 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
 
   await bed.run(installOld);
   await isWell("after the way back");
+
+  // The released version has taken the predefined networks for overlays, and given them subnets.
+  await bed.run(`dpkg --install /bed/${next}`);
+  await isWell("after the second upgrade");
+  await bed.until("tsctl network ls --filter driver=host --quiet | grep .");
 });
