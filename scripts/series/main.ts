@@ -83,7 +83,7 @@ async function runAndRecord(unit: Unit, isAlone: boolean, signal: AbortSignal): 
   const outcome = await runUnit(unit, { project: PROJECT, log, limitMs, isAlone, signal });
   clearInterval(progress);
   if (signal.aborted) {
-    console.log(`  - ${unit.name} was interrupted. What it has left behind is at the end of ${log}`);
+    console.log(`  - ${unit.name} was killed, and may have left namespaces and mounts: ${log}`);
     return;
   }
   const commit = currentCommit() === commitBefore ? commitBefore : commitBefore.replace(CHANGED, "") + CHANGED;
