@@ -10,7 +10,9 @@ import { type CombinationReport, runCombination } from "./run-combination.js";
 
 const PROJECT = resolve(BUILD, "..");
 const LOGS = "build/engine-logs";
-const MARKS: Readonly<Record<TapResult["outcome"], string>> = { passed: "✔", failed: "✘", skipped: "-" };
+const MARKS: Readonly<Record<TapResult["outcome"], string>> = { passed: "✔", failed: "✘", skipped: "- [skip]" };
+/** How the title of a test ends that was skipped because it needs a later engine. */
+const NEEDS_LATER_ENGINE = ": see npm run engines)";
 
 interface Outcome {
   readonly line: string;
@@ -47,11 +49,14 @@ function titleOf({ release, store, kernel }: Combination): string {
   return `${release} ${/\d+\.\d+\.\d+/.exec(said)?.[0]}, ${store}${kernel === "debian" ? ", Debian's kernel" : ""}`;
 }
 
-function judge({ results, planned, status }: CombinationReport): Outcome {
-  const failed = results.filter(({ outcome }) => outcome !== "passed").length;
+/** A skipped test counts as failed, unless it needs a later engine and there is one. */
+function judge({ results, planned, status }: CombinationReport, { release }: Combination): Outcome {
+  const passed = results.filter(({ outcome }) => outcome === "passed").length;
+  const later = results.filter(({ outcome, title }) => outcome === "skipped" && title.endsWith(NEEDS_LATER_ENGINE));
+  const failed = results.length - passed - (release === "forky" ? 0 : later.length);
   const isWhole = planned !== undefined && (status === 0 || failed > 0);
   return {
-    line: `${results.length - failed} passed, ${failed} failed${isWhole ? "" : ", broken off"}`,
+    line: `${passed} passed, ${failed} failed${isWhole ? "" : ", broken off"}`,
     hasPassed: isWhole && failed === 0 && results.length > 0,
   };
 }
@@ -67,7 +72,7 @@ async function run(combination: Combination, options: EnginesOptions, signal: Ab
     const tests = { files: filesOf(combination, options), titles: options.titles };
     const report = await runCombination({ ...tests, combination, project: PROJECT, folder, signal, onResult });
     writeFileSync(join(PROJECT, log), report.output);
-    const { line, hasPassed } = judge(report);
+    const { line, hasPassed } = judge(report, combination);
     for (const { outcome, title, diagnostics } of report.results) {
       if (outcome === "failed") console.log(`\n  ✘ ${title}\n${diagnostics}`);
     }
