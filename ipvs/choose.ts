@@ -137,6 +137,9 @@ function tryNftables(): UsableDriver | string {
  */
 function tryIpvs(): UsableDriver | string {
   if (!hasIpvs()) return "the kernel has no IPVS (module ip_vs)";
+  if (FLAVOURS.every((flavour) => typeof findIptables(flavour) === "string")) {
+    return "iptables is missing: install it, and restart tswarmd";
+  }
   const reasons: string[] = [];
   for (const flavour of FLAVOURS) {
     const commands = findIptables(flavour);

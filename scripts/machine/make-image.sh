@@ -13,7 +13,7 @@ project="$(cd "$(dirname "$0")/../.." && pwd)"
 standard=systemd-sysv,dbus,udev,iproute2,openssh-server,linux-image-amd64,initramfs-tools,ca-certificates,kmod,less,procps,python3,nftables,apparmor
 # apt installs what tswarm recommends too, and what those packages recommend.
 with_tswarm=($(sed -nE 's/^(Depends|Recommends): //p' "$project/packaging/debian/control.txt" | tr ',' '\n' | sed 's/|.*//; s/(.*//'))
-for_tests=(curl network-manager firewalld)
+for_tests=(curl iptables network-manager firewalld)
 
 stamp="$(cat "$0" "$project/packaging/debian/control.txt" | sha256sum)"
 if [ "$(cat "$folder/stamp" 2>/dev/null)" = "$stamp" ]; then exit 0; fi

@@ -3,6 +3,7 @@ import { chooseLoadBalancer, type LoadBalancerChoice } from "../../ipvs/choose.j
 import { IpvsSocket } from "../../native-bindings/ipvs/socket.js";
 import { kernelTest } from "../kernel/kernel-test.js";
 import { missingProbe } from "../kernel/probes.js";
+import { withPath } from "../with-path.js";
 
 const threadNamespace = () => readlinkSync("/proc/thread-self/ns/net");
 
@@ -82,4 +83,11 @@ kernelTest("a driver that is asked for is used, or none", { needs: ["load-balanc
 kernelTest("choosing leaves the thread in its namespace", { needs: ["load-balancer"], everyKernel: true }, (t) => {
   const [before, after] = chosenFreely().namespaces;
   t.is(after, before);
+});
+
+kernelTest("without iptables, IPVS is refused with what to install", { needs: ["ipvs"] }, (t) => {
+  withPath("/nonexistent", () => {
+    const reason = "iptables is missing: install it, and restart tswarmd";
+    t.deepEqual(chooseLoadBalancer({ only: "ipvs" }), { name: "none", refused: [{ name: "ipvs", reason }] });
+  });
 });

@@ -40,6 +40,7 @@ life("another load balancer is taken up at once; one that is in use stays until 
     machine.run(`echo 'TSWARMD_FLAGS="${flags}"' >/etc/default/tswarmd && systemctl restart tswarmd`);
   const balancer = (name: string) => machine.until(`tsctl node inspect self | grep 'tswarm.load-balancer=${name}'`);
   await balancer("nftables");
+  await machine.run("apt-get install -y --no-install-recommends iptables");
   for (const [flags, name] of [
     ["--load-balancer ipvs", "ipvs"],
     ["", "ipvs"],

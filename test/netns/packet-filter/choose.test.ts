@@ -8,6 +8,7 @@ import { findIptables } from "../../../netns/packet-filter/iptables-command.js";
 import { IptablesFilter } from "../../../netns/packet-filter/iptables-filter.js";
 import { PacketFilterError, type PacketRules } from "../../../netns/packet-filter/rules.js";
 import { skipWithout } from "../../skip-without.js";
+import { withPath } from "../../with-path.js";
 import { shell } from "./network.js";
 
 const RULES: PacketRules = [
@@ -116,14 +117,4 @@ withLegacy("a version that prints rules otherwise does not make the filter write
 function script(file: string, body: string): void {
   writeFileSync(file, `#!/bin/sh\n${body}\n`);
   chmodSync(file, 0o755);
-}
-
-function withPath(path: string, work: () => void): void {
-  const before = process.env.PATH;
-  process.env.PATH = path;
-  try {
-    work();
-  } finally {
-    process.env.PATH = before;
-  }
 }
