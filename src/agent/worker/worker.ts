@@ -118,6 +118,8 @@ export class Worker {
         ids.filter((id) => !known.has(id)),
       );
     } catch (error) {
+      // Without an engine, the request waits until the agent stops.
+      if (this.#stopped) return;
       this.#deps.log(`cannot list orphaned tasks of runtime ${executor.runtime}: ${(error as Error).message}`);
     }
   }
