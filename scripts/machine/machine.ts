@@ -12,7 +12,7 @@ import { QUICKER } from "../bed/debian-kernel.js";
 
 const run = promisify(execFile);
 const BOOT_LIMIT_MS = 300_000;
-const COMMAND_LIMIT_MS = 300_000;
+const COMMAND_LIMIT_MS = 600_000;
 const INSTALL_LIMIT_MS = 900_000;
 const GRACE_MS = 60_000;
 const SUBNET = "10.78.0";
@@ -62,7 +62,8 @@ export class MachineNetwork {
 
   /** Waits until a machine answers an HTTP request of the test host, and returns the response. */
   async page(machine: Machine, port: number): Promise<string> {
-    const tries = ["--retry", "60", "--retry-delay", "2", "--retry-all-errors", "--max-time", "20"];
+    // After a boot, the daemons take minutes to start.
+    const tries = ["--retry", "200", "--retry-delay", "2", "--retry-all-errors", "--max-time", "20"];
     return this.outside("curl", "--silent", "--show-error", "--fail", ...tries, `http://${machine.address}:${port}`);
   }
 

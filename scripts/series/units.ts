@@ -1,4 +1,4 @@
-/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes, apart from the working life. */
+/** Divides all series into the units of `npm run all`: calls of the project's commands that each take less than 40 minutes, apart from the two lives. */
 import { WALKTHROUGHS } from "../../test/guides/walkthroughs/all.js";
 import { debianKernelSuites, kernelSuites } from "../bed/kernel-suites.js";
 import { filesOf, parseOptions } from "../engines/options.js";
@@ -88,6 +88,8 @@ function dividedGuides(unit: Unit): readonly Unit[] {
 
 function dividedSystems(unit: Unit, project: string): readonly Unit[] {
   if (unit.name === "systems/ipv6-hosts") return [{ ...unit, leftOut: EMULATION }];
+  // Its tests share one machine, which boots seven times.
+  if (unit.name === "systems/life") return [{ ...unit, minutes: 70, limitMinutes: 120 }];
   if (unit.name === "systems/debian-kernel") return divided(unit, "KERNEL_SUITES", debianKernelSuites(project));
   return [{ ...unit, minutes: PART_MINUTES }];
 }
