@@ -5,9 +5,9 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
-
 import test from "ava";
 import { Cluster } from "../../../scripts/fabric/cluster.js";
+import { chosenEngine } from "../../../scripts/fabric/engine-choice.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { until } from "../../../scripts/fabric/poll.js";
@@ -243,6 +243,8 @@ slowTest("a rebuilt image is deployed by tsctl and by docker, and not by a resta
   // docker does not try again when the manager changes the service meanwhile.
   const state = () => docker("service", "inspect", "--format", "{{.UpdateStatus.State}}", "built_web");
   await until("the update has completed", () => state() === "completed");
+  // This engine deletes a build when its only tag moves.
+  if (chosenEngine().release === "trixie" && chosenEngine().store === "containerd") docker("tag", image, "kept:v2");
   await build(image, "v3");
   docker("kill", docker("ps", "--quiet", "--filter", "name=built_web"));
   t.is(await output(), "v2");
