@@ -27,8 +27,9 @@ async function readPiped(input: NodeJS.ReadableStream): Promise<string> {
 }
 
 async function readTyped(input: ReadStream, output: NodeJS.WritableStream, prompt: string): Promise<string> {
-  output.write(prompt);
+  // A program may type as soon as it sees the prompt.
   input.setRawMode(true);
+  output.write(prompt);
   // The stream itself keeps yielding bytes, for a command that reads on.
   const decoder = new StringDecoder();
   let text = "";
