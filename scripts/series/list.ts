@@ -66,6 +66,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/retire",
     "cluster/service-updates",
     "cluster/sidecars",
+    "cluster/slow-init",
     "cluster/task-churn",
     "cluster/volume-upgrade",
     "cluster/vpn",
