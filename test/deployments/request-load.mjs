@@ -6,16 +6,20 @@ const [perSecond, ...urls] = process.argv.slice(2);
 const TICK_MS = 50;
 /** The limit on quick requests in flight, so that a busy machine gets fewer instead of a backlog. */
 const MAX_QUICK = 8;
+/** No slow request is sent while one has lasted longer than this. In a backlog they would outlast the drain timeout. */
+const OVERDUE_MS = 6500;
 /** Far above five seconds, for a busy machine. A connection whose task is gone gets no answer at all. */
 const TIMEOUT_MS = 60_000;
 
 const counts = { quick: 0, slow: 0 };
 let quickInFlight = 0;
+/** The slow requests in flight, each with the time at which it was sent. */
+const slowInFlight = new Set();
 let owed = 0;
 let turn = 0;
 
 async function request(kind, url) {
-  const startedAt = new Date().toISOString();
+  const startedAt = new Date();
   const error = await new Promise((done) => {
     get(url, { agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
       let text = "";
@@ -27,7 +31,9 @@ async function request(kind, url) {
     }).on("error", ({ message }) => done(message));
   });
   counts[kind]++;
-  if (error !== undefined) console.log(JSON.stringify({ failure: `${startedAt} ${url}: ${error}` }));
+  if (error === undefined) return;
+  const failure = `${startedAt.toISOString()} ${url}, after ${Date.now() - startedAt} ms: ${error}`;
+  console.log(JSON.stringify({ failure }));
 }
 
 function sendQuick() {
@@ -40,15 +46,22 @@ function sendQuick() {
   }
 }
 
+function sendSlow() {
+  if ([...slowInFlight].some(({ sentAt }) => performance.now() - sentAt > OVERDUE_MS)) return;
+  for (const url of urls) {
+    const sent = { sentAt: performance.now() };
+    slowInFlight.add(sent);
+    void request("slow", `${url}cgi-bin/slow`).then(() => slowInFlight.delete(sent));
+  }
+}
+
 const report = () => console.log(JSON.stringify({ counts }));
 const timers = [
   setInterval(() => {
     owed = Math.min(owed + (perSecond * TICK_MS) / 1000, perSecond);
     sendQuick();
   }, TICK_MS),
-  setInterval(() => {
-    for (const url of urls) void request("slow", `${url}cgi-bin/slow`);
-  }, 1000),
+  setInterval(sendSlow, 1000),
   setInterval(report, 200),
 ];
 process.once("SIGTERM", () => {
