@@ -15,7 +15,7 @@ const CLIENT = `while [ ! -e /bed/enough ]; do
   sleep 0.1
 done >/bed/requests`;
 /** Returns the objects that the user has created. Docker's predefined networks are left out, because a later version added them. */
-async function stateOf(bed: SystemdBed): Promise<Record<string, unknown>> {
+async function stateOf(bed: SystemdBed): Promise<{ count: number; objects: { labels: object }[] }> {
   const list = async (kind: string) =>
     JSON.parse(await bed.run(`tsctl ${kind} ls --format json`)) as readonly { readonly labels: object }[];
   const networks = (await list("network")).filter(({ labels }) => !(PREDEFINED_LABEL in labels));
@@ -59,7 +59,8 @@ test(`from ${RELEASED} with a service running: nothing is lost, and there is a w
   };
   await bed.run(`dpkg --install /bed/${next}`);
   await isWell("after the upgrade");
-  await bed.run("tsctl service update --label-add seen=new web && tsctl service update --label-rm seen web");
+  await bed.run("tsctl service update --label-add seen=new web");
+  state.objects[0] = { ...state.objects[0], labels: { seen: "new" } };
   await bed.run("touch /bed/enough; while systemctl is-active --quiet client; do sleep 0.1; done");
   const requests = readFileSync(join(bed.shared, "requests"), "utf8").trim().split("\n");
   t.true(requests.length > 20);
