@@ -137,12 +137,12 @@ function tryNftables(): UsableDriver | string {
  */
 function tryIpvs(): UsableDriver | string {
   if (!hasIpvs()) return "the kernel has no IPVS (module ip_vs)";
-  if (FLAVOURS.every((flavour) => typeof findIptables(flavour) === "string")) {
+  const candidates = FLAVOURS.map((flavour) => ({ flavour, commands: findIptables(flavour) }));
+  if (candidates.every(({ commands }) => typeof commands === "string")) {
     return "iptables is missing: install it, and restart tswarmd";
   }
   const reasons: string[] = [];
-  for (const flavour of FLAVOURS) {
-    const commands = findIptables(flavour);
+  for (const { flavour, commands } of candidates) {
     const working = typeof commands === "string" ? commands : tryFlavour(commands);
     if (typeof working !== "string") return working;
     reasons.push(`with iptables-${flavour}: ${working}`);
