@@ -24,6 +24,8 @@ async function prepare(t: ExecutionContext, cluster: Cluster, swarm: DockerSwarm
   await cluster.engines.load(makeImage(SERVER));
   const range = `--subnet ${inLan(0)}/24 --gateway ${inLan(1)} --ip-range ${inLan(200)}/32`;
   await docker(host, `network create --config-only ${range} -o parent=eth0 wired`);
+  // Docker 28 requires a configuration of that name on the manager too.
+  if (host !== "m") await docker("m", "network create --config-only wired");
   await docker("m", "network create -d macvlan --scope swarm --config-from wired lan");
   const flags = `--detach --no-resolve-image --network lan --constraint node.hostname==${host}`;
   await docker("m", `service create --name hub ${flags} server:1`);
