@@ -1,11 +1,13 @@
 import test from "ava";
 import { parseTap } from "../../scripts/bed/tap.js";
 
-test("results, their diagnostics, and the plan", (t) => {
+test("results, the diagnostics and logs of failures, and the plan", (t) => {
   const text = [
     "TAP version 13",
     "ok 1 - netns › sockets › a socket stays",
+    "#   the log of a test that passed",
     "not ok 2 - ipvs › drain › what - is # open",
+    "#   host1: stopping",
     "  ---",
     "    name: AssertionError",
     "    message: |",
@@ -24,7 +26,7 @@ test("results, their diagnostics, and the plan", (t) => {
       {
         title: "ipvs › drain › what - is # open",
         outcome: "failed",
-        diagnostics: "    name: AssertionError\n    message: |\n      ok 7 - not a result",
+        diagnostics: "    name: AssertionError\n    message: |\n      ok 7 - not a result\nhost1: stopping",
       },
       { title: "ipvs › later", outcome: "skipped", diagnostics: "" },
     ],
