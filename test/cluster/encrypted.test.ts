@@ -64,8 +64,8 @@ function areKeysNew(cluster: Cluster): boolean {
 }
 
 async function setUp(cluster: Cluster): Promise<void> {
-  // A node whose agent starts slowly, as on an emulated machine, is not to be declared down.
-  cluster.control(["update", "--dispatcher-heartbeat", "60s"]);
+  // An emulated agent takes four minutes to restart. A node that is declared down meanwhile loses its traffic.
+  cluster.control(["update", "--dispatcher-heartbeat", "5m"]);
   cluster.control(["network", "rm", "ingress"]);
   cluster.control(["network", "create", "--ingress", "--opt", "encrypted", "--subnet", "10.90.0.0/24", "ingress"]);
   cluster.control(["network", "create", "--opt", "encrypted", "pay"]);
