@@ -58,8 +58,8 @@ const NETWORKED_TIMEOUT_MS = 2000;
 const VOTER_TIMEOUT_MS = 15_000;
 const READY_TEXT =
   'Timeout was reached before node joined. The attempt to join the swarm will continue in the background. Use the "tsctl info" command to see the current swarm state of your node.';
-const SLOW_INIT_TEXT =
-  'The swarm was created, but its manager is slow to answer. Once "tsctl node ls" works, "tsctl join-token worker" shows how to add nodes.';
+const NOT_READY_TEXT =
+  'The swarm was created, but is not ready yet: see the log of tswarmd. Once "tsctl node ls" works, "tsctl join-token worker" shows how to add nodes.';
 const UNLOCK_KEY_TEXT = 'Save the output of "tsctl unlock-key" before this manager restarts.';
 /** The timeout for leaving the Raft group, which may need a leadership transfer before the membership change commits. */
 const LEAVE_MANAGERS_TIMEOUT_MS = 10_000;
@@ -173,7 +173,7 @@ export class LocalNode implements LocalNodeHost, MigratingHost {
       } catch (error) {
         this.#context.log(`the new cluster is not ready: ${(error as Error).message}`, "warning");
         const isAutolocked = request.spec?.encryptionConfig?.autoLockManagers === true;
-        throw unavailable(isAutolocked ? `${SLOW_INIT_TEXT} ${UNLOCK_KEY_TEXT}` : SLOW_INIT_TEXT);
+        throw unavailable(isAutolocked ? `${NOT_READY_TEXT} ${UNLOCK_KEY_TEXT}` : NOT_READY_TEXT);
       }
     });
   }
