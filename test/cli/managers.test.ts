@@ -169,6 +169,39 @@ test("autolock shows the key when it comes on; unlock-key shows it again, or mak
   t.false(peer.clusters[0]?.spec?.encryptionConfig?.autoLockManagers);
 });
 
+const LOST_ANSWERS = [
+  { command: "update --autolock", call: "updateCluster", isAutolocked: false },
+  { command: "update --autolock", call: "getUnlockKey", isAutolocked: false },
+  { command: "unlock-key --rotate", call: "updateCluster", isAutolocked: true },
+  { command: "unlock-key --rotate", call: "getUnlockKey", isAutolocked: true },
+];
+for (const { command, call, isAutolocked } of LOST_ANSWERS) {
+  test(`${command} warns of a key that nobody has seen when the answer to ${call} is lost`, async (t) => {
+    const { peer } = t.context;
+    peer.unlockKey = KEK;
+    if (isAutolocked) await output(t, "update", "--autolock");
+    const failWith = (code: status) => {
+      peer.clusters = isAutolocked ? peer.clusters : [CLUSTER];
+      peer.overrides.set(call, () => {
+        throw new Refusal(code, "no");
+      });
+      return tsctl(peer, ...command.split(" "));
+    };
+    for (const code of [status.DEADLINE_EXCEEDED, status.UNAVAILABLE]) {
+      const lost = await failWith(code);
+      t.is(lost.status, 1);
+      t.regex(lost.stderr, /^tsctl: warning: the cluster may have a new unlock key: .*"tsctl unlock-key"/);
+    }
+    t.is((await failWith(status.INVALID_ARGUMENT)).stderr, "tsctl: no\n");
+  });
+}
+
+test("autolock with JSON output, which lacks the key, says how to get it", async (t) => {
+  const outcome = await tsctl(t.context.peer, "update", "--autolock", "--format", "json");
+  t.is(outcome.status, 0);
+  t.regex(outcome.stderr, /^tsctl: warning: autolock is on: .*"tsctl unlock-key"/);
+});
+
 test("a locked manager is unlocked with a key from standard input", async (t) => {
   const { peer } = t.context;
   const unlock = (input: string) => start(["cluster", "unlock"], { SWARM_SOCKET: peer.socket }, { input }).outcome;

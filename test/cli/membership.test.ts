@@ -64,6 +64,17 @@ To add a manager to this swarm, run 'tsctl join-token manager' and follow the in
   t.like(daemon.requests("init")[0], { advertiseAddr: "eth0:7777", listenAddr: "", spec: undefined });
 });
 
+test("an init with autolock that times out warns of a key that nobody has seen", async (t) => {
+  const { daemon } = t.context;
+  daemon.answers.set("init", () => {
+    throw new Refusal(status.DEADLINE_EXCEEDED, "");
+  });
+  const outcome = await run(daemon, ["init", "--autolock"]);
+  t.is(outcome.status, 1);
+  t.regex(outcome.stderr, /^tsctl: warning: the cluster may have a new unlock key: .*\n.*did not respond/);
+  t.notRegex((await run(daemon, ["init"])).stderr, /unlock key/);
+});
+
 test("every flag of init reaches the daemon", async (t) => {
   const { daemon, directory } = t.context;
   acceptInit(daemon, { unlockKey: KEY });

@@ -1,14 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { CAService } from "../../api/generated/docker/swarmkit/v1/ca.js";
-import type { Connection } from "../../client/connection.js";
+import { type Connection, hasStatus, TimeoutError } from "../../client/connection.js";
 import { recordAccess } from "../../client/history/record-access.js";
 import { currentCluster } from "../../client/objects.js";
+import { Status } from "../../client/rpc/status.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
 import type { CommandDefinition } from "../command-maker.js";
 import { CommandError, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
+import type { Terminal } from "../terminal.js";
 import { changeCluster } from "./change.js";
 import { hasAutolock } from "./list.js";
 
@@ -17,6 +19,8 @@ const MAX_TRIES = 50;
 /** The interval between those polls, which is short because a healthy follower is only a round trip behind. */
 const POLL_INTERVAL_MS = 100;
 
+export const SAVE_UNLOCK_KEY = 'save the output of "tsctl unlock-key" before a manager restarts';
+
 /** Implements `tsctl unlock-key`. */
 export const unlockKey: Action = async (invocation) => {
   const { flags, settings, terminal } = invocation;
@@ -24,14 +28,14 @@ export const unlockKey: Action = async (invocation) => {
   const asJson = settings.format === "json";
   if (isQuiet && asJson) throw new UsageError("--quiet cannot be combined with --format json");
   const connection = await invocation.connect();
-  let since: number | undefined;
+  let key: string;
   if (flags.rotate === true) {
     if (!hasAutolock(await currentCluster(connection))) throw noKey();
-    const { after } = await changeCluster(connection, (spec) => spec, { managerUnlockKey: true });
-    since = after.meta?.version?.index;
+    key = await warnOfUnseenKey(terminal, rotateUnlockKey(connection));
     if (!isQuiet && !asJson) terminal.write("Successfully rotated manager unlock key.\n\n");
+  } else {
+    key = await fetchUnlockKey(connection);
   }
-  const key = await fetchUnlockKey(connection, since);
   printWarnings(terminal, await recordAccess(connection, { $case: "key", value: "unlock" }));
   if (asJson) printJson(invocation, { unlockKey: key });
   else terminal.write(isQuiet ? `${key}\n` : unlockAdvice(key));
@@ -44,6 +48,22 @@ export const UNLOCK_KEY_COMMAND: CommandDefinition = {
   },
   run: unlockKey,
 };
+
+async function rotateUnlockKey(connection: Connection): Promise<string> {
+  const { after } = await changeCluster(connection, (spec) => spec, { managerUnlockKey: true });
+  return fetchUnlockKey(connection, after.meta?.version?.index);
+}
+
+/** Waits for a step that makes or fetches a new unlock key. If its answer is lost, the managers may need a key that nobody has seen. */
+export async function warnOfUnseenKey<T>(terminal: Terminal, step: Promise<T>): Promise<T> {
+  try {
+    return await step;
+  } catch (error) {
+    if (error instanceof TimeoutError || hasStatus(error, Status.UNAVAILABLE))
+      printWarnings(terminal, [`the cluster may have a new unlock key: ${SAVE_UNLOCK_KEY}`]);
+    throw error;
+  }
+}
 
 /**
  * Returns the unlock key.

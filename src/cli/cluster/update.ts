@@ -18,7 +18,7 @@ import { changeCluster } from "./change.js";
 import { reportEncryption } from "./encryption.js";
 import { hasAutolock } from "./list.js";
 import { requireNewManagers, waitForSwitch } from "./load-balancer.js";
-import { fetchUnlockKey, unlockAdvice } from "./unlock-key.js";
+import { fetchUnlockKey, SAVE_UNLOCK_KEY, unlockAdvice, warnOfUnseenKey } from "./unlock-key.js";
 
 /** Implements `tsctl update`. */
 export const updateCluster: Action = async (invocation) => {
@@ -28,17 +28,23 @@ export const updateCluster: Action = async (invocation) => {
   if (networkEncryption !== "none") await requireNewManagers(connection, "--network-encryption", "default-encryption");
   if (loadBalancer && loadBalancer !== "auto") await requireNewManagers(connection, "--load-balancer");
   if (settings.ipv6Egress === "true") await requireNewManagers(connection, "--ipv6-egress", "ipv6-egress");
-  const { before, after } = await changeCluster(connection, (spec) => withSettings(spec, settings));
+  const { terminal } = invocation;
+  const change = changeCluster(connection, (spec) => withSettings(spec, settings));
+  const { before, after } = await (settings.autolock ? warnOfUnseenKey(terminal, change) : change);
+  const hasNewKey = settings.autolock && !hasAutolock(before);
   if (invocation.settings.format === "json") {
     printChanged(invocation, [{ id: before.id, name: clusterName(before) }], "name");
+    if (hasNewKey) printWarnings(terminal, [`autolock is on: ${SAVE_UNLOCK_KEY}`]);
   } else {
-    invocation.terminal.write("Swarm updated.\n");
-    if (settings.autolock && !hasAutolock(before))
-      invocation.terminal.write(unlockAdvice(await fetchUnlockKey(connection, after.meta?.version?.index)));
+    terminal.write("Swarm updated.\n");
+    if (hasNewKey) {
+      const key = await warnOfUnseenKey(terminal, fetchUnlockKey(connection, after.meta?.version?.index));
+      terminal.write(unlockAdvice(key));
+    }
   }
   if (egressSettingOf(after.spec) !== egressSettingOf(before.spec)) {
     const remedy = 'run "tsctl service update --force SERVICE"';
-    printWarnings(invocation.terminal, [`--ipv6-egress applies to new tasks: to replace those that run, ${remedy}`]);
+    printWarnings(terminal, [`--ipv6-egress applies to new tasks: to replace those that run, ${remedy}`]);
   }
   await reportEncryption(invocation, networkEncryption, false);
   if (loadBalancer) await waitForSwitch(invocation, connection, loadBalancer);

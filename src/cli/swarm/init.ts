@@ -4,7 +4,7 @@ import { encryptionDefaultOf } from "../../model/default-encryption.js";
 import { DRIVER_LABEL, parseDriverChoice } from "../../model/load-balancing.js";
 import { reportEncryption } from "../cluster/encryption.js";
 import { waitForSwitch } from "../cluster/load-balancer.js";
-import { unlockAdvice } from "../cluster/unlock-key.js";
+import { unlockAdvice, warnOfUnseenKey } from "../cluster/unlock-key.js";
 import { type CommandDefinition, repeated } from "../command-maker.js";
 import { UsageError } from "../failure.js";
 import { FlagReader } from "../flag-reader.js";
@@ -30,7 +30,9 @@ export const init: Action = async (invocation) => {
   const node = await invocation.connectNode();
   const call = () => node.call(LocalNodeService.init, request, invocation.settings.longTimeoutMs);
   // Only a member can force a new cluster, so its membership is never the reason for a refusal.
-  const response = await (request.forceNewCluster ? call() : becomeMember(node, call));
+  const answer = request.forceNewCluster ? call() : becomeMember(node, call);
+  const isAutolocked = request.spec?.encryptionConfig?.autoLockManagers === true;
+  const response = await (isAutolocked ? warnOfUnseenKey(invocation.terminal, answer) : answer);
   if (invocation.settings.format === "json") printJson(invocation, response);
   else printAnswer(invocation, response);
   await reportEncryption(invocation, encryptionDefaultOf(request.spec), !request.forceNewCluster);
