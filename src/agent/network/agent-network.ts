@@ -152,18 +152,20 @@ export class AgentNetwork implements TaskNetwork {
 
   /** Must be called when the cluster's view of this node changed, which includes its address on the ingress network. */
   onNode(node: Node): void {
-    for (const attachment of node.attachments) {
-      const address = attachment.addresses[0];
-      if (!attachment.network?.spec?.ingress || !address) continue;
-      const facts = readNetwork(attachment.network);
-      const addressPrefix = withPrefixLength(address, facts.subnet);
+    const { network, addresses } = node.attachments.find((one) => one.network?.spec?.ingress) ?? {};
+    const { ingress } = this.#networks;
+    if (network && addresses?.[0]) {
+      const facts = readNetwork(network);
+      const addressPrefix = withPrefixLength(addresses[0], facts.subnet);
       this.#networks.learn([facts]);
-      const { ingress } = this.#networks;
       if (ingress?.networkId === facts.id && ingress.addressPrefix === addressPrefix) return;
       this.#networks.useIngress({ networkId: facts.id, addressPrefix });
-      this.#subscribe();
-      void this.#checkpoint.record();
+    } else {
+      if (!ingress) return;
+      this.#networks.leaveIngress();
     }
+    this.#subscribe();
+    void this.#checkpoint.record();
   }
 
   /** Must be called with the keys of encrypted networks that a manager distributes. */
@@ -354,7 +356,7 @@ export class AgentNetwork implements TaskNetwork {
     return this.#networks.all;
   }
 
-  /** The ingress network; undefined until the node has an address on it. */
+  /** The ingress network; undefined while the node has no address on it. */
   get ingress(): NetworkFacts | undefined {
     return this.#networks.all.get(this.#networks.ingress?.networkId ?? "");
   }

@@ -25,7 +25,7 @@ export class JoinedNetworks {
     return this.#networks;
   }
 
-  /** This node's address on the ingress network; undefined until the cluster has given it an address there. */
+  /** This node's address on the ingress network; undefined while the cluster gives it none. */
   get ingress(): IngressFacts | undefined {
     return this.#ingress;
   }
@@ -44,6 +44,13 @@ export class JoinedNetworks {
     if (before && before.networkId !== ingress.networkId) rows.withdrawIngress(before);
     change({ kind: "ingress", ingress });
     rows.publishIngress(ingress);
+  }
+
+  leaveIngress(): void {
+    if (!this.#ingress) return;
+    this.#deps.rows.withdrawIngress(this.#ingress);
+    this.#ingress = undefined;
+    this.#deps.change({ kind: "ingress-gone" });
   }
 
   /** Subscribes to the rows of the networks that these tasks and ingress need, and leaves all others. */

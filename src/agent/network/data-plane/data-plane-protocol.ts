@@ -67,6 +67,8 @@ export type DataPlaneChange =
   /** No task of this node is on these networks any more. */
   | { readonly kind: "networks-gone"; readonly networkIds: readonly string[] }
   | { readonly kind: "ingress"; readonly ingress: IngressFacts }
+  /** This node has no address on an ingress network any more. */
+  | { readonly kind: "ingress-gone" }
   | ({ readonly kind: "task"; readonly task: LocalTask } & ContainerChange)
   | { readonly kind: "task-gone"; readonly taskId: string }
   /** The keys of encrypted networks that a manager distributes. */

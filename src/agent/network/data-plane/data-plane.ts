@@ -91,6 +91,9 @@ export class DataPlane {
         this.#touchSandbox(INGRESS_SANDBOX, [change.ingress.networkId]);
         this.#touchMesh();
         return;
+      case "ingress-gone":
+        this.#removeIngress();
+        return;
       case "task":
         if (change.namespacePath !== undefined || change.files) {
           this.#containerChanges.set(change.task.id, { ...this.#containerChanges.get(change.task.id), ...change });
@@ -332,6 +335,13 @@ export class DataPlane {
     this.#dirty.sandboxIds.add(taskId);
     for (const attachment of task.attachments) this.#dirty.networkIds.add(attachment.networkId);
     this.#dirty.goneSandboxIds.add(taskId);
+  }
+
+  #removeIngress(): void {
+    this.collectTraffic(INGRESS_SANDBOX);
+    this.wanted.ingress = undefined;
+    this.#sandboxes.delete(INGRESS_SANDBOX);
+    this.#dirty.everything = true;
   }
 
   #reconcile(dirty: DirtyState, verify: boolean): readonly DataPlaneProblem[] {
