@@ -63,10 +63,16 @@ function areKeysNew(cluster: Cluster): boolean {
   });
 }
 
-async function setUp(cluster: Cluster): Promise<void> {
-  // An emulated agent takes four minutes to restart. A node that is declared down meanwhile loses its traffic.
-  cluster.control(["update", "--dispatcher-heartbeat", "5m"]);
+/** Nodes probe each other through the unencrypted ingress network for as long as they have it. */
+async function removePlainIngress(cluster: Cluster, wire: WireCounters): Promise<void> {
+  await cluster.until("the counters see unencrypted probes", () => wire.count("clear") > 0);
   cluster.control(["network", "rm", "ingress"]);
+  await cluster.until("no host has a VXLAN device", () =>
+    HOSTS.every((name) => cluster.run(name, ["ss", "--udp", "--listening", "--no-header", "sport = :4789"]) === ""),
+  );
+}
+
+async function setUp(cluster: Cluster): Promise<void> {
   cluster.control(["network", "create", "--ingress", "--opt", "encrypted", "--subnet", "10.90.0.0/24", "ingress"]);
   cluster.control(["network", "create", "--opt", "encrypted", "pay"]);
   const create = (name: string, ...more: readonly string[]) =>
@@ -96,7 +102,11 @@ kernelTest(
   { needs: ["esp", "xfrm-interface"], long: true },
   async (t) => {
     await withCluster(t, "en", { hosts: HOSTS, clients: ["client"], timeoutMs: 600_000 }, async (cluster) => {
+      // An emulated agent takes four minutes to restart. A node that is declared down meanwhile loses its traffic.
+      cluster.control(["update", "--dispatcher-heartbeat", "5m"]);
       const wire = new WireCounters(cluster);
+      await removePlainIngress(cluster, wire);
+      const clearBefore = wire.count("clear");
       await setUp(cluster);
       await reachable(cluster);
       t.true(wire.count("encrypted") > 0);
@@ -123,7 +133,7 @@ kernelTest(
         [0, 0],
       );
       await reachable(cluster);
-      t.is(wire.count("clear"), 0);
+      t.is(wire.count("clear"), clearBefore);
       const shown = cluster.control(["net", "inspect", "--all", "pay"]);
       for (const direction of ["sent", "received"])
         t.regex(shown, new RegExp(`guard +host +what is ${direction} .*dropped \\d+`), shown);
