@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { MANAGER_NODE_OPTIONS, MANAGER_PRIORITY } from "../../src/daemon/manager/manager-process.js";
+import { START_TIMEOUT_MS } from "../../src/daemon/manager/manager-unit.js";
 import { PROJECT } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 
@@ -96,6 +97,12 @@ test("the manager's unit starts it as the daemon does elsewhere", (t) => {
     ),
   );
   t.regex(text, new RegExp(`^Nice=${MANAGER_PRIORITY}$`, "m"));
+});
+
+test("after the longest wait for the manager, the agent has at least as long for its own start", (t) => {
+  const limitMs = (name: string) => Number(/^TimeoutStartSec=(\d+)$/m.exec(unit(name))?.[1]) * 1000;
+  t.true(limitMs("tswarm-manager.service") > START_TIMEOUT_MS);
+  t.true(limitMs("tswarmd.service") >= 2 * START_TIMEOUT_MS);
 });
 
 test("a restart of the agent leaves tasks and sockets alone", (t) => {

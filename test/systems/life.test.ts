@@ -23,7 +23,7 @@ test.after.always(() => network?.remove());
 
 function life(title: string, body: (t: ExecutionContext) => Promise<void>): void {
   test.serial(title, async (t) => {
-    t.timeout(900_000);
+    t.timeout(1_200_000);
     await body(t);
   });
 }
@@ -89,6 +89,8 @@ life("the network comes a while after tswarmd", async (t) => {
   await t.notThrowsAsync(isWhole());
   await machine.run("systemctl disable late; systemctl unmask systemd-networkd systemd-networkd.socket");
   await machine.reboot();
+  // The next test fills the disk under a service that runs.
+  await isWhole();
 });
 
 life("the disk fills: what runs goes on, and the manager too once there is room", async (t) => {

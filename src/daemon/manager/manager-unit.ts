@@ -26,10 +26,10 @@ const FLAGS_MODE = 0o640;
 /** The interval of status probes while the manager does not run, which is how soon the daemon notices its start. */
 const POLL_INTERVAL_MS = 500;
 /**
- * A manager may take this long to start: it may have to read a long log, or to wait until the other managers admit it. It is below the units'
- * TimeoutStartSec of 120 s.
+ * A manager may take this long to start: it may have to read a long log, or to wait until the other managers admit it. It is below
+ * TimeoutStartSec of its unit.
  */
-const START_TIMEOUT_MS = 100_000;
+export const START_TIMEOUT_MS = 100_000;
 
 export interface ManagerUnitOptions {
   /** The name of the unit, such as "tswarm-manager.service". */
