@@ -11,7 +11,9 @@ import { promisify } from "node:util";
 import { QUICKER } from "../bed/debian-kernel.js";
 
 const run = promisify(execFile);
-const BOOT_LIMIT_MS = 300_000;
+const BOOT_LIMIT_MS = 600_000;
+/** A login is slow while the daemons start. */
+const LOGIN_LIMIT_MS = 60_000;
 const COMMAND_LIMIT_MS = 600_000;
 const INSTALL_LIMIT_MS = 900_000;
 const GRACE_MS = 60_000;
@@ -134,7 +136,7 @@ export class Machine {
   async answers(): Promise<void> {
     const end = Date.now() + BOOT_LIMIT_MS;
     while (
-      !(await this.run("true", 10_000).then(
+      !(await this.run("true", LOGIN_LIMIT_MS).then(
         () => true,
         () => false,
       ))
