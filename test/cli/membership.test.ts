@@ -75,6 +75,18 @@ test("an init with autolock that times out warns of a key that nobody has seen",
   t.notRegex((await run(daemon, ["init"])).stderr, /unlock key/);
 });
 
+test("an init with autolock that is interrupted warns of a key that nobody has seen", async (t) => {
+  const { daemon } = t.context;
+  const running = start(["init", "--autolock"], { TSWARM_HOST: daemon.control });
+  daemon.answers.set("init", () => {
+    running.signal("SIGINT");
+    return new Promise<object>(() => undefined);
+  });
+  const { status: code, stderr } = await running.outcome;
+  t.is(code, 130);
+  t.regex(stderr, /^tsctl: warning: the cluster may have a new unlock key: .*\ntsctl: interrupted\n$/);
+});
+
 test("every flag of init reaches the daemon", async (t) => {
   const { daemon, directory } = t.context;
   acceptInit(daemon, { unlockKey: KEY });

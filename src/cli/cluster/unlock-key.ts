@@ -6,7 +6,7 @@ import { currentCluster } from "../../client/objects.js";
 import { Status } from "../../client/rpc/status.js";
 import { formatUnlockKey } from "../../security/at-rest/unlock-key.js";
 import type { CommandDefinition } from "../command-maker.js";
-import { CommandError, UsageError } from "../failure.js";
+import { CommandError, ExitCode, UsageError } from "../failure.js";
 import type { Action } from "../invocation.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
@@ -54,14 +54,21 @@ async function rotateUnlockKey(connection: Connection): Promise<string> {
   return fetchUnlockKey(connection, after.meta?.version?.index);
 }
 
-/** Waits for a step that makes or fetches a new unlock key. If its answer is lost, the managers may need a key that nobody has seen. */
+/** Waits for a step that makes or fetches a new unlock key. After a lost answer or Ctrl-C, the managers may need a key that nobody has seen. */
 export async function warnOfUnseenKey<T>(terminal: Terminal, step: Promise<T>): Promise<T> {
+  const interruption = new CommandError("interrupted", ExitCode.interrupted);
+  let endListening = () => {};
+  const interrupted = new Promise<never>((_, reject) => {
+    endListening = terminal.onInterrupt(() => reject(interruption));
+  });
   try {
-    return await step;
+    return await Promise.race([step, interrupted]);
   } catch (error) {
-    if (error instanceof TimeoutError || hasStatus(error, Status.UNAVAILABLE))
+    if (error === interruption || error instanceof TimeoutError || hasStatus(error, Status.UNAVAILABLE))
       printWarnings(terminal, [`the cluster may have a new unlock key: ${SAVE_UNLOCK_KEY}`]);
     throw error;
+  } finally {
+    endListening();
   }
 }
 
