@@ -14,6 +14,7 @@ import type {
 } from "../../api/generated/tswarm/v1/local_networks.js";
 import { bareAddress, formatIp, rangeAround } from "../../model/address.js";
 import { isInterface } from "../../model/host-address.js";
+import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { taskName } from "../../model/labels/task-label.js";
 import { networkOfNode, nodeLocalDriver } from "../../model/node-local-networks.js";
 import { publishingOf, restrictionOf } from "../../model/publish-label.js";
@@ -43,8 +44,8 @@ export class LocalNetworks {
   }
 
   /** Must be called when the cluster's view of this node changed, which includes the ingress network. */
-  onNode({ attachments }: Node): void {
-    this.#ingress = attachments.find(({ network }) => network?.spec?.ingress)?.network;
+  onNode(node: Node): void {
+    this.#ingress = ingressAttachment(node)?.network;
   }
 
   peers(): MembersView | undefined {

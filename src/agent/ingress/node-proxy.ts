@@ -10,6 +10,7 @@ import { type BackoffRange, exponentialBackoffMs } from "../../async/exponential
 import { Timeout } from "../../async/timeout.js";
 import type { Log } from "../../log/log.js";
 import { logLine } from "../../log/log-line.js";
+import { ingressAttachment } from "../../model/ingress-attachment.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { WriteCoalescer } from "../concurrency.js";
 import type { NetworkFacts } from "../network/network-facts.js";
@@ -138,9 +139,9 @@ export class NodeProxy {
     await isLate(this.#rounds.request(), STOP_LIMIT_MS);
   }
 
-  onNode({ attachments, spec }: Node): void {
-    this.#isDrained = spec?.availability === NodeSpec_Availability.DRAIN;
-    this.#lacksIngress = !attachments.some(({ network }) => network?.spec?.ingress);
+  onNode(node: Node): void {
+    this.#isDrained = node.spec?.availability === NodeSpec_Availability.DRAIN;
+    this.#lacksIngress = !ingressAttachment(node);
   }
 
   /** Must be called when a link begins, since revisions and certificates belong to one link. */

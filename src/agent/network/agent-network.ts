@@ -8,6 +8,7 @@ import { PortConfig_PublishMode, type PortStatus } from "../../api/generated/doc
 import { EndpointState, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import type { Log } from "../../log/log.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
+import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
 import { assignedPorts } from "../../model/publish-rows.js";
 import type { Readiness } from "../../model/readiness.js";
@@ -152,7 +153,7 @@ export class AgentNetwork implements TaskNetwork {
 
   /** Must be called when the cluster's view of this node changed, which includes its address on the ingress network. */
   onNode(node: Node): void {
-    const { network, addresses } = node.attachments.find((one) => one.network?.spec?.ingress) ?? {};
+    const { network, addresses } = ingressAttachment(node) ?? {};
     const { ingress } = this.#networks;
     if (network && addresses?.[0]) {
       const facts = readNetwork(network);

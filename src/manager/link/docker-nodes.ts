@@ -4,6 +4,7 @@ import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { DockerNodes_Node, ManagerMessage } from "../../api/generated/tswarm/v1/link.js";
 import { bareAddress } from "../../model/address.js";
+import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 
 export class DockerNodeList {
@@ -25,8 +26,9 @@ export class DockerNodeList {
   }
 }
 
-function entryOf({ description, status, attachments }: Node): DockerNodes_Node | undefined {
+function entryOf(node: Node): DockerNodes_Node | undefined {
+  const { description, status } = node;
   if (!isDockerNode(description) || status?.state === NodeState.DOWN) return undefined;
-  const ingress = attachments.find(({ network }) => network?.spec?.ingress);
+  const ingress = ingressAttachment(node);
   return { address: status?.addr ?? "", ingressAddress: bareAddress(ingress?.addresses[0] ?? "") };
 }
