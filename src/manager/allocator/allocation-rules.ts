@@ -110,7 +110,7 @@ export function serviceRules({ ingressId, localIds, ports }: AllocationContext):
       });
       const spec = service.spec?.endpoint;
       // Ports are allocated last, because this takes effect at once.
-      const granted = ports.allocate(service.id, spec?.ports, service.endpoint?.ports ?? []);
+      const granted = ports.allocate(service.id, spec?.ports ?? [], service.endpoint?.ports ?? []);
       return {
         allocation: virtualIps,
         write: (current) =>

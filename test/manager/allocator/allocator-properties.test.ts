@@ -2,7 +2,11 @@
 import test from "ava";
 import fc from "fast-check";
 import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { EndpointSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import {
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isOver } from "../../../src/manager/task-life.js";
 import type { StoreReader } from "../../../src/store/tables.js";
 import type { Transaction } from "../../../src/store/transaction.js";
@@ -22,9 +26,17 @@ const KINDS = [
     "end",
     "remove",
     "service",
+    "update-service",
     "remove-service",
   ] as const),
   ...(["network", "remove-network", "node", "remove-node", "restart", "restart", "time"] as const),
+];
+
+const ENDPOINTS = [
+  undefined,
+  EndpointSpec.fromPartial({}),
+  EndpointSpec.fromPartial(ports(0)),
+  EndpointSpec.fromPartial({ ports: [{ targetPort: 80, publishedPort: 8080, publishMode: PublishMode.HOST }] }),
 ];
 
 const step = fc.record({
@@ -57,6 +69,7 @@ test("nothing is allocated twice, released addresses are quarantined, nodes get 
         await world.idle();
         if (ledger.wrong.length > 0) throw new Error(ledger.wrong.join("; "));
         world.store.view(checkNodes);
+        world.store.view(checkPorts);
         world.store.view(checkReasons);
       }
       await world.change((tx) => {
@@ -108,6 +121,12 @@ function act(tx: Transaction, { kind, pick, count }: Step, serial: () => number)
       tx.create("service", service(`s${serial()}`, ids, { endpoint: ports(...(pick % 2 ? [0] : [])) }));
       break;
     }
+    case "update-service":
+      for (const one of some(services)) {
+        const endpoint = ENDPOINTS[(pick + count) % ENDPOINTS.length];
+        tx.update("service", { ...one, spec: { ...one.spec!, endpoint } });
+      }
+      break;
     case "remove-service":
       for (const { id } of some(services).slice(0, 1)) tx.remove("service", id);
       break;
@@ -157,6 +176,15 @@ function checkNodes(read: StoreReader): void {
     if (surplus.length + missing.length > 0 || new Set(present).size < present.length) {
       throw new Error(`${node.id} has ${present}, and wants ${[...wanted]}`);
     }
+  }
+}
+
+/** Checks that a service has the ports of the specification for which its endpoint was allocated, and no others. */
+function checkPorts(read: StoreReader): void {
+  for (const { id, endpoint } of read.all("service")) {
+    const present = (endpoint?.ports ?? []).map(({ publishMode }) => PublishMode[publishMode]);
+    const wanted = (endpoint?.spec?.ports ?? []).map(({ publishMode }) => PublishMode[publishMode]);
+    if (present.join() !== wanted.join()) throw new Error(`${id} has the ports [${present}], and wants [${wanted}]`);
   }
 }
 

@@ -1,7 +1,10 @@
 import test from "ava";
-import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { Endpoint, Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { EndpointSpec_ResolutionMode as Mode } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
-import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import {
+  PortConfig_PublishMode as PublishMode,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ADDRESS_QUARANTINE_MS } from "../../../src/manager/allocator/offset-pool.js";
 import { RESTART_GRACE_MS, withAnnouncement } from "../../../src/model/restarts.js";
 import { end, network, ports, type ServiceFields, service, task, World } from "./world.js";
@@ -130,6 +133,37 @@ test("a port that another service has: the tasks say so, and go on when it is fr
   t.is(world.task("t2").status?.state, TaskState.PENDING);
   t.is(world.service("two").endpoint?.ports[0]?.publishedPort, 8080);
 });
+
+for (const publishMode of [PublishMode.INGRESS, PublishMode.HOST]) {
+  const endpoint = { ports: [{ targetPort: 80, publishedPort: 8080, publishMode }] };
+  const mode = `${PublishMode[publishMode].toLowerCase()} mode`;
+
+  test(`a port in ${mode} is given up with a return to a specification without an endpoint`, async (t) => {
+    const world = World.started(t);
+    await world.change((tx) => {
+      tx.create("network", network("ingress", { ingress: true }));
+      tx.create("service", service("one", [], { endpoint }));
+    });
+    await world.change((tx) => {
+      tx.update("service", { ...world.service("one"), spec: service("one", []).spec });
+      tx.create("task", task("t1", "one"));
+      tx.create("service", service("two", [], { endpoint: ports(8080) }));
+    });
+    t.deepEqual(world.service("one").endpoint, { spec: undefined, ports: [], virtualIps: [] });
+    t.deepEqual(world.task("t1").endpoint?.ports, []);
+    t.is(world.service("two").endpoint?.ports[0]?.publishedPort, 8080);
+  });
+
+  test(`a port in ${mode} that an earlier release has left to such a service is given up`, async (t) => {
+    const world = new World(t);
+    await world.change((tx) => {
+      tx.create("network", network("ingress", { ingress: true }));
+      tx.create("service", { ...service("one", []), endpoint: Endpoint.fromPartial(endpoint) });
+    });
+    await world.restart();
+    t.deepEqual(world.service("one").endpoint?.ports, []);
+  });
+}
 
 test("a network that waits for a subnet gets the one of a network that goes", async (t) => {
   const world = World.started(t);

@@ -1,5 +1,6 @@
 /** Derives from the store's commits who has each address and port, and since when the free ones are free. */
 import type { Node, Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_PublishMode as PublishMode } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ADDRESS_QUARANTINE_MS } from "../../../src/manager/allocator/offset-pool.js";
 import { isOver } from "../../../src/manager/task-life.js";
 import type { Clock } from "../../../src/store/clock.js";
@@ -61,6 +62,8 @@ function virtualIpsOf({ endpoint }: Service): readonly string[] {
   return (endpoint?.virtualIps ?? []).map(({ networkId, addr }) => `${networkId} ${addr}`);
 }
 
+/** Several services may have the same port in host mode. */
 function portsOf({ endpoint }: Service): readonly string[] {
-  return (endpoint?.ports ?? []).map(({ protocol, publishedPort }) => `port ${publishedPort}/${protocol}`);
+  const ports = (endpoint?.ports ?? []).filter(({ publishMode }) => publishMode === PublishMode.INGRESS);
+  return ports.map(({ protocol, publishedPort }) => `port ${publishedPort}/${protocol}`);
 }
