@@ -126,6 +126,8 @@ test("the ingress network is replaced by a larger one while nothing is published
       .sort();
   await cluster.manager.idle();
   t.deepEqual(addresses(), []);
+  const publishing = cluster.createService(processService("shop", 1, { endpoint: { ports } }));
+  await refusedAs(t, publishing, FAILED_PRECONDITION, /is present: run "tsctl network create --ingress ingress"$/);
   const configs = [{ subnet: "10.100.0.0/16" }];
   await cluster.createNetwork("mesh", { ingress: true, ipam: { configs } });
   await cluster.manager.idle();

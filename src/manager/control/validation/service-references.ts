@@ -31,7 +31,9 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
   checkEffect(spec, read.get("service", serviceId));
   const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);
   if (needsIngress && !read.all("network").some((network) => network.spec?.ingress)) {
-    throw failedPrecondition("service needs ingress network, but no ingress network is present");
+    throw failedPrecondition(
+      'service needs ingress network, but no ingress network is present: run "tsctl network create --ingress ingress"',
+    );
   }
   if (!spec.task?.networks.length && spec.networks.length === 0) return spec;
   const byId = (attachments: readonly NetworkAttachmentConfig[]) => resolveNetworks(attachments, read);
