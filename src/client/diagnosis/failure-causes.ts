@@ -16,7 +16,7 @@ import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { DEFAULT_RESTART } from "../../model/policy-defaults.js";
-import { IPV6_MARK, portNoteOf } from "../../model/port-notes.js";
+import { IPV6_MARK } from "../../model/port-notes.js";
 import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { splitOutput } from "../../model/program-output.js";
 import { restrictsPorts } from "../../model/publish-label.js";
@@ -36,6 +36,7 @@ import { stateOf } from "../../model/task-states.js";
 import { formatBytes, formatEnum } from "../../model/text/format.js";
 import { quote } from "../../model/text/shell-quote.js";
 import { containerOf, readWorkload } from "../../model/workload.js";
+import { currentPortNote } from "../current-port-note.js";
 import { createdMs, serviceName } from "../objects.js";
 import { restoreAdvice } from "./backup-problems.js";
 import { withCallees } from "./callees.js";
@@ -207,8 +208,8 @@ export function stuckCause(serviceCase: ServiceCase, task: Task): Cause {
 }
 
 /** Explains a running task on whose published or routed ports nothing listens. @returns also whether its routes, or all its published ports, are dead */
-export function silentPortCause({ service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
-  const { silent, listening, loopback } = portNoteOf(task)!;
+export function silentPortCause({ snapshot, service }: ServiceCase, task: Task): Cause & { readonly isTotal: boolean } {
+  const { silent, listening, loopback } = currentPortNote(snapshot, task)!;
   const name = serviceName(service);
   if (silent.every((port) => port.endsWith(IPV6_MARK))) {
     const targets = silent.map((port) => port.slice(0, -IPV6_MARK.length)).join(", ");

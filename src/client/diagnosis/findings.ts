@@ -16,7 +16,6 @@ import { shortReference } from "../../model/image-reference.js";
 import { ENGINE_LABEL } from "../../model/labels/node-labels.js";
 import { EVICTED_LABEL } from "../../model/labels/task-label.js";
 import { pathNotesOf } from "../../model/path-notes.js";
-import { portNoteOf } from "../../model/port-notes.js";
 import { restrictionOf } from "../../model/publish-label.js";
 import { readinessOf } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
@@ -24,6 +23,7 @@ import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes, formatEnum } from "../../model/text/format.js";
 import { containerOf } from "../../model/workload.js";
 import type { ClusterSnapshot } from "../cluster-snapshot.js";
+import { currentPortNote } from "../current-port-note.js";
 import { nameList } from "../name-list.js";
 import { networkName, serviceName } from "../objects.js";
 import { isUnderWay } from "../volumes/follow-move.js";
@@ -102,7 +102,12 @@ export function taskFindings(
   return limited([
     ...fine("orchestrator", `${desired}${evicted ? ` (${readable(snapshot, evicted)})` : ""}${successor}`),
     ...fine("allocator", stateOf(task) <= TaskState.RUNNING && addresses.join(", ")),
-    taskFinding(snapshot, task, nowMs, isWrong && (!!task.status?.err || !!portNoteOf(task) || !!whyHeldBack(task))),
+    taskFinding(
+      snapshot,
+      task,
+      nowMs,
+      isWrong && (!!task.status?.err || !!currentPortNote(snapshot, task) || !!whyHeldBack(task)),
+    ),
     ...(isWrong ? failures.map((other) => taskFinding(snapshot, other, nowMs, true)) : []),
     ...wrong("agent", isDown(node) && `node ${hostOf(snapshot, task.nodeId)} is down, so this may be out of date`),
     ...limitFindings(snapshot, [task]),
@@ -126,7 +131,7 @@ export function nodeFindings(snapshot: ClusterSnapshot, node: Node, nowMs: numbe
   const { managers, unreachable } = quorumOf(snapshot);
   const role = node.managerStatus?.leader ? "the leader" : unreachable.includes(node) ? "unreachable" : "a follower";
   const raft = `${role}; ${managers.length - unreachable.length} of ${counted(managers.length, "manager")} reachable`;
-  const unwell = isDown(node) ? [] : tasks.filter((task) => task.status?.err || portNoteOf(task));
+  const unwell = isDown(node) ? [] : tasks.filter((task) => task.status?.err || currentPortNote(snapshot, task));
   const problem = engineProblem(node);
   return limited([
     ...fine("scheduler", `its availability is ${formatEnum(Availability, availability)}${takes}${room}`),
@@ -154,7 +159,7 @@ export function taskSummary(snapshot: ClusterSnapshot, task: Task, nowMs: number
 function taskFinding(snapshot: ClusterSnapshot, task: Task, nowMs: number, isWrong: boolean): Finding {
   const state = stateOf(task);
   const held = whyHeldBack(task);
-  const note = portNoteOf(task);
+  const note = currentPortNote(snapshot, task);
   const said = held
     ? readable(snapshot, held)
     : errorText(snapshot, task) ||

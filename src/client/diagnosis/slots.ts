@@ -8,7 +8,6 @@ import { COLD_START_REASON } from "../../model/cold-start.js";
 import { earlierFailure, namedFailure } from "../../model/failure-series.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
-import { portNoteOf } from "../../model/port-notes.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
 import { readHold, readNotRestarted, says } from "../../model/sentences.js";
@@ -18,6 +17,7 @@ import { isWanted, stateOf } from "../../model/task-states.js";
 import { readWorkload } from "../../model/workload.js";
 import { isUpdating } from "../convergence/assess.js";
 import { isStopping } from "../convergence/view.js";
+import { currentPortNote } from "../current-port-note.js";
 import { createdMs } from "../objects.js";
 import { whyHeldBack } from "../volumes/waiting-task.js";
 import { changedMs, isDown, isOpen, notedMs, type ServiceCase } from "./facts.js";
@@ -155,7 +155,7 @@ function runningSymptom(serviceCase: ServiceCase, tasks: readonly Task[], curren
     const lifetimeMs = changedMs(crashes[0]!) - createdMs(crashes[0]!);
     if (lifetimeMs < MAX_RECOVERY_MS && upMs < Math.max(MIN_RECOVERY_MS, 2 * lifetimeMs)) return failing(crashes);
   }
-  const note = portNoteOf(current);
+  const note = currentPortNote(serviceCase.snapshot, current);
   // A standby gets no connections, and may open its ports only when it becomes the primary.
   if (!note || !runsWithTraffic(current)) return undefined;
   const hasStarted = note.listening.length + note.loopback.length > 0 || upMs >= LISTEN_GRACE_MS;

@@ -6,6 +6,7 @@ import { timestampMs } from "../../api/time.js";
 import { groupBy } from "../../async/get-or-add.js";
 import type { ClusterSnapshot } from "../../client/cluster-snapshot.js";
 import { isStopping, slotKey } from "../../client/convergence/view.js";
+import { currentPortNote } from "../../client/current-port-note.js";
 import { shownTaskName } from "../../client/diagnosis/wording.js";
 import { type SeenState, taskAsSeen } from "../../client/leaderless.js";
 import { createdMs } from "../../client/objects.js";
@@ -13,7 +14,6 @@ import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { bareAddress } from "../../model/address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
-import { portNoteOf } from "../../model/port-notes.js";
 import { readinessOf } from "../../model/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
@@ -72,13 +72,15 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   const readiness = readinessOf(task);
   if (readiness === "unhealthy") return { tone: "error", text: "Unhealthy" };
   if (readiness)
-    return { tone: portNoteOf(task) ? "warning" : "ok", text: readiness === "ready" ? text : capital(readiness) };
+    return {
+      tone: currentPortNote(snapshot, task) ? "warning" : "ok",
+      text: readiness === "ready" ? text : capital(readiness),
+    };
   return { tone: task.status?.err || whyHeldBack(task) ? "warning" : "busy", text };
 }
 
-function reasonOf(task: Task): string {
-  const isSilent = stateOf(task) === TaskState.RUNNING && portNoteOf(task) !== undefined;
-  const note = isSilent ? task.status!.message : whyHeldBack(task);
+function reasonOf(snapshot: ClusterSnapshot, task: Task): string {
+  const note = currentPortNote(snapshot, task) ? task.status!.message : whyHeldBack(task);
   return errorOf(task).replace(/^task: /, "") || task.annotations?.labels[EVICTED_LABEL] || note;
 }
 
@@ -88,7 +90,7 @@ export function taskRow(snapshot: ClusterSnapshot, task: Task): TaskRow {
     id: task.id,
     name: shownTaskName(snapshot, task),
     status: taskStatus(snapshot, task),
-    reason: cut(reasonOf(task)),
+    reason: cut(reasonOf(snapshot, task)),
     sinceMs: timestampMs(task.status?.timestamp),
     node: task.nodeId === "" ? undefined : nodeReference(snapshot, task.nodeId),
     runs: runsText(task.spec),

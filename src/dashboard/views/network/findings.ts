@@ -2,10 +2,10 @@
 
 import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { PathKind } from "../../../api/generated/tswarm/v1/link.js";
+import { currentPortNote } from "../../../client/current-port-note.js";
 import { nameList } from "../../../client/name-list.js";
 import { byName } from "../../../client/objects.js";
 import { pathNotesOf } from "../../../model/path-notes.js";
-import { portNoteOf } from "../../../model/port-notes.js";
 import { byUrgency } from "../tone.js";
 import type { Finding } from "./drawing.js";
 import { driftTone, type NetworkState, placedTasks, TUNNEL_NAMES } from "./network-state.js";
@@ -60,7 +60,7 @@ function ofService(state: NetworkState, service: Service): Finding[] {
   if (isUnserved(service, tasks)) {
     return [{ ...about, title: "No task", text: `${name} has no running task, so connections to it are refused` }];
   }
-  const notes = tasks.flatMap((task) => portNoteOf(task) ?? []);
+  const notes = tasks.flatMap((task) => currentPortNote(state.snapshot, task) ?? []);
   if (notes.length === 0) return [];
   const { silent, listening } = notes[0]!;
   const instead = listening.length > 0 ? `; the program listens on ${nameList(listening)}` : "";

@@ -2,11 +2,11 @@
 
 import type { Network, Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ClusterSnapshot } from "../../../client/cluster-snapshot.js";
+import { currentPortNote } from "../../../client/current-port-note.js";
 import { ClientError, NotFoundError } from "../../../client/failure.js";
 import { byName } from "../../../client/objects.js";
 import { encryptionOf } from "../../../model/network-encryption.js";
 import { networkDriver, nodeLocalDriver } from "../../../model/node-local-networks.js";
-import { portNoteOf } from "../../../model/port-notes.js";
 import { serviceNetworks } from "../../../model/service-spec.js";
 import type { Route } from "../../protocol.js";
 import { mapPage, type Page, pageOf, searchOf } from "../paging.js";
@@ -83,7 +83,8 @@ export function selectServices(snapshot: ClusterSnapshot, route: Route): Selecti
   const ranked = services
     .map((service) => {
       const tasks = placedTasks(snapshot, service);
-      const rank = isUnserved(service, tasks) || tasks.some(portNoteOf) ? 0 : service.endpoint?.ports.length ? 1 : 2;
+      const isWrong = isUnserved(service, tasks) || tasks.some((task) => currentPortNote(snapshot, task));
+      const rank = isWrong ? 0 : service.endpoint?.ports.length ? 1 : 2;
       return { service, rank, name: service.spec?.annotations?.name ?? "" };
     })
     .filter(({ service, name }) => (route.service ? service.id === route.service : matches(() => [name])))

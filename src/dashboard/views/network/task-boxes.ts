@@ -2,8 +2,8 @@
 
 import type { Service, Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../api/generated/docker/swarmkit/v1/types.js";
+import { currentPortNote } from "../../../client/current-port-note.js";
 import { bareAddress } from "../../../model/address.js";
-import { portNoteOf } from "../../../model/port-notes.js";
 import { readinessOf, runsWithTraffic } from "../../../model/readiness.js";
 import { isJob } from "../../../model/service-spec.js";
 import { isRunning } from "../task-rows.js";
@@ -12,7 +12,7 @@ import { driftTone, type NetworkState } from "./network-state.js";
 
 /** Returns what is the matter with a task or, when it serves, its address. */
 export function taskStatus(state: NetworkState, task: Task): Status {
-  const silent = portNoteOf(task)?.silent;
+  const silent = currentPortNote(state.snapshot, task)?.silent;
   const drift = state.driftOf(task.nodeId).find(({ sandboxId }) => sandboxId === task.id);
   if (!state.upNodeIds.has(task.nodeId)) return { tone: "idle", text: "node is down" };
   if (state.snapshot.leaderless && !isRunning(state.snapshot, task)) return { tone: "idle", text: "unknown" };

@@ -1,0 +1,20 @@
+import type { Task } from "../api/generated/docker/swarmkit/v1/objects.js";
+import { PortConfig_Protocol as Protocol } from "../api/generated/docker/swarmkit/v1/types.js";
+import { serviceRouting } from "../model/http-routes.js";
+import { askedTarget, lacksTarget, portNumbers } from "../model/http-targets.js";
+import { type PortNote, portNoteOf } from "../model/port-notes.js";
+import type { ClusterSnapshot } from "./cluster-snapshot.js";
+
+/** Reads a task's note without the ports of routes that were removed. The task is not replaced for that, so its node goes on reporting them. */
+export function currentPortNote({ services }: ClusterSnapshot, task: Task): PortNote | undefined {
+  const note = portNoteOf(task);
+  if (!note) return undefined;
+  const wanted = serviceRouting(services.get(task.serviceId)?.spec)?.target;
+  if (lacksTarget(task, wanted)) return note;
+  const published = (task.endpoint?.ports ?? []).filter(({ protocol }) => protocol === Protocol.TCP);
+  const used = [...portNumbers(wanted), ...published.map(({ targetPort }) => targetPort)];
+  const unused = portNumbers(askedTarget(task)).filter((port) => !used.includes(port));
+  const isUsed = (name: string) => !unused.some((port) => name === `${port}/tcp`);
+  const silent = note.silent.filter(isUsed);
+  return silent.length > 0 ? { ...note, silent, loopback: note.loopback.filter(isUsed) } : undefined;
+}

@@ -1,0 +1,32 @@
+/** Tests which silent ports of a task still count after its service's routes have changed. */
+import test from "ava";
+import { Endpoint, NetworkAttachment, type Service } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { snapshotOf } from "../../src/client/cluster-snapshot.js";
+import { currentPortNote } from "../../src/client/current-port-note.js";
+import { findProblems } from "../../src/client/diagnosis/problems.js";
+import { portNoteText } from "../../src/model/port-notes.js";
+import { NOW_MS, service, task } from "./diagnosis/sample-cluster.js";
+import { routed, serving } from "./diagnosis/sample-ingress.js";
+
+const TWO_ROUTES = routed("web", { "routes.admin.host": "admin.example.com", "routes.admin.port": "9000" });
+const PUBLISHING = Endpoint.fromPartial({ ports: [{ targetPort: 9000, publishedPort: 9000 }] });
+
+const CASES: readonly (readonly [change: string, now: Service, silent: readonly string[] | undefined])[] = [
+  ["both routes stay", TWO_ROUTES, ["8000/tcp", "9000/tcp"]],
+  ["one route is removed", routed("web"), ["8000/tcp"]],
+  ["both routes are removed", service("web"), undefined],
+  ["both routes are removed, but a port is published", { ...service("web"), endpoint: PUBLISHING }, ["9000/tcp"]],
+  ["a route gets a port for which the task is to be replaced", routed("web", { port: "1" }), ["8000/tcp", "9000/tcp"]],
+];
+
+for (const [change, now, silent] of CASES) {
+  test(`the silent ports of a task when ${change}`, (t) => {
+    const message = `started${portNoteText({ silent: ["8000/tcp", "9000/tcp"], listening: ["3000/tcp"], loopback: [] })}`;
+    const networks = [NetworkAttachment.fromPartial({ network: { spec: { ingress: true } } })];
+    const running = { ...task(TWO_ROUTES, { message }), networks, endpoint: now.endpoint };
+    const snapshot = snapshotOf(serving([now], { tasks: [running] }));
+    t.deepEqual(currentPortNote(snapshot, running)?.silent, silent);
+    const named = findProblems(snapshot, NOW_MS).flatMap(({ cause }) => /on port (.*) in its/.exec(cause)?.[1] ?? []);
+    t.deepEqual(named, silent ? [silent.join(", ")] : []);
+  });
+}
