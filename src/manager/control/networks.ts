@@ -8,7 +8,7 @@ import type {
   RemoveNetworkRequest,
   RemoveNetworkResponse,
 } from "../../api/generated/docker/swarmkit/v1/control.js";
-import { Network } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { Network, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { NetworkSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { encryptionDefaultOf, withDefaultEncryption } from "../../model/default-encryption.js";
 import { withEgressMark } from "../../model/ipv6-egress.js";
@@ -99,10 +99,17 @@ async function removeNetwork(
     // Our own clients wait for tasks that are stopping. Docker's managers do not, and `docker stack rm` does not come back for the network.
     const awaitsStops = dockerManagers(tx).length === 0;
     const task = tx.find("task", "network", network.id).find((one) => !isOver(one) && (awaitsStops || isWanted(one)));
-    if (task) throw failedPrecondition(`network ${name} is in use by task ${task.id}`);
+    if (task) throw failedPrecondition(`network ${name} is in use by task ${task.id}${remedyFor(task, tx)}`);
     tx.remove("network", network.id);
   }, cause);
   return {};
+}
+
+/** A task keeps a network that its service has left until it is replaced, and the removal of a route replaces none. */
+function remedyFor(task: Task, read: StoreReader): string {
+  const name = read.get("service", task.serviceId)?.spec?.annotations?.name;
+  if (name === undefined || !isWanted(task)) return "";
+  return ` of service ${name}: wait until it is replaced, or run "tsctl service update --force ${name}"`;
 }
 
 /**

@@ -194,6 +194,18 @@ test("the first route and another port replace the tasks; hosts, weights and the
   t.notRegex(Object.keys(job.annotations!.labels).join(), /tswarm.http/, "a pre-start step is not routed");
 });
 
+test("the ingress network can be removed after the last route once its tasks are replaced, and says so", async (t) => {
+  const cluster = await TestCluster.start(t, 1);
+  const { id } = await cluster.createService(routed("web", {}, {}, 1));
+  await cluster.untilRunning(id, 1);
+  await relabel(cluster, id, undefined);
+  const removal = () => cluster.call(ControlService.removeNetwork, { networkId: ingressId(cluster), name: "" });
+  await refusedAs(t, removal(), FAILED_PRECONDITION, /of service web: .* run "tsctl service update --force web"$/);
+  await cluster.updateService(id, (spec) => ({ ...spec, task: { ...spec.task!, forceUpdate: 1 } }));
+  await cluster.until("the task is replaced", () => cluster.running(id).some(({ networks }) => networks.length === 0));
+  await t.notThrowsAsync(removal());
+});
+
 test("tasks are replaced only for a port that they lack, and stay off the ingress network without one", async (t) => {
   const cluster = await TestCluster.start(t, 1);
   const labels = { "tswarm.http.host": "a.test", "tswarm.http.redirect": "https://b.test" };
