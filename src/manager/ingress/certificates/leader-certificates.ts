@@ -40,7 +40,7 @@ import {
   planHost,
   planRemovals,
 } from "./plan.js";
-import { problemOf } from "./problems.js";
+import { problemOf, withEarlierIssuer } from "./problems.js";
 import {
   ACCOUNTS,
   authorityKey,
@@ -140,19 +140,20 @@ export class LeaderCertificates implements Certificates {
     return this.#options.store.view((read) => {
       const cluster = this.#cluster(read);
       const served = this.#chooseServed(read);
-      const plans = new Map([...this.#hosts(read)].map(([key, facts]) => [key, planHost(facts, cluster)]));
+      const hosts = this.#hosts(read);
       return [...this.#sourcesOf(read)].flatMap(([host, source]) => {
         if (source.kind === "none") return [];
+        const subject = subjectOf(host, source, cluster.settings);
+        const facts = subject && hosts.get(keyOf(subject));
         const { problem, attemptMs }: HostPlan =
-          source.kind === "secret"
-            ? ownCertificate(read, source.name, host, cluster.nowMs)
-            : plans.get(keyOf(subjectOf(host, source, cluster.settings)!))!;
+          source.kind === "secret" ? ownCertificate(read, source.name, host, cluster.nowMs) : planHost(facts!, cluster);
         const certificate = served.get(host);
+        const isOfEarlierSource = certificate && facts && !facts.record?.obtained;
         return {
           host,
           source: formatCertificateSource(source),
           issuer: certificate?.issuer ?? "",
-          problem,
+          problem: problem && isOfEarlierSource ? withEarlierIssuer(problem, certificate.issuer) : problem,
           notBefore: certificate && timestampOf(certificate.notBeforeMs),
           notAfter: certificate && timestampOf(certificate.notAfterMs),
           nextAttempt: attemptMs === undefined ? undefined : timestampOf(attemptMs),

@@ -10,3 +10,11 @@ export function problemOf(cause: CertificateCause, text: string, remedy = ""): C
   const maxLength = cause === CertificateCause.CERTIFICATE_RATE_LIMITED ? MAX_RATE_LIMIT_LENGTH : undefined;
   return { cause, text: oneLine(text, maxLength), remedy: oneLine(remedy) };
 }
+
+/** Names the certificate that a host has kept from its earlier source. Browsers may not trust it, as with the private CA or a staging CA. */
+export function withEarlierIssuer(problem: CertificateProblem, issuer: string): CertificateProblem {
+  return {
+    ...problem,
+    text: `it still has a certificate from ${issuer || "its earlier source"}, because ${problem.text}`,
+  };
+}

@@ -99,6 +99,12 @@ test("a host keeps its certificate until its new source has one, and plain HTTP 
   t.is(bed.pem("db.internal"), bundle);
   await bed.route("db.internal", "private");
   t.regex((await bed.untilServed("db.internal", bundle)).issuer, /tswarm private CA/);
+  await bed.route("db.internal", "acme");
+  await bed.untilProblem(
+    "db.internal",
+    Cause.CERTIFICATE_REFUSED,
+    /^it still has a certificate from tswarm private CA/,
+  );
   await bed.route("db.internal", "none");
   t.deepEqual([bed.leader.served().size, bed.leader.statuses()], [0, []]);
 });
