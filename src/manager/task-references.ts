@@ -1,7 +1,8 @@
-/** Task references are the secrets and configs that specifications name. The module is pure. */
+/** Task references are the secrets, configs and networks that specifications name. The module is pure. */
 import type { ResourceReference, ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { ResourceType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { readWorkload } from "../model/workload.js";
+import type { StoreReader } from "../store/tables.js";
 
 /** A secret or config that a task depends on. */
 export interface TaskDependency {
@@ -28,6 +29,17 @@ export function specDependencies(task: TaskSpec): readonly TaskDependency[] {
     else if (resourceType === ResourceType.CONFIG) add("config", resourceId);
   }
   return needs.size === 0 ? NOTHING : [...needs.values()];
+}
+
+/** Names what a specification needs and is gone. An object that was created again under its name is another one, whose content nobody has compared. */
+export function missingObjects(read: StoreReader, spec: ServiceSpec): readonly string[] {
+  const { secrets, configs } = readWorkload(spec.task).settings;
+  const networks = [...(spec.task?.networks ?? []), ...spec.networks];
+  return [
+    ...secrets.filter(({ secretId }) => !read.get("secret", secretId)).map((one) => `secret ${one.secretName}`),
+    ...configs.filter(({ configId }) => !read.get("config", configId)).map((one) => `config ${one.configName}`),
+    ...networks.filter(({ target }) => !read.get("network", target)).map(({ target }) => `network ${target}`),
+  ];
 }
 
 /**

@@ -7,12 +7,12 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState, type Version } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
-import { readWorkload } from "../../model/workload.js";
 import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { DirtyCheck } from "../orchestrator/dirty.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { withCredentialsOf } from "../registry-credentials.js";
+import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import type { ControlContext } from "./context.js";
 import { findService } from "./context.js";
@@ -69,17 +69,6 @@ function keptTasks(read: StoreReader, service: Service, spec: ServiceSpec, featu
   return read
     .find("task", "service", service.id)
     .filter((task) => task.desiredState <= TaskState.RUNNING && !check.isDirty(task, undefined)).length;
-}
-
-/** Names what a specification needs and is gone. An object that was created again under its name is another one, whose content nobody has compared. */
-export function missingObjects(read: StoreReader, spec: ServiceSpec): readonly string[] {
-  const { secrets, configs } = readWorkload(spec.task).settings;
-  const networks = [...(spec.task?.networks ?? []), ...spec.networks];
-  return [
-    ...secrets.filter(({ secretId }) => !read.get("secret", secretId)).map((one) => `secret ${one.secretName}`),
-    ...configs.filter(({ configId }) => !read.get("config", configId)).map((one) => `config ${one.configName}`),
-    ...networks.filter(({ target }) => !read.get("network", target)).map(({ target }) => `network ${target}`),
-  ];
 }
 
 function checkObjectsExist(read: StoreReader, { number, spec }: KeptRevision): void {

@@ -14,10 +14,10 @@ import { isJob } from "../../model/service-spec.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { failedPrecondition, notFound } from "../../rpc/status-error.js";
 import { nameKey, type StoreReader } from "../../store/tables.js";
-import { missingObjects } from "../control/roll-back-to.js";
 import { serviceChanges } from "../events/service-events.js";
 import { serviceName } from "../names.js";
 import { withoutCredentials } from "../registry-credentials.js";
+import { missingObjects } from "../task-references.js";
 import { releasesOf, servicesOf, stackOf } from "./release-records.js";
 import { findRevision } from "./revision-records.js";
 

@@ -1,6 +1,7 @@
 /** Performs the orchestrators' actions on the store. */
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
@@ -9,7 +10,7 @@ import {
 import { hasBudget } from "../../model/members.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
-import { safeRollback } from "../../model/safe-rollback.js";
+import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
 import { serviceNetworks } from "../../model/service-spec.js";
 import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
@@ -18,6 +19,7 @@ import type { Transaction } from "../../store/transaction.js";
 import { orchestrationOf, whyBudgetWaits } from "../budget.js";
 import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
+import { missingObjects } from "../task-references.js";
 import type { Action, Step } from "./action.js";
 import { defaultLogDriver, inVersionOf, newTask } from "./new-task.js";
 import type { TaskHooks } from "./task-hooks.js";
@@ -151,13 +153,21 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
   return service !== undefined && service.spec === seen.spec && service.updateStatus === seen.updateStatus;
 }
 
+function planRollback(read: StoreReader, failed: ServiceSpec | undefined, previous: ServiceSpec): SafeRollback {
+  // No task of that version could ever start, and the service could not even be scaled.
+  const [missing] = missingObjects(read, previous);
+  if (missing)
+    return { spec: undefined, note: `; it is not rolled back, because the previous version's ${missing} was removed` };
+  const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
+    predefinedNetwork(read.get("network", target)),
+  );
+  return safeRollback(failed, previous, isOnNodeNetwork);
+}
+
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  const isOnNodeNetwork = serviceNetworks(service.previousSpec).some(({ target }) =>
-    predefinedNetwork(tx.get("network", target)),
-  );
-  const { spec, note } = safeRollback(service.spec, service.previousSpec, isOnNodeNetwork);
+  const { spec, note } = planRollback(tx, service.spec, service.previousSpec);
   if (!spec) {
     const message = updateStatus.message.replace("rolled back", "paused") + note;
     tx.update("service", {

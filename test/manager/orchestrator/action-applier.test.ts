@@ -1,5 +1,6 @@
 import test from "ava";
 import { type Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
@@ -91,6 +92,26 @@ test("an update is paused when its rollback would open a route", async (t) => {
     "update paused due to a task; it is not rolled back automatically, because that would open a.test/b/c again";
   t.like(service(), { spec, previousSpec, updateStatus: { state: UpdateState.PAUSED, message } });
 });
+
+const REMOVED = {
+  "network n1": { networks: [{ target: "n1" }] },
+  "secret password": {
+    runtime: { $case: "container", value: { secrets: [{ secretId: "s1", secretName: "password" }] } },
+  },
+} as const;
+
+for (const [object, task] of Object.entries(REMOVED)) {
+  test(`an update is paused when its rollback would need the removed ${object}`, async (t) => {
+    const { store, act, service } = await world();
+    const { spec } = service();
+    const previousSpec = { ...spec!, task: TaskSpec.fromPartial(task) };
+    await store.update((tx) => tx.update("service", { ...service(), previousSpec, updateStatus: status }));
+    const started = { ...status, state: UpdateState.ROLLBACK_STARTED, message: "update rolled back due to a task" };
+    await act({ kind: "roll-back", of: service(), status: started });
+    const message = `update paused due to a task; it is not rolled back, because the previous version's ${object} was removed`;
+    t.like(service(), { spec, previousSpec, updateStatus: { state: UpdateState.PAUSED, message } });
+  });
+}
 
 test("a desired state only advances, and labels and message are written with it", async (t) => {
   const { act, task } = await world([
