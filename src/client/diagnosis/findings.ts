@@ -99,15 +99,11 @@ export function taskFindings(
     network && address ? `${bareAddress(address)} on ${networkName(network)}` : [],
   );
   const failures = slot.filter((other) => other !== task && isFailure(other));
+  const hasTrouble = Boolean(task.status?.err || currentPortNote(snapshot, task) || whyHeldBack(task));
   return limited([
     ...fine("orchestrator", `${desired}${evicted ? ` (${readable(snapshot, evicted)})` : ""}${successor}`),
     ...fine("allocator", stateOf(task) <= TaskState.RUNNING && addresses.join(", ")),
-    taskFinding(
-      snapshot,
-      task,
-      nowMs,
-      isWrong && (!!task.status?.err || !!currentPortNote(snapshot, task) || !!whyHeldBack(task)),
-    ),
+    taskFinding(snapshot, task, nowMs, isWrong && hasTrouble),
     ...(isWrong ? failures.map((other) => taskFinding(snapshot, other, nowMs, true)) : []),
     ...wrong("agent", isDown(node) && `node ${hostOf(snapshot, task.nodeId)} is down, so this may be out of date`),
     ...limitFindings(snapshot, [task]),

@@ -71,11 +71,10 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   if (isStopping(task)) return { tone: "busy", text: "Stopping" };
   const readiness = readinessOf(task);
   if (readiness === "unhealthy") return { tone: "error", text: "Unhealthy" };
-  if (readiness)
-    return {
-      tone: currentPortNote(snapshot, task) ? "warning" : "ok",
-      text: readiness === "ready" ? text : capital(readiness),
-    };
+  if (readiness) {
+    const tone = currentPortNote(snapshot, task) ? "warning" : "ok";
+    return { tone, text: readiness === "ready" ? text : capital(readiness) };
+  }
   return { tone: task.status?.err || whyHeldBack(task) ? "warning" : "busy", text };
 }
 
