@@ -16,6 +16,8 @@ export const PHRASE = {
   pullNever: "the pull policy is never",
   pushAgain: "push the image again",
   waitsForTask: "waits for task",
+  waitsForOwner: "waits for a task of",
+  ownerMissing: "uses the network of service",
   nodeRemoved: "which was removed",
   noAddresses: "no available IP addresses in",
   noSubnet: "has no subnet",

@@ -7,7 +7,8 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { ConstraintError, nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { ENGINE_LABEL, isDockerNode } from "../../model/labels/node-labels.js";
 import { lanNetworksOf } from "../../model/lan-networks.js";
-import { readRefusal } from "../../model/sentences.js";
+import { readRefusal, says } from "../../model/sentences.js";
+import { ownerName } from "../../model/sidecars.js";
 import { isWanted, stateOf } from "../../model/task-states.js";
 import { counted, formatBytes } from "../../model/text/format.js";
 import { volumeUses } from "../../model/volume-use.js";
@@ -120,7 +121,16 @@ function refusalCause(serviceCase: ServiceCase, task: Task, usable: readonly Nod
   const plugin = filters.has("plugin") ? pluginCause(serviceCase, task, usable) : undefined;
   if (plugin) return { text: readable(snapshot, plugin), command: inspect };
   const short = filters.has("resources") ? resourceCause(serviceCase, task, usable) : undefined;
-  return short ?? { text: `the scheduler finds ${finding}`, command: inspect };
+  return short ?? ownerCause(serviceCase, task) ?? { text: `the scheduler finds ${finding}`, command: inspect };
+}
+
+/** Explains that a sidecar lacks a task of its owner, which no node can help. */
+function ownerCause({ snapshot }: ServiceCase, task: Task): Cause | undefined {
+  const owner = ownerName(task.spec);
+  const err = task.status?.err ?? "";
+  if (owner === undefined || (!says(err, "ownerMissing") && !says(err, "waitsForOwner"))) return undefined;
+  const command = says(err, "ownerMissing") ? "tsctl service ls" : tsctl("service ps", owner);
+  return { text: readable(snapshot, `it ${err}`), command };
 }
 
 function hostPortCause({ snapshot, service }: ServiceCase, task: Task, usable: readonly Node[]): Cause {

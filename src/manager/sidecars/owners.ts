@@ -4,6 +4,7 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
+import { PHRASE } from "../../model/sentences.js";
 import { ownerName, ownerTaskId } from "../../model/sidecars.js";
 import { nameKey, type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { evictionReason } from "../eviction.js";
@@ -45,7 +46,7 @@ export function dismissalReason(task: Task): string {
 export function chooseOwnerTask(read: StoreReader, task: Task): Task | string {
   const name = ownerName(task.spec)!;
   const owner = findOwner(read, name, task.serviceAnnotations);
-  if (!owner) return `uses the network of service ${name}, which does not exist: create it, or remove this service`;
+  if (!owner) return `${PHRASE.ownerMissing} ${name}, which does not exist: create it, or remove this service`;
   // A node reports the end of a sidecar before that of its owner.
   const closing = tasksBeside(read, task, task.serviceId)
     .filter((one) => evictionReason(one) === dismissalReason(one))
@@ -56,7 +57,7 @@ export function chooseOwnerTask(read: StoreReader, task: Task): Task | string {
     .filter((one) => networkOfNode(one) === undefined && ownerName(one.spec) === undefined)
     .sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)) || createdMs(b) - createdMs(a));
   const place = task.slot === 0 ? "on this node" : `in slot ${task.slot}`;
-  return chosen ?? `waits for a task of ${serviceName(owner)} ${place}, whose network it uses`;
+  return chosen ?? `${PHRASE.waitsForOwner} ${serviceName(owner)} ${place}, whose network it uses`;
 }
 
 function isRunning(task: Task): boolean {

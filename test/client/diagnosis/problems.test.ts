@@ -68,6 +68,7 @@ function moved(phase: Phase, error: string, secondsAgo: number): ClusterObjects 
 
 const JOB = { spec: { mode: { $case: "replicatedJob", value: { totalCompletions: 1 } } } } as const;
 const GLOBAL = { spec: { mode: { $case: "global", value: {} } } } as const;
+const SIDECAR = service("web", { runtime: { $case: "container", value: { labels: { "tswarm.network-of": "vpn" } } } });
 const ONCE = { restart: { condition: Restart.NONE } };
 
 const HEALTHY: Readonly<Record<string, ClusterObjects>> = {
@@ -222,6 +223,14 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
       pending(of, refusedBy("host ports"), { slot: 2 }),
     ]),
     /port 80 in host mode, so each node can run one replica.* scale web=1$/,
+  ],
+  "a sidecar whose owner was removed": [
+    having(SIDECAR, (of) => pending(of, "uses the network of service vpn, which does not exist: create it")),
+    /\| it uses the network of service vpn, which does not exist: create it \| tsctl service ls$/,
+  ],
+  "a sidecar with more replicas than its owner": [
+    having(SIDECAR, (of) => pending(of, "waits for a task of vpn in slot 1, whose network it uses")),
+    /\| it waits for a task of vpn in slot 1, whose network it uses \| tsctl service ps vpn$/,
   ],
   "another platform": [
     having(service("web", { placement: { platforms: [{ os: "linux", architecture: "arm64" }] } }), (of) =>
