@@ -17,13 +17,14 @@ import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten } from "../../model/service-images.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
-import { failedPrecondition, unimplemented } from "../../rpc/status-error.js";
+import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
 import { endpointWithoutChoice } from "../allocator/wanted-endpoint.js";
 import { serviceName } from "../names.js";
 import { isJob } from "../orchestrator/new-task.js";
 import { givenSpec } from "../refusals.js";
 import { differInCredentialsOnly, redactService, withCredentialsOf } from "../registry-credentials.js";
+import { missingObjects } from "../task-references.js";
 import { writeService } from "./admission.js";
 import { type ControlContext, controlMethods, findService, type Methods } from "./context.js";
 import { anyOf, fitsFilters, namedBySpec } from "./filter.js";
@@ -86,9 +87,18 @@ export async function updateService(
   if (asked.mode?.$case !== stored.spec?.mode?.$case) throw unimplemented("service mode change is not allowed");
   const hasCredentials = containerOf(asked.task)?.pullOptions !== undefined;
   const path = isRollback ? "rollback" : "update";
-  return writeService({ ...options, context, path, serviceId, serviceVersion, spec: asked, stored }, (write, nowMs) => {
-    const isRefresh = hasCredentials && differInCredentialsOnly(write.spec, write.stored!.spec!);
-    return (isRollback ? rolledBack : isRefresh ? refreshed : updated)(write.stored!, write.spec, nowMs);
+  const written = writeService(
+    { ...options, context, path, serviceId, serviceVersion, spec: asked, stored },
+    (write, nowMs) => {
+      const isRefresh = hasCredentials && differInCredentialsOnly(write.spec, write.stored!.spec!);
+      return (isRollback ? rolledBack : isRefresh ? refreshed : updated)(write.stored!, write.spec, nowMs);
+    },
+  );
+  return written.catch((error: unknown) => {
+    const [missing] = isRollback ? context.store.view((read) => missingObjects(read, asked)) : [];
+    if (!missing || !(error instanceof StatusError)) throw error;
+    const text = `cannot roll back service ${name}: its previous version's ${missing} was removed; update the service instead`;
+    throw new StatusError(error.code, text);
   });
 }
 

@@ -12,7 +12,7 @@ import {
 import { failedPrecondition } from "../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";
-import { portsOf } from "../control/validation/endpoint-spec.js";
+import { portsOf } from "../port-needs.js";
 import { demandOf } from "../scheduler/demand.js";
 import { PROXY_PORTS } from "../scheduler/filters.js";
 import { isNodeLost, isOnNode, isWanted } from "../task-life.js";

@@ -17,6 +17,8 @@ import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { orchestrationOf, whyBudgetWaits } from "../budget.js";
+import { serviceName } from "../names.js";
+import { addedPorts, findPortConflict, lacksIngressNetwork } from "../port-needs.js";
 import { withCredentialsOf } from "../registry-credentials.js";
 import { hasEnded, stateOf } from "../task-life.js";
 import { missingObjects } from "../task-references.js";
@@ -153,21 +155,29 @@ function isUnchanged(tx: Transaction, seen: Service): boolean {
   return service !== undefined && service.spec === seen.spec && service.updateStatus === seen.updateStatus;
 }
 
-function planRollback(read: StoreReader, failed: ServiceSpec | undefined, previous: ServiceSpec): SafeRollback {
-  // No task of that version could ever start, and the service could not even be scaled.
+/** Says why no task of the previous version could start. */
+function rollbackObstacle(read: StoreReader, service: Service, previous: ServiceSpec): string | undefined {
   const [missing] = missingObjects(read, previous);
-  if (missing)
-    return { spec: undefined, note: `; it is not rolled back, because the previous version's ${missing} was removed` };
+  if (missing) return `${missing} was removed`;
+  const ports = addedPorts(previous.endpoint?.ports ?? [], service);
+  if (lacksIngressNetwork(read, ports)) return "ports need an ingress network";
+  const conflict = findPortConflict(read, service.id, ports);
+  return conflict && `port ${conflict.port.publishedPort} is now published by service ${serviceName(conflict.service)}`;
+}
+
+function planRollback(read: StoreReader, service: Service, previous: ServiceSpec): SafeRollback {
+  const obstacle = rollbackObstacle(read, service, previous);
+  if (obstacle) return { spec: undefined, note: `; it is not rolled back, because the previous version's ${obstacle}` };
   const isOnNodeNetwork = serviceNetworks(previous).some(({ target }) =>
     predefinedNetwork(read.get("network", target)),
   );
-  return safeRollback(failed, previous, isOnNodeNetwork);
+  return safeRollback(service.spec, previous, isOnNodeNetwork);
 }
 
 function rollBack(tx: Transaction, serviceId: string, updateStatus: UpdateStatus, features: TaskHooks): void {
   const service = tx.get("service", serviceId);
   if (!service?.previousSpec) return;
-  const { spec, note } = planRollback(tx, service.spec, service.previousSpec);
+  const { spec, note } = planRollback(tx, service, service.previousSpec);
   if (!spec) {
     const message = updateStatus.message.replace("rolled back", "paused") + note;
     tx.update("service", {

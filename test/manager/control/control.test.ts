@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import test from "ava";
 import { ControlService } from "../../../src/api/generated/docker/swarmkit/v1/control.js";
-import type { ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { EndpointSpec, type ServiceSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   Mount_Type as MountType,
   NodeRole,
@@ -258,6 +258,43 @@ test("updates: stale versions, names and modes; history of specifications; rollb
     cluster.call(ControlService.updateService, nothing),
     FAILED_PRECONDITION,
     "service fresh does not have a previous spec",
+  );
+});
+
+test("a rollback to a removed network says so, with the code that Docker has", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const network = await cluster.createNetwork("shop");
+  const { id } = await cluster.createService(processService("web", 0, { task: { networks: [{ target: "shop" }] } }));
+  await cluster.updateService(id, (spec) => ({ ...spec, task: { ...spec.task!, networks: [] } }));
+  await cluster.until("the address is released", () => !cluster.service(id)?.endpoint?.virtualIps.length);
+  await cluster.call(ControlService.removeNetwork, { networkId: network.id, name: "" });
+  const request = { serviceId: id, serviceVersion: cluster.service(id)?.meta?.version, spec: undefined, rollback: 1 };
+  await refusedAs(
+    t,
+    cluster.call(ControlService.updateService, request),
+    NOT_FOUND,
+    `cannot roll back service web: its previous version's network ${network.id} was removed; update the service instead`,
+  );
+});
+
+test("two services that are stored with the same port can be scaled, but cannot take each other's further ports", async (t) => {
+  const cluster = await TestCluster.start(t, 0);
+  const web = await cluster.createService(processService("web", 0, { endpoint: { ports: [port(8080), port(8081)] } }));
+  const { id } = await cluster.createService(processService("other", 0));
+  const endpoint = (...ports: readonly number[]) => EndpointSpec.fromPartial({ ports: ports.map((one) => port(one)) });
+  await cluster.manager.store.update((tx) => {
+    const other = tx.get("service", id)!;
+    tx.update("service", { ...other, spec: { ...other.spec!, endpoint: endpoint(8080) } });
+  });
+  const mode = { $case: "replicated", value: { replicas: 2 } } as const;
+  for (const serviceId of [web.id, id]) {
+    t.like(await cluster.updateService(serviceId, (spec) => ({ ...spec, mode })), { spec: { mode } });
+  }
+  await refusedAs(
+    t,
+    cluster.updateService(id, (spec) => ({ ...spec, endpoint: endpoint(8080, 8081) })),
+    INVALID_ARGUMENT,
+    /^port '8081' is already in use by service 'web'/,
   );
 });
 

@@ -1,6 +1,6 @@
 import test from "ava";
-import { type Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
+import { Network, type Service, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
+import { EndpointSpec, TaskSpec } from "../../../src/api/generated/docker/swarmkit/v1/specs.js";
 import {
   TaskState,
   UpdateStatus_UpdateState as UpdateState,
@@ -10,6 +10,7 @@ import type { Action } from "../../../src/manager/orchestrator/action.js";
 import { ActionApplier } from "../../../src/manager/orchestrator/action-applier.js";
 import { MemoryProposer } from "../../../src/store/proposer.js";
 import { Store } from "../../../src/store/store.js";
+import type { Transaction } from "../../../src/store/transaction.js";
 import { ManualClock, seededBytes } from "../manual-clock.js";
 import { replicated, taskSpec } from "./service-model.js";
 
@@ -109,6 +110,29 @@ for (const [object, task] of Object.entries(REMOVED)) {
     const started = { ...status, state: UpdateState.ROLLBACK_STARTED, message: "update rolled back due to a task" };
     await act({ kind: "roll-back", of: service(), status: started });
     const message = `update paused due to a task; it is not rolled back, because the previous version's ${object} was removed`;
+    t.like(service(), { spec, previousSpec, updateStatus: { state: UpdateState.PAUSED, message } });
+  });
+}
+
+const PUBLISHED = EndpointSpec.fromPartial({ ports: [{ targetPort: 80, publishedPort: 8080 }] });
+const PORT_OBSTACLES: Readonly<Record<string, (tx: Transaction) => void>> = {
+  "ports need an ingress network": () => undefined,
+  "port 8080 is now published by service other": (tx) => {
+    tx.create("network", Network.fromPartial({ id: "n", spec: { annotations: { name: "ingress" }, ingress: true } }));
+    tx.create("service", { ...replicated(1, { annotations: { name: "other" }, endpoint: PUBLISHED }), id: "other" });
+  },
+};
+
+for (const [obstacle, prepare] of Object.entries(PORT_OBSTACLES)) {
+  test(`an update is paused when the previous version's ${obstacle}`, async (t) => {
+    const { store, act, service } = await world();
+    const { spec } = service();
+    const previousSpec = { ...spec!, endpoint: PUBLISHED };
+    await store.update(prepare);
+    await store.update((tx) => tx.update("service", { ...service(), previousSpec, updateStatus: status }));
+    const started = { ...status, state: UpdateState.ROLLBACK_STARTED, message: "update rolled back due to a task" };
+    await act({ kind: "roll-back", of: service(), status: started });
+    const message = `update paused due to a task; it is not rolled back, because the previous version's ${obstacle}`;
     t.like(service(), { spec, previousSpec, updateStatus: { state: UpdateState.PAUSED, message } });
   });
 }

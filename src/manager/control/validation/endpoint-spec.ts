@@ -1,5 +1,4 @@
 /** This module checks the published ports of a service: by themselves, against the cluster's own ports, and against other services. */
-import type { Service } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import {
   type EndpointSpec,
   EndpointSpec_ResolutionMode as Mode,
@@ -13,6 +12,7 @@ import {
 import { SSH_PORTS_LABEL } from "../../../model/labels/node-labels.js";
 import { invalidArgument } from "../../../rpc/status-error.js";
 import { portKey, type StoreReader } from "../../../store/tables.js";
+import { findPortConflict } from "../../port-needs.js";
 
 /** A cluster port is one that the cluster itself uses. */
 export interface ClusterPort {
@@ -72,26 +72,17 @@ export function checkEndpoint(endpoint: EndpointSpec | undefined, reserved: read
 }
 
 /**
- * Checks ports against other services. A port in ingress mode belongs to one service alone; in host mode several may have it, on different nodes.
+ * Checks ports against other services.
  * @throws StatusError (INVALID_ARGUMENT) that names the other service
  */
 export function checkPortConflicts(serviceId: string, endpoint: EndpointSpec | undefined, read: StoreReader): void {
-  for (const ours of endpoint?.ports ?? []) {
-    if (ours.publishedPort === 0) continue;
-    for (const other of read.find("service", "publishedPort", portKey(ours))) {
-      if (other.id === serviceId) continue;
-      const theirs = portsOf(other).find(
-        (port) =>
-          portKey(port) === portKey(ours) &&
-          (port.publishMode !== PublishMode.HOST || ours.publishMode !== PublishMode.HOST),
-      );
-      if (!theirs) continue;
-      const as = theirs.publishMode === PublishMode.HOST ? " as a host-published port" : "";
-      throw invalidArgument(
-        `port '${ours.publishedPort}' is already in use by service '${other.spec?.annotations?.name}' (${other.id})${as}`,
-      );
-    }
-  }
+  const conflict = findPortConflict(read, serviceId, endpoint?.ports ?? []);
+  if (!conflict) return;
+  const { service, port } = conflict;
+  const as = port.publishMode === PublishMode.HOST ? " as a host-published port" : "";
+  throw invalidArgument(
+    `port '${port.publishedPort}' is already in use by service '${service.spec?.annotations?.name}' (${service.id})${as}`,
+  );
 }
 
 export const SSH_PORT_TAKEN_LABEL = "tswarm.takes-ssh-port";
@@ -126,10 +117,6 @@ export function checkRemoteLogin(
   throw invalidArgument(
     `port ${taken} is used by sshd on ${nodes === 1 ? "a node" : `${nodes} nodes`}: publish another port, or add the service label ${SSH_PORT_TAKEN_LABEL}=yes`,
   );
-}
-
-export function portsOf({ spec, endpoint }: Service): readonly PortConfig[] {
-  return [...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? [])];
 }
 
 function portText({ publishedPort, protocol }: PortConfig): string {

@@ -7,7 +7,7 @@ import { isSameEndpoint } from "../../../model/task-meaning.js";
 import { failedPrecondition, invalidArgument, notFound } from "../../../rpc/status-error.js";
 import type { StoreReader } from "../../../store/tables.js";
 import { nameKey } from "../../../store/tables.js";
-import { isAllocated } from "../../allocator/published-ports.js";
+import { addedPorts, lacksIngressNetwork } from "../../port-needs.js";
 import { withReferences } from "../../task-references.js";
 import { checkPortConflicts } from "./endpoint-spec.js";
 import { checkFilesExist } from "./file-references.js";
@@ -26,11 +26,12 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
   const spec = withReferences(asked);
   if (spec.task) checkFilesExist(spec.task, read);
   checkNamedTemplates(spec, read);
-  checkPortConflicts(serviceId, spec.endpoint, read);
-  checkWireguardPort(spec.endpoint, read);
-  checkEffect(spec, read.get("service", serviceId));
-  const needsIngress = (spec.endpoint?.ports ?? []).some(isAllocated);
-  if (needsIngress && !read.all("network").some((network) => network.spec?.ingress)) {
+  const service = read.get("service", serviceId);
+  const added = spec.endpoint && { ...spec.endpoint, ports: addedPorts(spec.endpoint.ports, service) };
+  checkPortConflicts(serviceId, added, read);
+  checkWireguardPort(added, read);
+  checkEffect(spec, service);
+  if (lacksIngressNetwork(read, added?.ports ?? [])) {
     throw failedPrecondition(
       'service needs ingress network, but no ingress network is present: run "tsctl network create --ingress ingress"',
     );
@@ -42,7 +43,7 @@ export function checkReferences(serviceId: string, asked: ServiceSpec, read: Sto
     task: spec.task && { ...spec.task, networks: byId(spec.task.networks) },
     networks: byId(spec.networks),
   };
-  const stored = read.get("service", serviceId)?.spec;
+  const stored = service?.spec;
   // Docker stores combinations that are refused here, and such a service must still be scaled.
   const isKnown = stored && hasSameRuntime(resolved, stored) && isSameEndpoint(resolved.endpoint, stored.endpoint);
   if (!isKnown || !isDeepStrictEqual(resolved.task?.networks, stored.task?.networks)) checkNodeLocalUse(resolved, read);
