@@ -153,6 +153,31 @@ check("an engine that starts with its host brings containers back on their netwo
   t.is(await one.docker("inspect --format {{.State.Status}} till1"), "running");
 });
 
+check("containers come back when the agent starts after their engine has given up waiting", async (t, one, two) => {
+  await cluster.powerOff("host1");
+  cluster.heal("host1");
+  const engine = cluster.engines.of("host1");
+  await engine.restart();
+  const direct = new DockerCliUser(t, { PATH: process.env.PATH, DOCKER_HOST: `unix://${engine.socket}` });
+  await direct.until("inspect --format {{.State.Error}} till1", /tswarmd is not running/);
+  await cluster.startDaemon("host1");
+  await cluster.untilReady();
+  await two.until(`run --rm --network shop ${IMAGE} wget -qO- http://till1/name`, /^\w{12}\n$/);
+  t.is(await one.docker("inspect --format {{.State.Status}} till1"), "running");
+});
+
+check("a container whose start was refused starts once its network is back", async (t, one) => {
+  await one.docker("network create -d overlay --attachable brief");
+  await one.docker(`create --name guest --network brief ${IMAGE}`);
+  await one.docker("network rm brief");
+  await one.fails("start guest", /network brief not found/);
+  await one.docker("network create -d overlay --attachable brief");
+  await one.docker("start guest");
+  t.truthy(await addressOf(one, "guest", "brief"));
+  await one.docker("rm -f guest");
+  await one.until("network rm brief", /^brief$/m);
+});
+
 check("a container that does not run is connected to further networks, and disconnected", async (t, one) => {
   await one.docker("network create -d overlay --attachable stock");
   await one.docker(`create --name both --network shop ${IMAGE}`);

@@ -27,6 +27,8 @@ const POLLS_PER_SECOND = 50;
 const AGENT_TIMEOUT_SECONDS = 5;
 /** How long it waits for a network. This exceeds the minute for which released addresses are quarantined. */
 const NETWORK_TIMEOUT_SECONDS = 90;
+/** How long it waits for the end of a container's process that it has killed. */
+const KILL_TIMEOUT_SECONDS = 5;
 
 /**
  * Returns the script for `sed -n` that adds variables to a bundle's configuration, or to the description of a further command. Both are one line of JSON.
@@ -59,9 +61,10 @@ attached=${quote(join(folder, ATTACHED))}
 agent=${quote(join(folder, AGENT))}
 next=${quote(join(folder, "next"))}
 [ -x "$next" ] || next=runc
-bundle= log= process= verb= previous= id=
+root= bundle= log= process= verb= previous= id=
 for word in "$@"; do
   case $previous in
+    --root) root=$word ;;
     --bundle | -b) bundle=$word ;;
     --log) log=$word ;;
     --process) process=$word verb=exec ;;
@@ -78,7 +81,17 @@ variables=$bundle/tswarm-variables
 fail() { # what the engine shows is the last error in this log
   [ -z "$log" ] || printf '{"level":"error","msg":"tswarm: %s"}\\n' "$1" >>"$log"
   echo "tswarm: $1" >&2
+  [ $verb != start ] || kill_created
   exit 1
+}
+# Docker before 23 leaves the process of a failed start behind, and can then never start the container again. It must be gone before the engine looks.
+kill_created() {
+  init=$(cat "$bundle/init.pid") && "$next" \${root:+--root "$root"} kill "$id" KILL || return 0
+  polls=0
+  while [ -e "/proc/$init" ] && [ $polls -lt ${KILL_TIMEOUT_SECONDS * POLLS_PER_SECOND} ]; do
+    polls=$((polls + 1))
+    sleep ${1 / POLLS_PER_SECOND}
+  done
 }
 add_variables() { # the file to read, and the name of the copy
   copy=$(readlink "$variables").$2
