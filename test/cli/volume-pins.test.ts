@@ -118,6 +118,17 @@ test("create says when its copy is not the pinned one, or exists with other opti
   t.regex(stderr, /^.*already exists on node host2; its options were not changed: o\n.*is pinned to node host1/);
 });
 
+test("the list offers the copy of a host that has joined again", async (t) => {
+  const { peer } = t.context;
+  const earlier = { ...HOST3, description: HOST2.description };
+  peer.nodes = [HOST1, HOST2, earlier];
+  peer.volumes.set(HOST2.id, volumes("rows"));
+  setPins(t, { pins: [{ ...PIN, nodeId: earlier.id, nodeName: "host2" }] });
+  const { stderr } = await run(t, "volume ls");
+  t.regex(stderr, new RegExp(`has joined again, use its copy with "tsctl volume pin rows --node ${HOST2.id}"`));
+  t.notRegex(stderr, /volume release/);
+});
+
 test("doctor lists the volumes and services that need the operator", async (t) => {
   inAllStates(t);
   t.is((await run(t, "node update --availability drain host2")).status, 0);

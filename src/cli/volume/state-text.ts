@@ -61,7 +61,18 @@ export function problemLines(
   );
   const statuses = volumeStatuses(overview);
   const commandOf = (name: string) => restoreCommand(statuses.get(name)) ?? restorableVolume(overview, name)?.command;
-  return [...choices, ...volumes.flatMap((volume) => absenceText(volume, commandOf(volume.name)) ?? [])];
+  const absences = volumes.flatMap(
+    (volume) => rejoinedText(volume, volumes) ?? absenceText(volume, commandOf(volume.name)) ?? [],
+  );
+  return [...choices, ...absences];
+}
+
+/** A host that has left the cluster and joined again is another node, with the same name and the same volumes. */
+function rejoinedText({ state, name, node }: KnownVolume, volumes: readonly KnownVolume[]): string | undefined {
+  if (state !== "unreachable") return undefined;
+  const copy = volumes.find((one) => one.state === "stray" && one.name === name && one.node === node);
+  if (!copy) return undefined;
+  return `volume ${name} is pinned to an earlier node named ${node}: if that host has joined again, use its copy with "tsctl volume pin ${name} --node ${copy.nodeId}"`;
 }
 
 function copyText(copy: KnownVolume, nowMs: number): string {

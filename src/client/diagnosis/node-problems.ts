@@ -21,6 +21,7 @@ import { diskProblem, networkProblems } from "../node-remarks.js";
 import { engineProblem, isDown, nodeLabel } from "./facts.js";
 import type { Problem, Subject } from "./problem.js";
 import { AT_RISK, quorumOf } from "./quorum-problems.js";
+import { rejoinedCause } from "./rejoined-host.js";
 import { cutOffCause } from "./reports/cut-off.js";
 import { routesOf, servicesOf } from "./routes.js";
 import { LIST_INGRESS, nodeArgument, nodeSubject, onHost, readable, serviceSubject, tsctl } from "./wording.js";
@@ -74,6 +75,7 @@ export function nodeDiagnosis(snapshot: ClusterSnapshot, nowMs: number): (node: 
         severity,
         sinceMs,
         ...cutOffCause(snapshot, node),
+        ...rejoinedCause(snapshot, node),
       });
       return found;
     }

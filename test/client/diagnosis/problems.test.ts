@@ -22,6 +22,7 @@ import { portNoteText } from "../../../src/model/port-notes.js";
 import { ago, DOWN, idOf, manager, NOW_MS, node, pending, restarting, service, task } from "./sample-cluster.js";
 
 const H1 = node("h1");
+const H2_AGAIN = node("h2", { id: idOf("again"), meta: { createdAt: ago(60) } });
 const EXIT = "task: non-zero exit (1)";
 const WEB = service("web");
 const PORTS = { endpoint: { ports: [{ publishedPort: 8080, targetPort: 80 }] } };
@@ -296,6 +297,23 @@ const ONE_PROBLEM: Readonly<Record<string, readonly [ClusterObjects, RegExp]>> =
   "a rack without power": [
     { nodes: ["h1", "h2", "h3", "h4", "h5"].map((name) => node(name, DOWN)) },
     /^error cluster \| 5 nodes are down: h1, h2, h3 and 2 more/,
+  ],
+  "a host that has joined again": [
+    { nodes: [H2_DOWN, H2_AGAIN] },
+    new RegExp(
+      `the node is down \\| its host has joined again, as node ${H2_AGAIN.id} \\| tsctl node rm ${H2_DOWN.id}$`,
+    ),
+  ],
+  "a host that has joined again with a pinned volume": [
+    {
+      nodes: [H2_DOWN, H2_AGAIN],
+      pins: ListPinsResponse.fromPartial({ pins: [{ name: "data", nodeId: H2_DOWN.id }] }),
+    },
+    new RegExp(`still pinned to the earlier node \\| tsctl volume pin --node ${H2_AGAIN.id} data$`),
+  ],
+  "another host with the name of a dead one": [
+    { nodes: [H2_DOWN, { ...H2_AGAIN, status: { ...H2_AGAIN.status!, addr: "192.0.2.2" } }] },
+    /the node is down \| its host is off/,
   ],
   "a dead manager of three": [
     { nodes: [manager("h1"), manager("h2"), manager("h3", false, DOWN)] },
