@@ -79,6 +79,7 @@ export function planSandbox(state: SandboxState): SandboxPlan | undefined {
     },
     networks,
     files: {
+      path: shared.path,
       folder: shared.folder,
       ...(!isEngineConnecting && { resolvConf: resolvConf(described, state.hostResolver) }),
       ...(ownsHosts && { hosts: hostsFile(described, task.hostname, addresses) }),

@@ -5,7 +5,7 @@ import type { ObserveRequest, ObserveResult, RowUpdate } from "../../../api/gene
 import type { ClosedPort } from "../../../api/generated/tswarm/v1/network_report.js";
 import type { Encryption } from "../../../model/network-encryption.js";
 import type { NetworkKey } from "../encryption/network-key-ring.js";
-import type { LocalTask } from "../local-task.js";
+import type { ContainerNamespace, LocalTask } from "../local-task.js";
 import type { NetworkFacts } from "../network-facts.js";
 
 export type LoadBalancerSetting = "auto" | "ipvs" | "nftables";
@@ -52,8 +52,7 @@ export interface ContainerChange {
 }
 
 /** The texts for the engine's resolv.conf and hosts of a container. */
-export interface NameFiles {
-  readonly folder: string;
+export interface NameFiles extends ContainerNamespace {
   /** When absent, the file gets the engine's text back. */
   readonly resolvConf?: string;
   /** When absent, the file stays as it is. */

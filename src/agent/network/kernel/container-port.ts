@@ -23,7 +23,7 @@ import type { ContainerPort, KernelPort } from "./kernel-port.js";
 const MAX_FILE_BYTES = 64 * 1024;
 
 export function containerPort(
-  { nodeId, stateDir }: DataPlaneOptions,
+  { nodeId, stateDir }: Pick<DataPlaneOptions, "nodeId" | "stateDir">,
   kernel: Pick<KernelPort, "inside" | "packetFilter" | "loadBalancer">,
 ): ContainerPort {
   // A link to the engine's folder for each shared sandbox, so that a node can be cleared without its agent.
@@ -35,9 +35,11 @@ export function containerPort(
       return inode !== undefined && inode === namespaceInode(source);
     },
     adopt: (sandboxId, source) => nameNamespace(nameOf(sandboxId), source),
-    writeFiles(sandboxId, { folder, resolvConf, hosts }) {
+    writeFiles(sandboxId, { path, folder, resolvConf, hosts }) {
       mkdirSync(links, { recursive: true, mode: 0o700 });
       if (!readdirSync(links).includes(sandboxId)) symlinkSync(folder, join(links, sandboxId));
+      // The container has ended, and the engine may be writing the files of its next start. It would not finish a file that we have changed.
+      if (namespaceInode(path) === undefined) return;
       editInPlace(join(folder, "resolv.conf"), (text) => sharedResolvConf(text, resolvConf));
       if (hosts !== undefined) editInPlace(join(folder, "hosts"), () => hosts);
     },

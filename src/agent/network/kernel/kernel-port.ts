@@ -110,7 +110,7 @@ export interface ContainerPort {
   isAdopted(sandboxId: string, namespacePath: string): boolean;
   /** Makes the namespace that is mounted at the path a sandbox, which must not exist. @throws Error */
   adopt(sandboxId: string, namespacePath: string): void;
-  /** @throws Error of the file system */
+  /** Leaves the files alone once the engine has unmounted their container's namespace. @throws Error of the file system */
   writeFiles(sandboxId: string, files: NameFiles): void;
   /** Returns the shared sandboxes that have to be released before they are removed. */
   shared(): readonly string[];
