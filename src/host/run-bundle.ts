@@ -43,7 +43,8 @@ export function runBundle(name: BundleName, writesCache = false): Script {
     cachedData: writesCache ? undefined : readCache(cache, source),
   });
   if (writesCache) {
-    process.on("exit", () => {
+    // It comes before the listener of safe-exit.ts, which changes an option that the cache depends on.
+    process.prependListener("exit", () => {
       const code = script.createCachedData();
       writeFileSync(`${cache}.new`, Buffer.concat([checksum(source, code), code]));
       renameSync(`${cache}.new`, cache);
