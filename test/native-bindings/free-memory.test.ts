@@ -13,7 +13,7 @@ const program = (isReturning: boolean) => `
   globalThis.blocks = Array.from({ length: 2048 }, () => Buffer.alloc(65536, 1));
   blocks = blocks.filter((_, at) => at % 64 === 63);
   if (${isReturning}) returnFreeMemoryRegularly(1);
-  while (process.memoryUsage().arrayBuffers > ${16 * MIB}) await wait(1).then(gc);
+  while (process.memoryUsage().arrayBuffers > ${16 * MIB}) await wait(1).then(() => gc());
   const kept = () => process.memoryUsage.rss() - before;
   while (${isReturning} && kept() >= ${SMALL_MIB * MIB}) await wait(1);
   console.log(kept());`;
