@@ -116,6 +116,27 @@ test("a call to an unresponsive server fails at its timeout", async (t) => {
   t.is(error.code, Status.DEADLINE_EXCEEDED);
 });
 
+test("calls after a server's GOAWAY share a new connection, although the old one stays open", async (t) => {
+  const sessions = new Set<unknown>();
+  const channel = await channelTo(t.context, (stream) => {
+    sessions.add(stream.session);
+    if (sessions.size > 1) return answerWith(writeMessage(Buffer.from("new")), { "grpc-status": "0" })(stream);
+    stream.session!.goaway();
+    stream.respond(HEAD);
+    // The client has the GOAWAY when it gets this message.
+    stream.session!.ping(() => stream.write(writeMessage(Buffer.from("old"))));
+  });
+  const open = channel.stream(PATH, Buffer.alloc(0), TIMEOUT_MS);
+  t.is(String((await open.next()).value), "old");
+  const answers = await Promise.all([1, 2].map(() => channel.call(PATH, Buffer.alloc(0), TIMEOUT_MS)));
+  t.deepEqual(
+    answers.map(({ message }) => String(message)),
+    ["new", "new"],
+  );
+  t.is(sessions.size, 2);
+  await open.return(undefined);
+});
+
 test("a missing socket causes a ConnectError", async (t) => {
   const channel = new Channel({ kind: "unix", path: join(t.context.directory, "none.sock") });
   const error = await t.throwsAsync(channel.call(PATH, Buffer.alloc(0), TIMEOUT_MS), { instanceOf: ConnectError });

@@ -157,14 +157,19 @@ export class Channel {
   }
 
   /** Returns the session. When it could not be established, or has been closed since, the next call opens another. */
-  #connected(timeoutMs: number): Promise<ClientHttp2Session> {
-    if (this.#session) return this.#session;
+  async #connected(timeoutMs: number): Promise<ClientHttp2Session> {
+    while (this.#session) {
+      const latest = this.#session;
+      const open = await latest;
+      // The event "close" waits for the socket, and over SSH it may never come.
+      if (!open.closed && !open.destroyed) return open;
+      if (this.#session === latest) this.#session = undefined;
+    }
     const session = this.#open(timeoutMs);
     this.#session = session;
-    const forget = () => {
+    session.catch(() => {
       if (this.#session === session) this.#session = undefined;
-    };
-    session.then((open) => open.once("close", forget), forget);
+    });
     return session;
   }
 

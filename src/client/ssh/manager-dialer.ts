@@ -29,10 +29,13 @@ export interface Protocol {
 /** Commands that wait for a manager try several times a second, and firewalls ban a client that logs in so often. */
 const LOGIN_PAUSE_MS = 6000;
 
-/** Joins the standard streams to the socket. It needs only Node, and so works with every release on the host. */
+/**
+ * Joins the standard streams to the socket. It needs only Node, and so works with every release on the host. It does not call `process.exit()`, which
+ * can hang: see src/host/safe-exit.ts.
+ */
 const RELAY = `const socket = require("net").connect(process.argv[1]);
 socket.on("error", (error) => console.error(error.code)).on("close", () => process.stdin.destroy());
-process.stdin.on("end", () => process.exit()).pipe(socket).pipe(process.stdout);`;
+process.stdin.on("end", () => socket.destroy()).pipe(socket).pipe(process.stdout);`;
 const SCRIPT = `for node in /usr/lib/tswarm/bin/node node; do command -v $node >/dev/null && exec $node -e "$2" -- "$1"; done
 echo ENOENT >&2`;
 /** Succeeds when the user may not open the socket, or may not see whether it exists. */
