@@ -5,7 +5,18 @@ cd "$(dirname "$0")/.."
 version="${1:-}"
 [[ $version =~ ^[0-9]+(\.[0-9]+)*$ ]] || { echo "nodes: a version is required, for example: npm run nodes -- 26" >&2; exit 2; }
 shift
+usual_node="$(command -v node)"
 PATH="$(bash scripts/setup/fetch-node.sh "$version"):$PATH"
 echo "Node $(node --version)"
-if [ $# = 0 ]; then exec bash scripts/test.sh; fi
-exec node_modules/.bin/ava "$@"
+bash scripts/setup.sh build </dev/null
+
+# A code cache fits only the Node that has made it.
+write_caches=build/src/daemon/write-code-caches.js
+trap '"$usual_node" "$write_caches"' EXIT
+node "$write_caches"
+
+if [ $# = 0 ]; then
+  bash scripts/test.sh
+else
+  node_modules/.bin/ava "$@"
+fi
