@@ -8,6 +8,8 @@ postgresql:
   bin_dir: /usr/lib/postgresql/15/bin
   data_dir: /data/15
   use_unix_socket: true
+  # Otherwise an empty member waits up to five minutes for the primary's checkpoint before it copies the data.
+  basebackup: { checkpoint: fast }
   authentication:
     superuser: { username: postgres }
     replication: { username: replicator }
