@@ -4,6 +4,12 @@ import { follow } from "./follow.js";
 import { bootMachines, resetMachines } from "./machines.js";
 import { WALKTHROUGHS } from "./walkthroughs/all.js";
 
+/** A check that fails often prints nothing, and the next guide removes the cluster. */
+const DESCRIBE_CLUSTER = `exec 2>&1; tsctl why || true
+  for service in $(tsctl service ls -q); do
+    tsctl service ps $service; timeout 20 tsctl service logs --tail 15 $service || true
+  done`;
+
 test("the examples of the guides work as they are written", async (t) => {
   t.timeout(7_200_000);
   const machines = await bootMachines(t);
@@ -13,10 +19,13 @@ test("the examples of the guides work as they are written", async (t) => {
     console.log(`following docs/${guide}.md`);
     const transcript: string[] = [];
     if (!WALKTHROUGHS[guide]!.continues) await resetMachines(machines, WALKTHROUGHS[guide]!);
-    await follow(machines, guide, WALKTHROUGHS[guide]!, (text) => transcript.push(text)).catch((error: Error) => {
+    try {
+      await follow(machines, guide, WALKTHROUGHS[guide]!, (text) => transcript.push(text));
+    } catch (error) {
       failed.push(guide);
-      t.log(`docs/${guide}.md\n${transcript.join("")}\n${error.message}`);
-    });
+      const state = await machines.host1!.run(DESCRIBE_CLUSTER).catch(String);
+      t.log(`docs/${guide}.md\n${transcript.join("")}\n${(error as Error).message}\n${state}`);
+    }
   }
   t.deepEqual(failed, []);
 });
