@@ -1,6 +1,7 @@
 /** Reads `network_mode: service:…`, and joins such services with those whose networks they use. */
 import { isDeepStrictEqual } from "node:util";
 import { Placement } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { groupBy } from "../../async/get-or-add.js";
 import { ownerName } from "../../model/sidecars.js";
 import type { StackService } from "../stack.js";
 import type { Field } from "./field.js";
@@ -18,8 +19,9 @@ export function ownerKey(service: Field): string | undefined {
  */
 export function withSidecars(services: readonly StackService[], section: Field): readonly StackService[] {
   const sandboxOf = ({ spec }: StackService) => ownerName(spec.task) ?? spec.annotations?.name;
+  const groups = groupBy(services, sandboxOf);
   return services.map((service) => {
-    const group = services.filter((one) => sandboxOf(one) === sandboxOf(service));
+    const group = groups.get(sandboxOf(service))!;
     const joined = group.length > 1 ? withConstraintsOf(group, service) : service;
     if (ownerName(service.spec.task) === undefined) return joined;
     const written = section.child(service.name)!;
