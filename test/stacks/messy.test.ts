@@ -1,5 +1,6 @@
 /** Tests messy files: saved on Windows, copied from web pages, or crafted to exhaust the parser. */
 import test from "ava";
+import { parseDocument } from "yaml";
 import { loadFiles, loadText } from "./load-text.js";
 
 const CLEAN = `
@@ -111,6 +112,12 @@ test("files that include each other are refused", (t) => {
   t.throws(() => loadFiles(files), { message: /more than 20 files include or extend each other/ });
 });
 
+function cpuTimeOf(work: () => unknown): number {
+  const before = process.cpuUsage();
+  work();
+  return process.cpuUsage(before).user;
+}
+
 test("a file of 1 MB with 2,000 services loads soon", (t) => {
   const service = (at: number) => `
   service-${at}:
@@ -133,8 +140,8 @@ test("a file of 1 MB with 2,000 services loads soon", (t) => {
   ].join("\n");
   const file = `${text}\n${"# A comment of the file.\n".repeat(Math.ceil((2 ** 20 - text.length) / 25))}`;
   t.true(file.length >= 2 ** 20);
-  const start = process.cpuUsage();
-  t.is(loadText(file).services.length, 2000);
-  // Measure CPU time instead of wall time, because the host may be busy with other tests.
-  t.true(process.cpuUsage(start).user < 6e6);
+  // Machines differ in speed and may be busy, so the measure is the CPU time that the parser alone needs.
+  const parsing = cpuTimeOf(() => parseDocument(file, { schema: "failsafe", uniqueKeys: false }));
+  const loading = cpuTimeOf(() => t.is(loadText(file).services.length, 2000));
+  t.true(loading < 3 * parsing, `loading took ${loading} µs, and parsing ${parsing} µs`);
 });
