@@ -3,6 +3,13 @@ import test from "ava";
 import { parseDocument } from "yaml";
 import { loadFiles, loadText } from "./load-text.js";
 
+/** Returns microseconds. */
+function cpuTimeOf(work: () => unknown): number {
+  const before = process.cpuUsage();
+  work();
+  return process.cpuUsage(before).user;
+}
+
 const CLEAN = `
 services:
   Web:
@@ -101,9 +108,8 @@ const EXPLOSIONS: readonly (readonly [how: string, text: string, message: RegExp
 
 for (const [how, text, message] of EXPLOSIONS) {
   test(`${how}: a file that explodes is refused at once`, (t) => {
-    const start = process.cpuUsage();
-    t.throws(() => loadText(text), { message });
-    t.true(process.cpuUsage(start).user < 2e6);
+    const refusing = cpuTimeOf(() => t.throws(() => loadText(text), { message }));
+    t.true(refusing < 2e6, `refusing took ${refusing} µs`);
   });
 }
 
@@ -111,12 +117,6 @@ test("files that include each other are refused", (t) => {
   const files = { "a.yaml": "include: [b.yaml]\nservices: {}", "b.yaml": "include: [a.yaml]\nservices: {}" };
   t.throws(() => loadFiles(files), { message: /more than 20 files include or extend each other/ });
 });
-
-function cpuTimeOf(work: () => unknown): number {
-  const before = process.cpuUsage();
-  work();
-  return process.cpuUsage(before).user;
-}
 
 test("a file of 1 MB with 2,000 services loads soon", (t) => {
   const service = (at: number) => `
