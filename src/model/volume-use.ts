@@ -5,6 +5,7 @@ import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
+import { AT_MOST_ONE_LABEL } from "./server-mounts.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
@@ -15,7 +16,7 @@ export const VOLUME_SCOPE_LABEL = "tswarm.volume.scope";
 export const PER_NODE = "per-node";
 /** The default value of {@link VOLUME_SCOPE_LABEL}. */
 export const PINNED = "pinned";
-export const AT_MOST_ONE_LABEL = "tswarm.at-most-one";
+export { AT_MOST_ONE_LABEL };
 
 export const VOLUME_LABELS: readonly Label[] = [
   serviceLabel(VOLUME_SCOPE_LABEL, "per-node gives each node a copy of a volume, and pins no task", {
@@ -66,6 +67,15 @@ const NO_USES: readonly VolumeUse[] = [];
 export function volumeUses(user: VolumeUser): readonly VolumeUse[] {
   const mounts = namedMounts(user);
   return mounts.length === 0 ? NO_USES : mounts.map((mount) => mount(user.slot));
+}
+
+/** Reads a mount that {@link volumeUses} leaves out although tasks on one node share it, such as a plain bind mount. */
+export function unpinnedUse(user: VolumeUser, mount: Mount): VolumeUse | undefined {
+  const isDirectory = mount.type === MountType.BIND;
+  if (!isDirectory && !isNamedVolume(mount)) return undefined;
+  const source = mount.source.replace(/\{\{\s*\.Node\.\w+\s*\}\}/g, "NODE");
+  const use = readMount({ ...mount, source }, sampleOf(user), isDirectory)?.(user.slot);
+  return use && source !== mount.source ? { ...use, kind: "per-node" } : use;
 }
 
 /** Returns whether a specification mounts a named volume, or its service pins a directory. It is cheap enough to ask for every task. */
@@ -125,11 +135,16 @@ interface ReadMounts {
 const known = new WeakMap<TaskSpec, ReadMounts>();
 const NO_MOUNTS: readonly NamedMount[] = [];
 
-function namedMounts({ spec, serviceId, serviceAnnotations: annotations }: VolumeUser): readonly NamedMount[] {
+function sampleOf({ spec, serviceId, serviceAnnotations: annotations }: VolumeUser): Task {
+  return { ...sampleTask({ annotations, task: spec } as ServiceSpec), serviceId };
+}
+
+function namedMounts(user: VolumeUser): readonly NamedMount[] {
+  const { spec, serviceId, serviceAnnotations: annotations } = user;
   if (!spec || !namesVolumes(spec, annotations)) return NO_MOUNTS;
   const before = known.get(spec);
   if (before?.serviceId === serviceId && before.annotations === annotations) return before.mounts;
-  const sample = { ...sampleTask({ annotations, task: spec } as ServiceSpec), serviceId };
+  const sample = sampleOf(user);
   const mounts = readWorkload(spec).settings.mounts.flatMap((mount) => {
     const isDirectory = isPinnedDirectory(mount, annotations);
     return ((isDirectory || isNamedVolume(mount)) && readMount(mount, sample, isDirectory)) || [];
