@@ -32,7 +32,7 @@ const restoreVolume: Action = async (invocation) => {
   const volume = volumeArgument(invocation);
   if (flags.isSet("--cancel")) {
     flags.refuse(
-      ["--at", "--backup", "--target", "--to", "--as", "--replace", "--no-load", "--force"],
+      ["--at", "--backup", "--target", "--to", "--as", "--replace", "--no-load", "--alone", "--force"],
       "cannot be combined with --cancel",
     );
     return cancelRestore(invocation, volume);
@@ -50,6 +50,7 @@ const restoreVolume: Action = async (invocation) => {
     snapshotId: flags.value("--backup", nonEmpty) ?? "",
     newName: flags.value("--as", volumeName) ?? "",
     replaces: flags.isSet("--replace") || undefined,
+    isAlone: flags.isSet("--alone") || undefined,
     isConfirmed: flags.isSet("--force"),
     canChoose: true,
   };
@@ -158,6 +159,7 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("--as <name>", "Restore into a new volume, and leave the volume and its tasks as they are")
       .option("--replace", "With --as, replace that volume if it exists, and restart its tasks")
       .option("--no-load", "With --as, put a dump into the new volume as a file")
+      .option("--alone", "Replace the volume of one member or shard while the others run")
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")
       .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")

@@ -178,7 +178,7 @@ function timeOf({ time }: Snapshot): string {
 }
 
 /** Lists show times to the second, so a backup's own time, as shown, chooses that backup. */
-function isUpTo({ time }: Snapshot, { at }: BackupRequest): boolean {
+export function isUpTo({ time }: Snapshot, { at }: BackupRequest): boolean {
   return !at || (time?.seconds ?? 0) <= at.seconds;
 }
 

@@ -28,6 +28,7 @@ import { makerWarnings } from "./descent.js";
 import { loaderSlot } from "./dump-loader.js";
 import { recordOf } from "./records.js";
 import { isDamaged } from "./restore-choice.js";
+import { membersOf, memberWarnings } from "./restore-members.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
 /** Each restore keeps a disk and a link busy, so more at once would finish no sooner. */
@@ -44,6 +45,8 @@ export interface RestoreOrder {
   readonly loader?: DumpLoader | undefined;
   /** Whether a volume other than the source may exist already. */
   readonly replaces?: boolean | undefined;
+  /** Whether the other members of its application may go on running. */
+  readonly isAlone?: boolean | undefined;
   /** Empty to have one chosen. */
   readonly nodeId: string;
   /** What the nodes have said about the volume that gets the data. */
@@ -80,6 +83,9 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const problem = whyNoSwitch(read, volume, node, current);
   if (problem !== undefined) throw failedPrecondition(problem);
   const lostNodeIds = current.filter((nodeId) => !isReady(read.get("node", nodeId)));
+  const members = membersOf(read, volume);
+  // A member that has lost its copy is being repaired, and the others need not stop for that.
+  const isLost = !current.some((id) => !lostNodeIds.includes(id) && (survey.found.has(id) || survey.silent.has(id)));
   const restore = VolumeRestore.fromPartial({
     volume,
     source,
@@ -91,6 +97,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     nodeName: hostnameOf(node),
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
     loader,
+    needsStoppedMembers: (members.peers.length > 0 && !isLost && !order.isAlone) || undefined,
     oldCopyName: oldCopyNameOf(volume, BEFORE_RESTORE, nowMs),
     since: timestampOf(nowMs),
     serviceIds: [...new Set(slots.map(({ service }) => service.id))],
@@ -99,6 +106,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     .filter(({ nodeId }) => nodeId !== node.id)
     .map((other) => splitWarning(other, node, read));
   warnings.unshift(...makerWarnings(read, target, snapshot));
+  if (!order.isAlone) warnings.push(...memberWarnings(read, members, isLost));
   if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }

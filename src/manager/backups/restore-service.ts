@@ -29,7 +29,8 @@ import type { LeaderBackupsOptions } from "./leader-backups.js";
 import { listSnapshots } from "./node-steps.js";
 import { recordOf } from "./records.js";
 import { targetFor } from "./repositories.js";
-import { choiceText, chooseBackup } from "./restore-choice.js";
+import { choiceText, chooseBackup, isUpTo } from "./restore-choice.js";
+import { activePeers, MAX_NAMED_PEERS, membersRefusal, nearestBackup } from "./restore-members.js";
 import { isReady, planRestore, type RestoreOrder } from "./restore-plan.js";
 import { RESTORES } from "./restore-records.js";
 import { askRestoreStep, RestoreRun } from "./restore-run.js";
@@ -69,6 +70,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
     const isSame = running?.snapshot?.id === order.snapshot.id && ["", running.nodeId].includes(order.nodeId);
     if (isSame && !running.loader === !order.loader) return { restore: running, risks: [], warnings: [] };
     const plan = store.view((read) => planRestore(order, read));
+    if (plan.restore.needsStoppedMembers) await this.#checkMembers(plan.restore, request);
     if (plan.risks.length > 0 && !request.isConfirmed) return plan;
     const restore = { ...plan.restore, id: newObjectId(random) };
     await this.#beginOnNode(restore);
@@ -141,10 +143,27 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       snapshot,
       loader,
       replaces,
+      isAlone: request.isAlone,
       nodeId,
       survey,
       nowMs: store.clock.now(),
     };
+  }
+
+  /** @throws StatusError while other members run */
+  async #checkMembers(restore: VolumeRestore, request: StartRestoreRequest): Promise<void> {
+    const { store } = this.#options;
+    const peers = store.view((read) => activePeers(read, restore.volume));
+    if (peers.length === 0) return;
+    const target = store.view((read) => targetFor(read, restore.source, restore.target));
+    // The members' own backups are of other data than that of another volume.
+    const named = restore.source === restore.volume ? peers.slice(0, MAX_NAMED_PEERS) : [];
+    const found = named.map(async ({ volume }) => {
+      const snapshots = (await listSnapshots(this.#options, target, volume)).filter((one) => isUpTo(one, request));
+      return [volume, nearestBackup(restore.snapshot!, snapshots)] as const;
+    });
+    const backups = new Map(await Promise.all(found));
+    throw failedPrecondition(store.view((read) => membersRefusal(read, restore, backups)));
   }
 
   async #beginOnNode(restore: VolumeRestore): Promise<void> {

@@ -16,6 +16,7 @@ import { liveUsers, restartElsewhere } from "../volumes/users.js";
 import { locked, unlocked } from "../volumes/volume-lock.js";
 import { noteUnreadable } from "./faults.js";
 import { noteRestored } from "./lineage.js";
+import { activePeers } from "./restore-members.js";
 import { isReady, whyNoSwitch } from "./restore-plan.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 
@@ -110,6 +111,9 @@ function obstacle(read: StoreReader, restore: VolumeRestore, phase: Phase): stri
   const node = read.get("node", nodeId);
   if (!node) return `node ${nodeName} was removed`;
   if (phase === Phase.SWITCHED) return undefined;
+  if (restore.needsStoppedMembers && activePeers(read, volume).length > 0) {
+    return "other members were started meanwhile, whose data this one would copy: stop them, and restore again";
+  }
   if (nodeId !== fromNodeId && !acceptsTasks(node)) return `node ${nodeName} no longer accepts tasks`;
   return whyNoSwitch(read, volume, node, copyNodeIds(read, restore));
 }

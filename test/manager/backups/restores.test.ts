@@ -1,127 +1,17 @@
 /** Tests the leader's side of restores: the choice of a node, consent, the order of steps, failures and changes of leader. */
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { Secret } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
-import { BackupRun, BackupTarget } from "../../../src/api/generated/tswarm/v1/backups.js";
-import { Consistency, ResticService, ResticStepResponse } from "../../../src/api/generated/tswarm/v1/restic.js";
-import {
-  VolumeRestore_Phase as Phase,
-  type RestoreStepRequest,
-  type RestoreStepRequest_Load,
-  RestoreStepResponse,
-  StartRestoreRequest,
-} from "../../../src/api/generated/tswarm/v1/restores.js";
-import type { TransferStepRequest } from "../../../src/api/generated/tswarm/v1/volume_transfer.js";
-import { NodeVolume, VolumeAccessService } from "../../../src/api/generated/tswarm/v1/volumes.js";
-import type { NodeCaller } from "../../../src/manager/access/own-call.js";
+import { BackupRun } from "../../../src/api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../../src/api/generated/tswarm/v1/restic.js";
+import { VolumeRestore_Phase as Phase } from "../../../src/api/generated/tswarm/v1/restores.js";
 import { checkAfter } from "../../../src/manager/backups/checks.js";
 import { backupOverview } from "../../../src/manager/backups/overview.js";
-import { recordOf, TARGETS } from "../../../src/manager/backups/records.js";
-import { LeaderRestores } from "../../../src/manager/backups/restore-service.js";
-import { addExtension } from "../../../src/manager/resource-records.js";
+import { recordOf } from "../../../src/manager/backups/records.js";
 import { unreadableBackupText } from "../../../src/model/backups/fault-texts.js";
 import { backupState } from "../../../src/model/backups/health.js";
 import { FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
-import { StatusError } from "../../../src/rpc/status-error.js";
-import { seededBytes } from "../manual-clock.js";
-import { on, specOf, VolumeWorld, type Wish } from "../volumes/volume-world.js";
-
-type Step = NonNullable<(RestoreStepRequest | TransferStepRequest)["step"]>;
-type Request = Partial<StartRestoreRequest>;
-
-/** Adds restores to a world. Its one backup has the row "saved". */
-class Restores {
-  /** Each step with its node, and the number of tasks of db that ran then. */
-  readonly steps: string[] = [];
-  /** The steps that get an error. */
-  readonly failing = new Map<string, status>();
-  failure = "no luck";
-  consistency = Consistency.CONSISTENCY_STOPPED;
-  /** What the last fill was to load. */
-  load: RestoreStepRequest_Load | undefined;
-  leader!: LeaderRestores;
-  #terms = 0;
-
-  private constructor(readonly world: VolumeWorld) {}
-
-  /** @param wish the service db, on a volume of node a; undefined for a cluster without either */
-  static async of(t: ExecutionContext, wish: Wish | undefined): Promise<Restores> {
-    const world = await VolumeWorld.of(t);
-    await world.store.update((tx) => {
-      const spec = { annotations: { name: "key" }, data: Buffer.from("k".repeat(32)) };
-      tx.create("secret", Secret.fromPartial({ id: "key", spec }));
-      addExtension(tx, TARGETS.kind);
-      TARGETS.put(tx, BackupTarget.fromPartial({ name: "nas", repository: "/nas", passwordSecret: "key" }));
-    });
-    if (wish) {
-      world.put("a");
-      await world.deploy("db", wish);
-    }
-    const restores = new Restores(world);
-    await restores.beginTerm();
-    t.teardown(() => restores.leader.stop());
-    return restores;
-  }
-
-  async beginTerm(): Promise<void> {
-    await this.leader?.stop();
-    const { store, logged } = this.world;
-    const caller = { ask: (method, request) => this.#answer(method.path, request as never) } as NodeCaller;
-    const random = seededBytes(100 + this.#terms++);
-    this.leader = new LeaderRestores({
-      store,
-      clock: store.clock,
-      caller,
-      random,
-      nodeId: "c",
-      log: (line) => void logged.push(line),
-    });
-    this.leader.start();
-  }
-
-  ask(request: Request) {
-    return this.leader.startRestore(StartRestoreRequest.fromPartial({ volume: "data", ...request }));
-  }
-
-  /** Starts a restore, and lets a second pass. @returns a function that reads its record */
-  async start(request: Request = {}) {
-    const { id } = (await this.ask({ isConfirmed: true, ...request })).restore!;
-    await this.world.pass(1000);
-    return () => this.leader.getRestore({ id }).restore!;
-  }
-
-  /** Lists the volumes of all nodes, each with its first row. */
-  copies(): readonly string[] {
-    return [...this.world.disks].flatMap(([node, disk]) =>
-      [...disk].map(([name, { rows }]) => `${node} ${name.replace(/-\d+$/, "")} ${rows[0]}`).sort(),
-    );
-  }
-
-  async #answer(path: string, request: { nodeId: string; name: string; volume: string; step: Step }): Promise<unknown> {
-    const { world } = this;
-    const { nodeId, name, volume, step } = request;
-    if (world.silent.has(nodeId)) throw new StatusError(status.UNAVAILABLE, `node ${nodeId} does not answer`);
-    const disk = world.disks.get(nodeId)!;
-    if (path === VolumeAccessService.list.path) {
-      return { volumes: disk.has(name) ? [NodeVolume.fromPartial({ ...disk.get(name), name })] : [], problem: "" };
-    }
-    if (path === ResticService.step.path) {
-      const snapshots = [{ id: "0a1b2c3d", time: { seconds: 1 }, consistency: this.consistency }];
-      return ResticStepResponse.fromPartial({ isDone: true, snapshots });
-    }
-    const code = this.failing.get(step.$case);
-    if (code !== undefined) throw new StatusError(code, this.failure);
-    this.steps.push(`${step.$case} on ${nodeId}, ${world.running("db").length}`);
-    const hasOldCopy = disk.has(volume);
-    const rename = (from: string, to: string) => disk.has(from) && disk.set(to, disk.get(from)!).delete(from);
-    if (step.$case === "fill") this.load = step.value.load;
-    if (step.$case === "fill") world.put(nodeId, "staged", { rows: ["saved"] });
-    if (step.$case === "switch" || step.$case === "retire") rename(volume, step.value.oldCopyName);
-    if (step.$case === "switch") rename("staged", volume);
-    if (step.$case === "discard") disk.delete("staged");
-    return RestoreStepResponse.fromPartial({ isDone: true, hasOldCopy });
-  }
-}
+import { on, specOf, type VolumeWorld, type Wish } from "../volumes/volume-world.js";
+import { type Request, Restores } from "./restore-world.js";
 
 const TWO: Wish = { volumes: ["data", "logs"] };
 const REPLACES = /^the backup replaces volume data on node a,/;
@@ -382,7 +272,7 @@ async function withDump(t: ExecutionContext, wish: Wish): Promise<Restores> {
 
 test("a dump is loaded by the replica that has the volume, while that still runs", async (t) => {
   const restores = await withDump(t, { labels: LOADED, replicas: 2, volumes: ["data{{.Task.Slot}}"] });
-  const restore = await restores.start({ volume: "data2", loadsDump: true });
+  const restore = await restores.start({ volume: "data2", loadsDump: true, isAlone: true });
   t.is(restore().phase, Phase.DONE);
   t.like(restores.load, { volume: "data2", command: ["pg_restore"], task: { slot: 2, nodeId: restore().nodeId } });
   t.regex(restores.steps[1]!, /^fill on ., 2$/);
