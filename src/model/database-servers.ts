@@ -1,5 +1,7 @@
 /** Decides which tasks must not write one copy of a volume at the same time. The module is pure. */
-import { type ServerMount, serverMounts } from "./server-mounts.js";
+import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
+import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
+import { replicates, type ServerMount, serverMounts } from "./server-mounts.js";
 import { cleanPath, overlaps } from "./volume-directories.js";
 import { unpinnedUse, type VolumeUse, type VolumeUser, volumeUses } from "./volume-use.js";
 
@@ -8,12 +10,18 @@ export { databaseAt } from "./database-programs.js";
 /** A volume with a server's data. A bind mount has the name that it would have if it were pinned. */
 export interface ServerVolume extends VolumeUse, ServerMount {}
 
-export function serverVolumes(user: VolumeUser): readonly ServerVolume[] {
-  return serverMounts(user.spec, user.serviceAnnotations).flatMap((server) => {
+/** @param service the user's service, whose labels may have changed since a task was created */
+export function serverVolumes(user: VolumeUser, service?: Service): readonly ServerVolume[] {
+  return serverMounts(user.spec, service?.spec?.annotations ?? user.serviceAnnotations).flatMap((server) => {
     const use =
       volumeUses(user).find(({ target }) => target === server.mount.target) ?? unpinnedUse(user, server.mount);
     return use ? { ...use, ...server } : [];
   });
+}
+
+/** Whether all nodes reach the same files. A plugin may keep them on each node, so a service that replicates is believed. */
+export function isOneCopy({ kind, driver }: VolumeUse, service: ServiceSpec | undefined): boolean {
+  return kind === "remote" && (driver === "" || driver === "local" || !replicates(service));
 }
 
 /** Whether two servers would open the same files, if they ran on one node. */

@@ -5,7 +5,7 @@ import type { ServiceSpec, TaskSpec } from "../api/generated/docker/swarmkit/v1/
 import { type Annotations, type Mount, Mount_Type as MountType } from "../api/generated/docker/swarmkit/v1/types.js";
 import { type Label, oneOf, serviceLabel } from "./labels/label.js";
 import { IMAGE_VOLUME_DRIVER } from "./labels/spec-labels.js";
-import { AT_MOST_ONE_LABEL } from "./server-mounts.js";
+import { AT_MOST_ONE_LABEL, replicates, serverMounts } from "./server-mounts.js";
 import { SAMPLE_NODE, sampleTask, type TemplateNode, templateContextOf } from "./task-template.js";
 import { TemplateError } from "./template/syntax.js";
 import { Template } from "./template/template.js";
@@ -23,7 +23,11 @@ export const VOLUME_LABELS: readonly Label[] = [
     ...oneOf(PINNED, PER_NODE),
     places: ["service", "mount", "volume"],
   }),
-  serviceLabel(AT_MOST_ONE_LABEL, "whether a slot never has two live tasks, pinned or not", oneOf("true", "false")),
+  serviceLabel(
+    AT_MOST_ONE_LABEL,
+    "whether a slot never has two live tasks, nor a volume two of this program",
+    oneOf("true", "false"),
+  ),
 ];
 
 /** Where the data of a volume is: on its node, somewhere else, or on each node separately. */
@@ -100,7 +104,14 @@ export function volumeBinding(use: VolumeUse, service: ServiceSpec | undefined):
   if (use.kind !== "local" || service?.annotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE) return "free";
   const atOnce = tasksAtOnce(service);
   if (atOnce === undefined) return "free";
-  return use.isPerSlot || atOnce <= 1 ? "pinned" : "shared";
+  return use.isPerSlot || atOnce <= 1 || runsOneServer(use, service) ? "pinned" : "shared";
+}
+
+/** Whether a volume has a server's only data, so that further replicas wait instead of starting empty elsewhere. */
+export function runsOneServer(use: VolumeUse, service: ServiceSpec | undefined): boolean {
+  const isPerNode = use.kind === "per-node" || service?.annotations?.labels[VOLUME_SCOPE_LABEL] === PER_NODE;
+  if (use.isPerSlot || isPerNode || replicates(service)) return false;
+  return serverMounts(service?.task, service?.annotations).some(({ mount }) => mount.target === use.target);
 }
 
 /** Returns how many tasks of a service run at once; undefined when that follows from the nodes. */

@@ -64,6 +64,7 @@ export const VOLUME_ACTS = {
   "roll-back": 1,
   remove: 1,
   "re-create": 3,
+  rename: 3,
   drain: 2,
   activate: 2,
   move: 4,

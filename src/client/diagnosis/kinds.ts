@@ -33,6 +33,7 @@ import { restoredScheduleProblems } from "./schedule-problems.js";
 import { spreadProblems } from "./spread-problems.js";
 import { unconvertedProblems } from "./unconverted-problems.js";
 import { unstoppedProblems } from "./unstopped-problems.js";
+import { writerProblems } from "./writer-problems.js";
 
 const table = <Kind extends string>(kinds: Record<Kind, KindRules>): Readonly<Record<Kind, KindRules>> => kinds;
 
@@ -76,6 +77,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblems },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblems },
+  "two-writers": { inService: writerProblems },
   "replicas-together": { inService: spreadProblems },
   "task-unstopped": { inCluster: unstoppedProblems },
   "budget-wait": { inService: budgetProblems },

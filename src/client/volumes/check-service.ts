@@ -7,6 +7,7 @@ import { Mount_Type as MountType, NodeRole } from "../../api/generated/docker/sw
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { askedEgress } from "../../model/ipv6-egress.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
+import { serverMounts } from "../../model/server-mounts.js";
 import { PIN_LABEL } from "../../model/volume-directories.js";
 import { AT_MOST_ONE_LABEL, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { dependsOnNetworks } from "../../model/without-effect.js";
@@ -88,6 +89,7 @@ function concernsVolumes(spec: ServiceSpec | undefined): boolean {
   const labels = spec?.annotations?.labels ?? {};
   return (
     LABELS.some((label) => Object.hasOwn(labels, label)) ||
+    serverMounts(spec?.task, spec?.annotations).length > 0 ||
     readWorkload(spec?.task).settings.mounts.some(({ type }) => type === MountType.VOLUME)
   );
 }

@@ -3,6 +3,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { IMAGE_VOLUME_DRIVER } from "../../model/labels/spec-labels.js";
+import { serverMounts } from "../../model/server-mounts.js";
 import { directoryOf, hostPathOf } from "../../model/volume-directories.js";
 import { atMostOneSetting, slotUser, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
@@ -31,10 +32,13 @@ export function oneOffMounts(read: StoreReader, service: Service): OneOffMounts 
     .sort((a, b) => a.desiredState - b.desiredState || createdMs(b) - createdMs(a));
   const plan: OneOffMounts = { mounts: [], nodeId: "", existing: [], notes: [] };
   const { mounts } = readWorkload(service.spec?.task).settings;
+  const served = serverMounts(service.spec?.task, service.spec?.annotations).map(({ mount }) => mount);
   for (const mount of mounts) {
     const use = uses.find(({ target }) => target === mount.target);
     if (use?.kind === "remote") addRemote(plan, mount, use, service);
     else if (use) addLocal(plan, mount, use, holderOf(read, service, use, started), read);
+    else if (mount.type === MountType.BIND && served.includes(mount))
+      addReadOnly(plan, mount, `directory ${mount.source}`);
     else addOther(plan, mount);
   }
   // Only a node that has run the service is known to have its directories.
@@ -70,7 +74,8 @@ function addLocal(plan: OneOffMounts, mount: Mount, use: VolumeUse, nodeId: stri
 /** Storage that several tasks write at once already can have another writer. */
 function addRemote(plan: OneOffMounts, mount: Mount, use: VolumeUse, { spec }: Service): void {
   const isShared = (tasksAtOnce(spec) ?? Infinity) > 1 && !use.isPerSlot && !atMostOneSetting(spec);
-  if (isShared) plan.mounts.push(mount);
+  const isServed = serverMounts(spec?.task, spec?.annotations).some((one) => one.mount === mount);
+  if (isShared && !isServed) plan.mounts.push(mount);
   else addReadOnly(plan, named(mount, use), describe(use));
 }
 

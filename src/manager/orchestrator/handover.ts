@@ -14,7 +14,7 @@ import { predecessorId } from "../task-succession.js";
 import { haveSameSpec } from "./dirty.js";
 import { nodeCondition } from "./node-condition.js";
 import { DEFAULT_PROGRESS_DEADLINE_MS } from "./progress-deadline.js";
-import { type ClusterContext, createdMs, isExclusive, type Slot } from "./slot.js";
+import { type ClusterContext, createdMs, isExclusive, isSerial, type Slot } from "./slot.js";
 import type { UpdateSettings } from "./update-settings.js";
 
 /** How long a task that has to leave its node waits for a successor that has no node: long enough for tasks that are stopping to make room. */
@@ -22,7 +22,7 @@ export const PLACEMENT_TIMEOUT_MS = 30_000;
 
 /** Whether the slot's old task stops before its new one starts. A slot that must never have two live tasks always stops first. */
 export function stopsFirst(slot: Slot, order: UpdateOrder, context: ClusterContext): boolean {
-  return order !== UpdateOrder.START_FIRST || isExclusive(slot, context);
+  return order !== UpdateOrder.START_FIRST || isSerial(slot, context);
 }
 
 /** Whether the task runs, and may go on until its successor is ready. */
@@ -41,7 +41,7 @@ export function isServing(slot: Slot, task: Task, order: UpdateOrder, context: C
   if (slot.number === 0 || task.jobIteration !== undefined) return false;
   if (context.node(task.nodeId)?.status?.state === NodeState.DOWN || isExclusive(slot, context)) return false;
   // Another node may be unable to mount a volume while this one has it.
-  return order === UpdateOrder.START_FIRST || !namesVolumes(task.spec, task.serviceAnnotations);
+  return !stopsFirst(slot, order, context) || !namesVolumes(task.spec, task.serviceAnnotations);
 }
 
 /** Whether a task needs nothing but the word to start. A node that has just fallen silent may never hear it. */

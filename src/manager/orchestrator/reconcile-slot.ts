@@ -20,7 +20,7 @@ import { type Action, desire, type Labels, NOTHING, type Outcome } from "./actio
 import { isPrepared, isServing, isUnprepared, lostPredecessor, patienceEndsMs, stopsFirst } from "./handover.js";
 import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
 import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
-import { type ClusterContext, createdMs, isExclusive, newestTask, type Slot, wantedTasks } from "./slot.js";
+import { type ClusterContext, createdMs, isExclusive, isSerial, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
@@ -87,7 +87,7 @@ function reconcileSeveral(
   const old = alive.findLast(serves);
   if (old) return after(shutdowns, reconcileHandover(slot, old, current, rules, context));
   // The replacement waits for the old task to end, so one that is back but is not to stay has to stop.
-  if (current.desiredState === TaskState.READY && isExclusive(slot, context)) {
+  if (current.desiredState === TaskState.READY && isSerial(slot, context)) {
     shutdowns.push(...alive.filter((task) => nodeCondition(task, context) === "suitable").map(stop));
   }
   const silent = alive.findLast((task) => stateOf(task) === TaskState.RUNNING);
@@ -118,7 +118,7 @@ function reconcileHandover(slot: Slot, old: Task, next: Task, rules: SlotRules, 
 function advanceSuccessor(slot: Slot, old: Task, next: Task, rules: SlotRules, context: ClusterContext): Outcome {
   const isAlive = !hasEnded(next) && nodeCondition(next, context) === "suitable";
   const waitsForOld =
-    next.desiredState === TaskState.READY && (startsAfter(next) !== undefined || isExclusive(slot, context));
+    next.desiredState === TaskState.READY && (startsAfter(next) !== undefined || isSerial(slot, context));
   if (!isAlive || !waitsForOld) return reconcileCurrentTask(slot, next, rules, context, old);
   if (context.nowMs < startDueMs(slot, next, context)) return startWhenDue(slot, next, context);
   // A task without the label cannot count on the old one's resources, and may get no node before that has stopped.

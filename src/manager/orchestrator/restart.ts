@@ -25,6 +25,7 @@ import { isDrained, isNodeLost, isOver, isWanted, stateOf } from "../task-life.j
 import { startsAfter } from "../task-succession.js";
 import { desire, type Outcome } from "./action.js";
 import { haveSameSpec } from "./dirty.js";
+import { nodeCondition } from "./node-condition.js";
 import { type ClusterContext, changedMs, createdMs, isExclusive, predecessors, type Slot } from "./slot.js";
 import { isMadeByUpdate } from "./task-marks.js";
 
@@ -136,8 +137,10 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
       `starts ${secondsOf(earliestMs - createdMs(task))} s after task ${before.id} ended`,
     );
   }
-  const rival = slot.tasks.find((other) => other !== task && !isOver(other));
-  if (rival && isExclusive(slot, context)) return waits(task, undefined, context, waitsForEnd(rival, context));
+  const rival = slot.tasks.find(
+    (other) => other !== task && !isOver(other) && mustEndFirst(slot, other, task, context),
+  );
+  if (rival) return waits(task, undefined, context, waitsForEnd(rival, context));
   const before = predecessors(slot, task).filter((old) => isAwaited(old, context));
   const lender = before.find((old) => holdsWhatItNeeds(old, task));
   if (lender) return waits(task, undefined, context, `${PHRASE.waitsForTask} ${lender.id} to stop`);
@@ -151,6 +154,13 @@ export function startWhenDue(slot: Slot, task: Task, context: ClusterContext): O
     return waits(task, latestMs, context, `${PHRASE.waitsForTask} ${before[0]!.id} to stop`);
   }
   return { steps: [[desire(task.id, task.jobIteration ? TaskState.COMPLETE : TaskState.RUNNING)]] };
+}
+
+/** Whether a task waits for another one of its slot without a time limit. */
+function mustEndFirst(slot: Slot, other: Task, task: Task, context: ClusterContext): boolean {
+  if (isExclusive(slot, context)) return true;
+  if (!context.volumes?.hasServer) return false;
+  return other.nodeId === task.nodeId || nodeCondition(other, context) === "suitable" || isAwaited(other, context);
 }
 
 /** When a task in READY may start, ms since 1970. */

@@ -38,6 +38,11 @@ export function isExclusive(slot: Slot, { volumes }: ClusterContext): boolean {
   return volumes?.isExclusive(slot.number) ?? false;
 }
 
+/** Whether the slot's tasks run one after the other, whatever the order of updates. */
+export function isSerial(slot: Slot, context: ClusterContext): boolean {
+  return context.volumes?.hasServer === true || isExclusive(slot, context);
+}
+
 export function wantedTasks(slot: Slot): readonly Task[] {
   const { tasks } = slot;
   if (tasks.length === 1) return isWanted(tasks[0]!) ? tasks : [];

@@ -1,6 +1,6 @@
 /** Says why a task waits for its volume, and what helps. Each text is one line; those about a volume begin with "volume NAME". */
 
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import {
@@ -12,7 +12,11 @@ import { timestampMs, utcText } from "../../api/time.js";
 import { PHRASE } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { directoryOf } from "../../model/volume-directories.js";
-import { hostnameOf } from "../names.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import type { StoreReader } from "../../store/tables.js";
+import { hostnameOf, nodeNameOf } from "../names.js";
+import { isWanted } from "../task-life.js";
+import type { Rival } from "./one-writer.js";
 
 /** The limit on copies that a text lists, which keeps a task's status short. */
 const MAX_LISTED = 8;
@@ -110,4 +114,17 @@ export function formerTaskReason(taskId: string, nodeName: string): string {
 
 export function writerReason(name: string, taskId: string, nodeName: string): string {
   return `volume ${name} is still in use on node ${nodeName}: ${PHRASE.waitsForTask} ${taskId} to stop; if that node is lost, ${releasing(name)}`;
+}
+
+export function rivalReason(read: StoreReader, waiting: Task, { task, volume, nodeId }: Rival): string {
+  const node = nodeNameOf(read, nodeId);
+  const name = task.serviceAnnotations?.name;
+  const waits = `volume ${directoryOf(volume) ?? volume} takes one server at a time, and ${name} has it on node ${node}: ${PHRASE.waitsForTask} ${task.id} to stop`;
+  if (read.get("node", nodeId)?.status?.state === NodeState.DOWN) {
+    return `${waits}; if that host is permanently down, run "tsctl node rm --force ${node}"`;
+  }
+  if (!isWanted(task)) return waits;
+  return task.serviceId === waiting.serviceId
+    ? `${waits}; run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name`
+    : `${waits}; remove one of the two services, or label one that is no server ${AT_MOST_ONE_LABEL}=false`;
 }

@@ -1,15 +1,14 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { hostnamesText } from "../../model/load-balancing.js";
 import { directoryOf, PIN_LABEL } from "../../model/volume-directories.js";
 import {
-  AT_MOST_ONE_LABEL,
-  atMostOneSetting,
   PER_NODE,
   slotUser,
   tasksAtOnce,
@@ -24,16 +23,16 @@ import type { StoreReader } from "../../store/tables.js";
 import { restorable } from "../backups/restorable.js";
 import { nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
-import { isOnNode } from "../task-life.js";
+import { isOnNode, isWanted } from "../task-life.js";
 import { missingLabels } from "./definition-check.js";
 import { plannedTasks } from "./move-start.js";
 import { planPin } from "./pin-plan.js";
 import { newPin, PINS } from "./records.js";
-import { isExclusive, startsFirst, writtenPins } from "./slot-rules.js";
 import type { Survey, VolumeSurvey } from "./survey.js";
 import { roleOf, volumeDemand } from "./task-demand.js";
 import { isTiedTo, type SlotUses, slotsOf } from "./users.js";
 import { trialPlacement } from "./volume-placement.js";
+import { writerWarnings } from "./writer-warnings.js";
 
 /** A service with a volume per slot can have the same warning for each; the first few say enough. */
 const MAX_WARNINGS = 10;
@@ -60,7 +59,7 @@ export function serviceWarnings(proposal: Proposal, read: StoreReader): readonly
   }
   for (const text of [
     ...(isActive ? waitReasons(slots, proposal, trial) : []),
-    ...orderWarnings(service, trial),
+    ...writerWarnings(service, stored, trial),
     ...droppedVolumes(slots, proposal, read),
     ...anonymousTargets(service).flatMap((target) =>
       anonymousTargets(stored).includes(target)
@@ -174,20 +173,14 @@ function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, t
   const bound = demands.filter(({ demand }) => demand.waits !== undefined || demand.only || demand.released);
   if (bound.length === 0) return [];
   const { placement } = trialPlacement(trial, nowMs);
+  // Only a stack's deployment knows which of its services stay.
+  const stack = service.spec?.annotations?.labels[STACK_LABEL];
+  const mayLeave = (task: Task) => !isWanted(task) || (stack && task.serviceAnnotations?.labels[STACK_LABEL] === stack);
   return bound.flatMap(({ task, demand }) => {
+    if (demand.rivals?.every((rival) => mayLeave(rival.task))) return [];
     const outcome = placement.place(task, demand);
     return outcome.kind === "waits" && outcome.reason !== "" ? [`a new task would wait: ${outcome.reason}`] : [];
   });
-}
-
-function orderWarnings(service: Service, read: StoreReader): readonly string[] {
-  if (!startsFirst(service) || !isExclusive(read, service, 1)) return [];
-  if (atMostOneSetting(service.spec))
-    return [`start-first acts as stop-first, because of the label ${AT_MOST_ONE_LABEL}`];
-  const name = writtenPins(read, service, 1)[0]?.name;
-  return [
-    `start-first acts as stop-first, so that two tasks never write to volume ${name} at once: the label ${AT_MOST_ONE_LABEL}=false allows that`,
-  ];
 }
 
 function droppedVolumes(

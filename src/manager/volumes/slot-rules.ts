@@ -3,6 +3,7 @@
 import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { UpdateConfig_UpdateOrder as UpdateOrder } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { serverVolumes } from "../../model/database-servers.js";
 import { atMostOneSetting, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { SlotVolumes } from "../orchestrator/task-hooks.js";
@@ -50,10 +51,12 @@ export function keepsStartFirst(read: StoreReader, service: Service): boolean {
 export function slotVolumes(service: Service, view: <T>(read: (read: StoreReader) => T) => T): SlotVolumes | undefined {
   const uses = pinnedUses(service, 1);
   const isAtMostOne = atMostOneSetting(service.spec) === true;
-  if (uses.length === 0 && !isAtMostOne) return undefined;
+  const hasServer = serverVolumes(slotUser(service.id, service.spec, 1)).length > 0;
+  if (uses.length === 0 && !isAtMostOne && !hasServer) return undefined;
   return {
     isExclusive: (slot) => view((read) => isExclusive(read, service, slot)),
-    isOrdered: uses.length === 0 || uses.some(({ isPerSlot }) => isPerSlot),
+    hasServer,
+    isOrdered: (isAtMostOne && uses.length === 0) || uses.some(({ isPerSlot }) => isPerSlot),
     holder: view((read) => uses.map(({ name }) => PINS.get(read, name)?.nodeId).find(Boolean)),
   };
 }

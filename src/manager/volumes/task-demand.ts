@@ -2,9 +2,11 @@
 
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { VolumeCopy_Kind as CopyKind, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import { serverVolumes } from "../../model/database-servers.js";
 import {
   EXCLUSIVE_LABEL,
   EXISTING_VOLUMES_LABEL,
+  OWN_COPY_LABEL,
   taskLabel,
   VOLUMES_FROM_LABEL,
 } from "../../model/labels/task-label.js";
@@ -22,7 +24,16 @@ import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
 import { volumeDonor } from "../task-succession.js";
-import { formerTaskReason, frozenReason, lockedReason, splitReason, undecidedReason, writerReason } from "./reasons.js";
+import { hasOwnCopy, type Rival, rivalsOf } from "./one-writer.js";
+import {
+  formerTaskReason,
+  frozenReason,
+  lockedReason,
+  rivalReason,
+  splitReason,
+  undecidedReason,
+  writerReason,
+} from "./reasons.js";
 import { including, MOVES, newPin, PINS, pinnedTo } from "./records.js";
 import { isExclusive } from "./slot-rules.js";
 
@@ -42,6 +53,8 @@ export interface VolumeDemand {
   readonly only?: { readonly nodeIds: readonly string[]; readonly pin: VolumePin };
   /** A volume that is to start empty, so that nodes with a copy of it must not run the task. */
   readonly released?: readonly VolumePin[];
+  /** The other servers on its volumes, whose nodes must not run the task. */
+  readonly rivals?: readonly Rival[];
   readonly isExclusive: boolean;
 }
 
@@ -60,6 +73,7 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
   if (blocker) return { ...NO_DEMAND, blocker, waits: formerTaskReason(blocker.id, nodeNameOf(read, blocker.nodeId)) };
   const volumes: BoundVolume[] = [];
   for (const use of volumeUses(task)) {
+    if (hasOwnCopy(read, task, use, service)) continue;
     const stored = PINS.get(read, use.name);
     const role = roleOf(use, stored, service);
     if (role === "unknown" && awaitsSurveys) return UNSURVEYED;
@@ -70,9 +84,13 @@ export function volumeDemand(read: StoreReader, task: Task, awaitsSurveys: boole
   let demand: VolumeDemand = { volumes, isExclusive: isExclusive(read, service, task.slot, writesPinned) };
   for (const volume of volumes) {
     demand = narrowed(demand, volume, task, read);
-    if (demand.waits !== undefined) break;
+    if (demand.waits !== undefined) return demand;
   }
-  return demand;
+  const pins = volumes.map(({ pin }) => pin);
+  const rivals = rivalsOf(read, task, service, pins);
+  if (rivals.length === 0) return demand;
+  const first = rivals.find(({ blocks }) => blocks);
+  return { ...demand, rivals, waits: first && rivalReason(read, task, first) };
 }
 
 /** Whether {@link volumeDemand} can have anything to say about a task. It is cheap enough to ask for every task. */
@@ -160,7 +178,8 @@ function otherWriter(
   return undefined;
 }
 
-export function allowsNode({ waits, only, released }: VolumeDemand, nodeId: string): boolean {
+export function allowsNode({ waits, only, released, rivals }: VolumeDemand, nodeId: string): boolean {
+  if (rivals?.some((rival) => rival.nodeId === nodeId)) return false;
   if (waits !== undefined || (only && !only.nodeIds.includes(nodeId))) return false;
   return !released?.some(({ copies }) => copies.some((copy) => copy.nodeId === nodeId));
 }
@@ -184,7 +203,9 @@ export function claimVolumes(
   }
   const labels: Record<string, string> = {};
   if (existing.length > 0) labels[EXISTING_VOLUMES_LABEL] = existing.join();
-  if (demand.isExclusive) labels[EXCLUSIVE_LABEL] = "true";
+  const served = serverVolumes(task, tx.get("service", task.serviceId));
+  if (demand.isExclusive || served.length > 0) labels[EXCLUSIVE_LABEL] = "true";
+  if (served.some(({ name }) => !demand.volumes.some(({ pin }) => pin.name === name))) labels[OWN_COPY_LABEL] = "true";
   const donor = volumeDonor(tx.find("task", "slot", taskSlotKey(task)));
   if (donor?.nodeId === nodeId) labels[VOLUMES_FROM_LABEL] = donor.id;
   return labels;

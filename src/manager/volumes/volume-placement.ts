@@ -1,7 +1,6 @@
 /** Finds nodes for tasks with volumes or bind mounts: the node that holds their volumes, or else that of the task's predecessor. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { compareTimes } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { bindsData } from "../../model/unpinned-data.js";
 import { namesVolumes, volumeUses } from "../../model/volume-use.js";
@@ -22,7 +21,8 @@ import type { Strategy } from "../scheduler/strategy.js";
 import type { PlacementView, VolumeDecision } from "../scheduler/volume-binding.js";
 import { ANY_NODE } from "../scheduler/volume-tasks.js";
 import { isOnNode, isWanted } from "../task-life.js";
-import { releasedReason, remoteReason, strandedReason } from "./reasons.js";
+import { predecessor, type Rival } from "./one-writer.js";
+import { releasedReason, remoteReason, rivalReason, strandedReason } from "./reasons.js";
 import { PINS } from "./records.js";
 import { groupServices } from "./siblings.js";
 import { isUnpinned } from "./slot-rules.js";
@@ -51,9 +51,10 @@ export class VolumePlacement {
 
   /** Decides on a task, and counts it on the node that it is given. */
   place(task: Task, demand: VolumeDemand): VolumeDecision {
-    const { waits, blocker, only, released } = demand;
-    if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : []);
-    if (!only && !released) {
+    const { waits, blocker, only, released, rivals = [] } = demand;
+    if (waits !== undefined) return this.#waits(task, waits, blocker ? [blocker.nodeId] : rivals.flatMap(keysOf));
+    const obstacle = rivals.find(({ nodeId }) => (only?.nodeIds.includes(nodeId) ?? true) && this.#takes(task, nodeId));
+    if (!only && !released && !obstacle) {
       const mayHaveData = namesVolumes(task.spec, task.serviceAnnotations) || bindsData(task.spec);
       return (mayHaveData && (this.#besidePredecessor(task) ?? this.#apartFromGroup(task))) || ANYWHERE;
     }
@@ -63,7 +64,13 @@ export class VolumePlacement {
     if (placed) return placed;
     const keys = only?.nodeIds ?? [ANY_NODE];
     if (entries.some((entry) => this.#isFreedSoon(task, entry))) return this.#waits(task, "", keys);
-    return this.#waits(task, this.#refusal(task, demand), keys);
+    const reason = obstacle ? rivalReason(this.#read, task, obstacle) : this.#refusal(task, { ...demand, rivals: [] });
+    return this.#waits(task, reason, [...keys, ...rivals.flatMap(keysOf)]);
+  }
+
+  #takes(task: Task, nodeId: string): boolean {
+    const entry = this.#state.entry(nodeId);
+    return entry?.node !== undefined && this.refusalOn(task, entry) === undefined;
   }
 
   /** Returns why a node does not take a task, in the words of its filter; undefined when it does. */
@@ -84,7 +91,7 @@ export class VolumePlacement {
 
   #onBest(task: Task, entries: NodeEntry[]): VolumeDecision | undefined {
     if (entries.length > 1) {
-      const before = this.#predecessor(task)?.nodeId;
+      const before = predecessor(this.#read, task)?.nodeId;
       const replicas = ({ index }: NodeEntry) => this.#state.replicasOn(task.serviceId, index);
       entries.sort(
         (a, b) =>
@@ -105,7 +112,7 @@ export class VolumePlacement {
   /** Prefers the node whose copy the slot has used so far, unless the task was moved away from it or keeps failing there. */
   #besidePredecessor(task: Task): VolumeDecision | undefined {
     if (task.annotations?.labels[MOVED_FROM] !== undefined) return undefined;
-    const entry = this.#state.entry(this.#predecessor(task)?.nodeId ?? "");
+    const entry = this.#state.entry(predecessor(this.#read, task)?.nodeId ?? "");
     if (!entry?.node || failureRank(entry, this.#factsOf(task).rules.version) > 0) return undefined;
     return this.on(task, entry) ?? (this.#isFreedSoon(task, entry) ? this.#waits(task, "", [entry.id]) : undefined);
   }
@@ -143,15 +150,6 @@ export class VolumePlacement {
     return { kind: "waits", reason, keys: [...nodeIds, ...pinIds, task.serviceId] };
   }
 
-  #predecessor(task: Task): Task | undefined {
-    let newest: Task | undefined;
-    for (const other of this.#slot(task)) {
-      if (other.nodeId !== "" && (!newest || compareTimes(other.meta?.createdAt, newest.meta?.createdAt) > 0))
-        newest = other;
-    }
-    return newest;
-  }
-
   #slot(task: Task): readonly Task[] {
     return this.#read.find("task", "slot", taskSlotKey(task));
   }
@@ -162,6 +160,11 @@ export class VolumePlacement {
       return { wanted, filters: new FilterSet(wanted), rules: rulesOf(task) };
     });
   }
+}
+
+/** A wait for a rival ends with a change of its node, its service or, by the service's name, one of its tasks. */
+function keysOf({ task, nodeId }: Rival): readonly string[] {
+  return [nodeId, task.serviceId, task.serviceAnnotations?.name ?? ""];
 }
 
 /** Prepares to try out placements on the cluster as it is stored. */

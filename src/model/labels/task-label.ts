@@ -13,6 +13,8 @@ export const RAN_WELL_LABEL = "tswarm.ran-well";
 export const EXISTING_VOLUMES_LABEL = "tswarm.existing-volumes";
 /** A task has this label when its replacement starts as soon as it is reported to have ended, and must never run beside it. */
 export const EXCLUSIVE_LABEL = "tswarm.exclusive";
+/** The label of a server's task whose data is not pinned, but in the copy of whichever node it runs on. */
+export const OWN_COPY_LABEL = "tswarm.own-copy";
 /** The label of a task that takes over the anonymous volumes of an earlier task on its node; its value is that task's id. */
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 /** The label of a task that may be stopped beyond its budget. Its value names the one operation that may. */

@@ -21,6 +21,8 @@ interface ServiceKind {
   readonly isJob?: boolean;
   readonly startsFirst?: boolean;
   readonly atMostOne?: boolean;
+  /** A database server has two names, between which users rename it. */
+  readonly otherName?: string;
 }
 
 const SLOT = "{{.Task.Slot}}";
@@ -29,7 +31,8 @@ export const SPREAD_VOLUME = "spread-data";
 
 /** Only services whose names begin with "first" may have two tasks in a slot; see startsFirst in ledger.ts. */
 export const CATALOG: Readonly<Record<string, ServiceKind>> = {
-  db: { writes: ["db-data"] },
+  db: { writes: ["db-data"], maxReplicas: 2, otherName: "postgres" },
+  postgres: { writes: ["db-data"], maxReplicas: 2, startsFirst: true, otherName: "db" },
   eager: { writes: ["eager-data"], startsFirst: true },
   journal: { writes: ["journal-data", "journal-log"] },
   shards: { writes: [`shard-${SLOT}`], maxReplicas: 3 },
@@ -63,10 +66,10 @@ export function mountsOf(task: Task): readonly Mounted[] {
 /** Names the things that no other task may have while this one runs. */
 export function exclusiveClaims(task: Task): readonly string[] {
   const service = serviceOf(task);
-  const { atMostOne } = CATALOG[service]!;
+  const { atMostOne, otherName } = CATALOG[service]!;
   if (atMostOne !== undefined) return atMostOne ? [`slot ${service}.${task.slot || task.nodeId}`] : [];
   const written = mountsOf(task).filter(({ name, isWritable }) => isWritable && name !== SPREAD_VOLUME);
-  return written.map(({ name }) => `volume ${name} of ${service}`);
+  return written.map(({ name }) => (otherName ? `volume ${name}` : `volume ${name} of ${service}`));
 }
 
 export function newServiceSpec(name: string, random: SeededRandom): ServiceSpec {
@@ -77,6 +80,7 @@ export function newServiceSpec(name: string, random: SeededRandom): ServiceSpec 
     target: `/data${at}`,
     readonly: !writes.includes(source),
   }));
+  const args = CATALOG[name]!.otherName ? ["postgres", "-D", "/data0"] : [];
   const config = (...actions: readonly FailureAction[]) => ({
     parallelism: random.pick([0, 1]),
     failureAction: random.pick([FailureAction.PAUSE, FailureAction.CONTINUE, ...actions]),
@@ -90,7 +94,7 @@ export function newServiceSpec(name: string, random: SeededRandom): ServiceSpec 
   return ServiceSpec.fromPartial({
     annotations: { name, labels },
     task: {
-      runtime: { $case: "container", value: { image: `${GOOD}:0`, mounts } },
+      runtime: { $case: "container", value: { image: `${GOOD}:0`, args, mounts } },
       restart: { condition: Condition.ANY, delay: { seconds: random.pick([1, 5]) } },
       resources: { reservations: { nanoCpus: random.pick([0, 2e8]) } },
     },

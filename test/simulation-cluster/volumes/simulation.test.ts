@@ -2,6 +2,7 @@
  * Simulates clusters whose services keep data on volumes: see volume-rules.ts for the invariants, and volume-ending.ts for what must hold after the
  * faults. For more seeds: npm run sim -- --world volumes --seeds 1000.
  */
+
 import test from "ava";
 import type { Resource, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
@@ -9,6 +10,7 @@ import { VolumeMove_Phase as Phase, VolumeMove, VolumePin } from "../../../src/a
 import { timestampOf } from "../../../src/api/time.js";
 import { MOVES, PINS } from "../../../src/manager/volumes/records.js";
 import { rounds } from "../../soak.js";
+import type { ClusterAction } from "../cluster-actions.js";
 import { simulateClusterAndReport } from "../cluster-report.js";
 import type { PlantedInCluster } from "../planted.js";
 import { simulateCluster } from "../simulate-cluster.js";
@@ -21,7 +23,7 @@ const MAX_PLANTED_SEEDS = 12;
 /** The planted bugs show without faults, and sooner. */
 const PLAIN_ACTS = ["create", "update", "drain", "move"];
 
-test.serial(`${SEEDS} seeds: no write is lost, no slot has two writers, and nothing is left of a move`, async (t) => {
+test.serial(`${SEEDS} seeds: no write is lost, no volume has two writers, and nothing is left of a move`, async (t) => {
   const unseen = new Set([/has moved from node/, /the move of volume .* has failed/, /expired: removing it/]);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const replay = `npm run sim -- --seed ${seed} --world volumes --steps ${FAULTS}`;
@@ -31,6 +33,19 @@ test.serial(`${SEEDS} seeds: no write is lost, no slot has two writers, and noth
   }
   t.deepEqual([...unseen], []);
 });
+
+for (const act of ["rename", "scale"] as const) {
+  test.serial(`a database keeps one writer when its users ${act} it again and again`, async (t) => {
+    const plan = volumePlanOf(1, { faults: 6, requests: 0 });
+    const actions = Array.from({ length: 8 }, (_, n): ClusterAction => {
+      const at = ((n + 1) * plan.endsAt) / 10;
+      return { kind: "volumes", act: n === 0 ? "create" : act, at, pick: 0, seed: n, host: 0 };
+    });
+    const { breach, trace } = await simulateCluster({ ...plan, actions });
+    t.is(breach?.rule, undefined);
+    t.true(trace.some((line) => line.includes("takes one server at a time")));
+  });
+}
 
 /** Plants a bug that alters the payloads of one kind of record. */
 const records = (kind: string, change: (bytes: Uint8Array) => Uint8Array): PlantedInCluster => ({

@@ -14,7 +14,7 @@ import { tell } from "../ledger.js";
 import { changeService, GOOD } from "../people.js";
 import type { SimulatedManager } from "../simulated-manager.js";
 import type { Swarm } from "../swarm.js";
-import { imageOf, mountsOf, SPREAD_VOLUME, withImage } from "./catalog.js";
+import { imageOf, mountsOf, SPREAD_VOLUME, withImage, withReplicas } from "./catalog.js";
 import { giveUp, setAvailability } from "./volume-people.js";
 import { DAY_MS } from "./volume-rules.js";
 
@@ -136,6 +136,12 @@ function remedyFor(task: Task, world: ClusterWorld, swarm: Swarm): Remedy | unde
     if (name !== SPREAD_VOLUME && holder !== `node-${nodeName}`) return undefined;
     if (state === "was removed") return node ? undefined : (leader) => giveUp(world, leader, name);
     return node?.spec?.availability === Availability.DRAIN ? activate(node.id) : undefined;
+  }
+  const rival = ledger.tasks.get(/^takes one server at a time.* waits for task (\S+)/.exec(rest)?.[1] ?? "");
+  if (rival && isWanted(rival) && (rival.serviceId !== task.serviceId || rival.slot !== task.slot)) {
+    const { serviceId } = task;
+    if (rival.serviceId !== serviceId) return (leader) => leader.ask("removeService", { serviceId });
+    return (leader) => changeService(leader, serviceId, (spec) => withReplicas(spec, 1));
   }
   const other = /^and volume (\S+) are on different nodes/.exec(rest)?.[1];
   if (other !== undefined) {

@@ -89,6 +89,8 @@ class VolumePerson {
         return this.#remove(this.#service());
       case "re-create":
         return this.#create(await this.#remove(this.#service()));
+      case "rename":
+        return this.#rename();
       case "drain":
         return this.#drain();
       case "activate": {
@@ -157,6 +159,19 @@ class VolumePerson {
   #update(service: Service): Promise<string> {
     const image = `${this.#random.pick(IMAGES)}:${this.#random.int(1e9)}`;
     return this.#change(service, (spec) => withImage(spec, image));
+  }
+
+  /** Creates a database under its other name. The old service is pruned a while later, or forgotten. */
+  async #rename(): Promise<string> {
+    const otherName = (service: Service) => CATALOG[nameOf(service)]!.otherName;
+    const service = [...this.#world.ledger.services.values()].find(otherName);
+    const name = await this.#create(service ? otherName(service)! : "db");
+    if (service && this.#random.chance(0.8)) {
+      this.#later(this.#random.between(0, 10_000), () => {
+        this.#remove(service).catch((error: Error) => this.#world.trace.note("people", error.message));
+      });
+    }
+    return name;
   }
 
   /** Scales a service to zero and at once back to one replica. */

@@ -4,6 +4,7 @@
  * - A task starts only on a copy that has every acknowledged write, and writes only to such a copy.
  * - A volume is pinned only to a node whose disk has every acknowledged write.
  * - A pinned writable slot and an at-most-one slot never have two running tasks, even when their service was removed and created again.
+ * - A volume never has two running database servers, whichever services and slots they have.
  * - The leader removes nothing but old copies, and those only after a day.
  *
  * Only an operator's word excuses anything: releasing or pinning a volume gives up the other copies, and the tasks on unreachable nodes that use

@@ -1,0 +1,51 @@
+/** Finds database servers that run on one copy of a volume, as an older leader let them. This module is pure. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { compareTimes } from "../../api/time.js";
+import { clashes, isOneCopy, type ServerVolume, serverVolumes } from "../../model/database-servers.js";
+import { stateOf } from "../../model/task-states.js";
+import { directoryOf } from "../../model/volume-directories.js";
+import { AT_MOST_ONE_LABEL } from "../../model/volume-use.js";
+import { serviceName } from "../objects.js";
+import { isDown, type ServiceCase } from "./facts.js";
+import type { Problem } from "./problem.js";
+import { hostOf, serviceSubject, shownTaskName, tsctl } from "./wording.js";
+
+/** Returns at most one problem. Both services have it, and both get the command that stops the later one. */
+export function writerProblems({ snapshot, service }: ServiceCase): readonly Problem[] {
+  const served = (task: Task): readonly ServerVolume[] =>
+    stateOf(task) === TaskState.RUNNING &&
+    snapshot.services.has(task.serviceId) &&
+    !isDown(snapshot.nodes.get(task.nodeId))
+      ? serverVolumes(task, snapshot.services.get(task.serviceId))
+      : [];
+  for (const task of snapshot.tasksByService.get(service.id) ?? []) {
+    for (const volume of served(task)) {
+      const near = isOneCopy(volume, service.spec)
+        ? [...snapshot.tasks.values()]
+        : snapshot.tasksByNode.get(task.nodeId);
+      const rival = near?.find((other) => other.id !== task.id && served(other).some((one) => clashes(volume, one)));
+      if (!rival) continue;
+      const pair = [task, rival].sort((a, b) => compareTimes(a.meta?.createdAt, b.meta?.createdAt));
+      const names = pair.map((one) => `${shownTaskName(snapshot, one)} on ${hostOf(snapshot, one.nodeId)}`);
+      const later = snapshot.services.get(pair[1]!.serviceId)!;
+      const scale = `${serviceName(later)}=${rival.serviceId === service.id ? 1 : 0}`;
+      return [
+        {
+          kind: "two-writers",
+          key: `service/${service.id}/writers`,
+          severity: "error",
+          subject: serviceSubject(service),
+          summary: `two servers write volume ${directoryOf(volume.name) ?? volume.name}`,
+          cause: `${names.join(" and ")} have the same files open, which corrupts a database: take a dump, stop one, and check the data; if one is no server, label its service ${AT_MOST_ONE_LABEL}=false`,
+          command:
+            later.spec?.mode?.$case === "replicated"
+              ? tsctl("service scale", scale)
+              : tsctl("service ps", serviceName(later)),
+          sinceMs: undefined,
+        },
+      ];
+    }
+  }
+  return [];
+}

@@ -1,0 +1,159 @@
+/** Tests that two database servers never write one copy of a volume, whichever services and slots they have. */
+import test from "ava";
+import {
+  Mount_Type as MountType,
+  UpdateConfig_UpdateOrder as Order,
+  TaskState,
+} from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
+
+const DATA = { source: "data", target: "/var/lib/postgresql/data" };
+const NFS = { ...DATA, volumeOptions: { driverConfig: { name: "local", options: { type: "nfs", device: ":/db" } } } };
+const DB: Wish = { image: "postgres:17", volumes: [DATA] };
+const ON_NFS: Wish = { ...DB, volumes: [NFS] };
+const BOUND: Wish = { ...DB, volumes: [{ ...DATA, type: MountType.BIND, source: "/srv/db" }] };
+const EXEMPT = { "tswarm.at-most-one": "false" };
+const LABELLED: Wish = { image: "app:1", labels: { "tswarm.at-most-one": "true" } };
+const START_FIRST: Wish = { update: { order: Order.START_FIRST, parallelism: 1 } };
+const WAITS = /^volume \S+ takes one server at a time, and db has it on node \w: waits for task \w+ to stop/;
+
+const SINGLE: Readonly<Record<string, Wish>> = {
+  "a volume": DB,
+  "a bind mount": BOUND,
+  "a remote volume": ON_NFS,
+  "a labelled program": LABELLED,
+};
+const REPLICATING: Readonly<Record<string, Wish>> = {
+  "one task for each node": { ...DB, task: { placement: { maxReplicas: 1 } } },
+  "a budget": { ...DB, labels: { "tswarm.max-unavailable": "1" } },
+  "a copy on each node": { ...DB, labels: { "tswarm.volume.scope": "per-node" } },
+  "a global service": { ...DB, mode: { $case: "global", value: {} } },
+};
+
+for (const [kind, wish] of Object.entries({ ...SINGLE, ...REPLICATING })) {
+  const newer = { ...wish, image: `${wish.image}.1` };
+
+  test(`${kind}: a second service starts only when the first one's task has ended`, async (t) => {
+    const world = await VolumeWorld.of(t, ["a"]);
+    await world.deploy("db", wish);
+    await world.deploy("renamed", newer);
+    t.regex(world.reason("renamed")!, WAITS);
+    world.slow.add(world.running("db")[0]!.id);
+    await world.remove("db");
+    await world.beginTerm();
+    t.deepEqual(world.nodesOf("renamed"), []);
+    world.slow.clear();
+    await world.settle();
+    t.deepEqual(world.nodesOf("renamed"), ["a"]);
+  });
+
+  test(`${kind}: a start-first update waits for the old task, however long that takes`, async (t) => {
+    const world = await VolumeWorld.of(t, ["a"]);
+    await world.deploy("db", wish);
+    const { id } = world.running("db")[0]!;
+    world.slow.add(id);
+    await world.deploy("db", { ...newer, ...START_FIRST });
+    await world.pass(120_000);
+    t.like(world.running("db"), [{ id, desiredState: TaskState.SHUTDOWN }, undefined]);
+    world.slow.clear();
+    await world.settle();
+    t.like(world.running("db"), [{ desiredState: TaskState.RUNNING }, undefined]);
+  });
+}
+
+for (const [kind, wish] of Object.entries(SINGLE)) {
+  test(`${kind}: added replicas wait, and scaling back leaves the server running`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("db", wish);
+    const { id } = world.running("db")[0]!;
+    const scaled = { ...wish, replicas: 3 };
+    t.regex((await world.check(world.idOf("db"), specOf("db", scaled))).join("\n"), /^[^\n]*added replicas wait.*$/);
+    await world.deploy("db", scaled);
+    t.like(world.running("db"), [{ id }, undefined]);
+    t.regex(world.reason("db")!, WAITS);
+    await world.deploy("db", wish);
+    t.like(world.running("db"), [{ id }, undefined]);
+    t.is(world.reason("db"), undefined);
+  });
+
+  test(`${kind}: of replicas that are created together one runs, and keeps the data through a crash`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("db", { ...wish, replicas: 3 });
+    const { slot, nodeId } = world.running("db")[0]!;
+    await world.report(world.running("db")[0]!, TaskState.FAILED);
+    await world.pass(10_000);
+    t.like(world.running("db"), [{ slot, nodeId }, undefined]);
+  });
+}
+
+for (const [kind, wish] of Object.entries(REPLICATING)) {
+  test(`${kind}: each node runs one replica on its own copy`, async (t) => {
+    const world = await VolumeWorld.of(t);
+    await world.deploy("db", { ...wish, replicas: 4 });
+    t.deepEqual([...world.nodesOf("db")].sort(), ["a", "b", "c"]);
+  });
+}
+
+test("replicas with a volume each may share a node", async (t) => {
+  const world = await VolumeWorld.of(t, ["a"]);
+  await world.deploy("db", { ...DB, replicas: 2, volumes: [{ ...DATA, source: "data{{.Task.Slot}}" }] });
+  t.deepEqual(world.nodesOf("db"), ["a", "a"]);
+});
+
+test("the same path on two hosts has a server on each", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", { ...BOUND, task: on("a") });
+  await world.deploy("other", { ...BOUND, task: on("b") });
+  t.deepEqual(world.nodesOf("other"), ["b"]);
+});
+
+test("a service that waits does not take the volume in a crash or an update of the one that has it", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", DB);
+  t.regex((await world.check("", specOf("second", DB))).join(), /^a new task would wait: volume data takes one/);
+  await world.deploy("second", DB);
+  await world.report(world.running("db")[0]!, TaskState.FAILED);
+  await world.pass(10_000);
+  await world.deploy("db", { ...DB, image: "postgres:18" });
+  t.like(world.running("db"), [{ spec: { runtime: { value: { image: "postgres:18" } } } }]);
+  t.deepEqual(world.nodesOf("second"), []);
+});
+
+test("a tool runs beside its server, and a label frees a task that waits", async (t) => {
+  const world = await VolumeWorld.of(t, ["a"]);
+  await world.deploy("db", DB);
+  await world.deploy("tool", { ...DB, image: "pgbackrest" });
+  await world.deploy("second", DB);
+  await world.deploy("second", { ...DB, labels: EXEMPT });
+  t.deepEqual([...world.nodesOf("tool"), ...world.nodesOf("second")], ["a", "a"]);
+});
+
+test("replicas from before the rule keep running, and keep their own copies through updates", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", { ...DB, replicas: 2, labels: EXEMPT });
+  const before = world.running("db");
+  const nodes = world.nodesOf("db");
+  await world.deploy("db", { ...DB, replicas: 2 });
+  t.deepEqual(world.running("db"), before);
+  for (const image of ["postgres:17.1", "postgres:17.2"]) {
+    await world.deploy("db", { ...DB, replicas: 2, image });
+    await world.pass(10_000);
+    t.like(world.running("db"), Array(2).fill({ spec: { runtime: { value: { image } } } }));
+  }
+  await world.deploy("db", { ...DB, replicas: 3, image: "postgres:17.2" });
+  t.deepEqual(world.nodesOf("db"), nodes);
+  t.regex(world.reason("db")!, /^volume data /);
+});
+
+test("a server on a remote volume is replaced while its node is down, and a warning says so", async (t) => {
+  const world = await VolumeWorld.of(t);
+  const warnings = async (wish: Wish) => (await world.check(world.idOf("db"), specOf("db", wish))).join();
+  t.regex(await warnings({ volumes: [NFS] }), /^volume data is remote, .* tswarm.at-most-one=true prevents/);
+  for (const wish of [LABELLED, { labels: EXEMPT }, { replicas: 2 }, { volumes: [{ ...NFS, readonly: true }] }]) {
+    t.is(await warnings({ volumes: [{ ...NFS, target: "/files" }], ...wish }), "");
+  }
+  await world.deploy("db", ON_NFS);
+  t.regex(await warnings(ON_NFS), /is remote/);
+  await world.setNode(world.nodesOf("db")[0]!, "down");
+  t.is(world.running("db").length, 2);
+});
