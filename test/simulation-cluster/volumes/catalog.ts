@@ -73,14 +73,14 @@ export function exclusiveClaims(task: Task): readonly string[] {
 }
 
 export function newServiceSpec(name: string, random: SeededRandom): ServiceSpec {
-  const { writes, reads = [], maxReplicas = 1, isGlobal, isJob, startsFirst, atMostOne } = CATALOG[name]!;
+  const { writes, reads = [], maxReplicas = 1, isGlobal, isJob, startsFirst, atMostOne, otherName } = CATALOG[name]!;
   const mounts = [...writes, ...reads].map((source, at) => ({
     type: MountType.VOLUME,
     source,
     target: `/data${at}`,
     readonly: !writes.includes(source),
   }));
-  const args = CATALOG[name]!.otherName ? ["postgres", "-D", "/data0"] : [];
+  const args = otherName ? ["postgres", "-D", "/data0"] : [];
   const config = (...actions: readonly FailureAction[]) => ({
     parallelism: random.pick([0, 1]),
     failureAction: random.pick([FailureAction.PAUSE, FailureAction.CONTINUE, ...actions]),
@@ -102,7 +102,7 @@ export function newServiceSpec(name: string, random: SeededRandom): ServiceSpec 
       ? { $case: "replicatedJob", value: { totalCompletions: 1 + random.int(2), maxConcurrent: 1 } }
       : isGlobal
         ? { $case: "global", value: {} }
-        : { $case: "replicated", value: { replicas: 1 + random.int(maxReplicas) } },
+        : { $case: "replicated", value: { replicas: otherName ? 1 : 1 + random.int(maxReplicas) } },
     ...(!isJob && { update: config(FailureAction.ROLLBACK), rollback: config() }),
   });
 }
