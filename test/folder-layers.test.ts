@@ -182,6 +182,11 @@ const MANAGER: readonly Folder[] = [
     imports: `${CORE} cluster-images history`,
     reason: "a tag may name an image that the cluster keeps, and nodes keep the images of releases",
   },
+  {
+    folder: "successors",
+    imports: `${CORE} images history`,
+    reason: "a successor's image is that of a tag or of a release",
+  },
   { folder: "ingress", imports: `${CORE} metrics`, reason: "this feature needs no other" },
   {
     folder: "notifications",
@@ -199,7 +204,7 @@ const MANAGER: readonly Folder[] = [
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off",
+      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off successors",
     reason: "one list names the features",
   },
   {

@@ -98,7 +98,7 @@ export interface Feature<Leader extends LeaderPart = LeaderPart, Member extends 
   leader?(context: LeaderContext): Leader;
   member?(context: MemberContext): Member;
   /** Returns tasks such as the feature is about to run on a node, which may fetch their images beforehand. */
-  expectedTasks?(read: StoreReader, nodeId: string): readonly Task[];
+  expectedTasks?(read: StoreReader, nodeId: string, leader?: Leader): readonly Task[];
   /** Returns the names of the images that the feature keeps. */
   imageNames?(read: StoreReader): readonly StoredImageName[];
   /** Returns the specifications to which the feature can return a service. */

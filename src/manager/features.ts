@@ -32,6 +32,7 @@ import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/featur
 import { SECRET_VARIABLES } from "./secret-variables/feature.js";
 import { SIDECARS } from "./sidecars/feature.js";
 import { SOCKETS } from "./sockets/feature.js";
+import { SUCCESSORS } from "./successors/feature.js";
 import { TMPFS_OWNERS } from "./tmpfs-owners/feature.js";
 import { HOST_DIRECTORIES } from "./volumes/directory-feature.js";
 import { VOLUMES } from "./volumes/feature.js";
@@ -67,6 +68,7 @@ export const FEATURES: Features = combineFeatures([
   RESTORE_PAUSES,
   IMAGES,
   CLUSTER_IMAGES,
+  SUCCESSORS,
   SOCKETS,
   TMPFS_OWNERS,
   SECRET_VARIABLES,

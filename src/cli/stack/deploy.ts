@@ -4,6 +4,7 @@ import { PRE_START_MESSAGE } from "../../model/pre-start.js";
 import { ambiguityLines } from "../../stacks/deploy/ambiguous-names.js";
 import { ConcurrentChangeError } from "../../stacks/deploy/concurrent-changes.js";
 import { type DeployOptions, deploy, prune } from "../../stacks/deploy/deploy.js";
+import { stoppedNote } from "../../stacks/deploy/handovers.js";
 import { type NewRight, newRights, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import { changesAnything } from "../../stacks/deploy/plan.js";
 import { rollBack } from "../../stacks/deploy/roll-back.js";
@@ -79,19 +80,23 @@ const deployStack: Action = async (given) => {
     display.conclude(summary(plan.stack, display, waiting.detach, flags.isSet("--images-only")));
   } catch (error) {
     await finish(interrupt.signal.aborted ? "interrupted" : "failed");
+    const advice = `deploy with --prune to go on, or go back with "tsctl stack rollback ${plan.stack}"`;
+    const stopped = () => stoppedNote(connection, advice, plan.handovers);
     if (interrupt.signal.aborted) {
-      display.conclude(`stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"`);
+      display.conclude(
+        `stopped waiting: changes made so far are kept, see "tsctl stack ps ${plan.stack}"${await stopped()}`,
+      );
       return ExitCode.interrupted;
     }
     if (!(error instanceof ClientError)) throw error;
     const reason = await explain(invocation, connection, error);
     if (error instanceof RolloutError && error.isOld) {
       const again = `"tsctl service update --force ${error.service}" retries it`;
-      throw new CommandError(`${reason}; it did not run before this deployment either: ${again}`);
+      throw new CommandError(`${reason}; it did not run before this deployment either: ${again}${await stopped()}`);
     }
     if (!rollsBack || error instanceof ConcurrentChangeError)
-      throw new CommandError(`${reason}; ${leftovers(plan.stack, display)}`);
-    throw new CommandError(`${reason}; ${await undo(connection, planned, display, options)}`);
+      throw new CommandError(`${reason}; ${leftovers(plan.stack, display)}${await stopped()}`);
+    throw new CommandError(`${reason}; ${await undo(connection, planned, display, options)}${await stopped()}`);
   } finally {
     restore();
     display.end();
@@ -155,7 +160,7 @@ async function undo(
   if (display.changes.length === 0) return "nothing was changed";
   display.tell(`rolling back the stack ${plan.stack}`);
   try {
-    const notes = await rollBack(connection, plan.stack, live, display.changes, options);
+    const notes = await rollBack(connection, plan.stack, live, display.changes, options, plan.handovers);
     return ["the stack was rolled back", ...notes].join("; ");
   } catch (error) {
     if (options.signal.aborted) return "stopped waiting for the rollback";

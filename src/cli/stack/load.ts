@@ -14,6 +14,7 @@ import { loadStack, type StackRequest } from "../../stacks/compose/load.js";
 import { MAX_FILE_BYTES, TOO_LARGE } from "../../stacks/compose/parse-yaml.js";
 import { checkChanges } from "../../stacks/deploy/check-changes.js";
 import { checkVolumes } from "../../stacks/deploy/check-volumes.js";
+import { withHandovers } from "../../stacks/deploy/handover-plan.js";
 import { checkNewKeys, ignoredKeys } from "../../stacks/deploy/ignored-keys.js";
 import { type Resolve, resolveImages, withRebuilds } from "../../stacks/deploy/images.js";
 import { type LiveObjects, readLiveObjects, readMigrated } from "../../stacks/deploy/live-stack.js";
@@ -209,13 +210,15 @@ export async function planStack(
     warn: (text) => printWarnings(terminal, [text]),
     preview: (writes) => previewImages(connection, writes, settings.longTimeoutMs),
   });
-  const plan = withRebuilds(planDeployment(stack, live, images.specs), images);
+  const changes = withRebuilds(planDeployment(stack, live, images.specs), images);
+  const { plan, warnings: ofClashes } = withHandovers(changes, live, flags.isSet("--prune"));
   const ofRoutes = await checkChanges(connection, plan, live, flags.isFalse("--wait-order"), flags.isSet("--prune"));
   const warnings = (
     await Promise.all([
       checkVolumes(connection, plan, live, checkOptions(invocation)),
       missingExternalVolumes(connection, stack, plan),
       ofRoutes,
+      ofClashes,
     ])
   ).flat();
   printWarnings(terminal, warnings);

@@ -2,6 +2,7 @@
 import { keepsPause, resumedText, resumes } from "../../client/jobs/pause-label.js";
 import { isPausedByStep } from "../../model/pre-start.js";
 import { hasSchedule, isScheduled } from "../../model/schedules/labels.js";
+import { handoverText } from "../../stacks/deploy/handover-plan.js";
 import { type NewRight, rightsTexts } from "../../stacks/deploy/new-rights.js";
 import type { Plan, ServicePlan } from "../../stacks/deploy/plan.js";
 import { type FieldChange, replacesTasks } from "../../stacks/deploy/service-change.js";
@@ -46,6 +47,7 @@ export function planText(plan: Plan, isPruned: boolean): string {
       if (action === "label") return [`update ${kind} ${name}: its labels`];
       return [`create ${kind} ${name}${earlier.length > 0 ? `: the content of ${fileName} has changed` : ""}`];
     }),
+    ...(plan.handovers ?? []).map(handoverText),
     ...plan.services.flatMap(serviceLines),
     ...(isPruned ? plan.orphans.map(({ kind, name }) => `remove ${kind} ${name}`) : []),
   ];

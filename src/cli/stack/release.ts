@@ -13,6 +13,7 @@ import { ClientError } from "../../client/failure.js";
 import { lacksReleases, NO_RELEASES } from "../../client/history/releases.js";
 import { Status } from "../../client/rpc/status.js";
 import { MAX_RELEASE_MESSAGE } from "../../model/releases.js";
+import { nameOf } from "../../stacks/deploy/live-stack.js";
 import type { Plan } from "../../stacks/deploy/plan.js";
 import { UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
@@ -54,7 +55,7 @@ export async function readSource({ flags: values, terminal }: Invocation): Promi
 
 /** Describes a deployment as a release. */
 export function releaseOf(plan: Plan, source: Source, isPruned: boolean): BeginReleaseRequest {
-  const { stack, services, orphans } = plan;
+  const { stack, services, orphans, handovers = [] } = plan;
   const names = new Map(services.map(({ name, wanted }) => [wanted.name, name]));
   const dependencies = services.flatMap(({ name, wanted }) =>
     wanted.dependsOn.map(({ service, ...rest }) => ({ ...rest, service: name, needs: names.get(service) })),
@@ -62,6 +63,8 @@ export function releaseOf(plan: Plan, source: Source, isPruned: boolean): BeginR
   const scaled = services.flatMap(({ name, changes }) =>
     changes.some(({ field }) => field === "replicas") ? name : [],
   );
+  // If the deployment ends halfway, a rollback has to give the stopped services their replicas again.
+  scaled.push(...handovers.map(({ predecessor }) => nameOf(predecessor)));
   const changesServices =
     services.some(({ action }) => action !== "keep") || (isPruned && orphans.some(({ kind }) => kind === "service"));
   return { stack, changesServices, origin: ReleaseOrigin.fromPartial({ ...source, dependencies, scaled }) };

@@ -10,15 +10,17 @@ import { portKey } from "../../model/publish-label.js";
 import { openingWarnings } from "../../model/publish-opening.js";
 import { formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
+import { handoverText } from "../../stacks/deploy/handover-plan.js";
 import { isWritten, type RollbackPlan, type RollbackStep } from "../../stacks/deploy/release-rollback.js";
 import { commitText, messageText } from "./history.js";
 
 const DATA = "Volumes and their data stay as they are: migrations are not undone.";
 
-export function rollbackLines({ release, steps }: RollbackPlan): readonly string[] {
+export function rollbackLines({ release, steps, handovers = [] }: RollbackPlan): readonly string[] {
   const about = [commitText(release), messageText(release)].filter(Boolean).join(", ");
   return [
     `roll back ${release.stack} to release ${release.number}${about && ` (${about})`}`,
+    ...handovers.map(handoverText),
     ...steps.flatMap(stepLines),
     ...cautions(steps),
     DATA,

@@ -1,6 +1,8 @@
 import { ReleaseOrigin, ServiceRollback_Action as Step } from "../../api/generated/tswarm/v1/releases.js";
 import { ClientError } from "../../client/failure.js";
 import type { DeployOptions } from "../../stacks/deploy/deploy.js";
+import { stoppedNote } from "../../stacks/deploy/handovers.js";
+import { nameOf } from "../../stacks/deploy/live-stack.js";
 import {
   checkRollback,
   isWritten,
@@ -67,7 +69,8 @@ const rollBack: Action = async (invocation) => {
     return ExitCode.success;
   } catch (error) {
     await finish(interrupt.signal.aborted ? "interrupted" : "failed");
-    const rest = `changes made so far are kept, see "tsctl stack ps ${stack}"`;
+    const stopped = await stoppedNote(connection, "repeat the rollback, or deploy with --prune", plan.handovers);
+    const rest = `changes made so far are kept, see "tsctl stack ps ${stack}"${stopped}`;
     if (!interrupt.signal.aborted)
       throw error instanceof ClientError ? new CommandError(`${error.message}; ${rest}`) : error;
     display.conclude(`stopped waiting: ${rest}`);
@@ -115,9 +118,10 @@ function showPlan(invocation: Invocation, plan: RollbackPlan, changesServices: b
 }
 
 /** The new release has the commit and the order of the one that it restores. */
-function originOf({ release, steps }: RollbackPlan, message: string): ReleaseOrigin {
+function originOf({ release, steps, handovers = [] }: RollbackPlan, message: string): ReleaseOrigin {
   const scaled = steps
     .filter(({ changes }) => changes.some(({ field }) => field === "replicas"))
-    .map(({ name }) => name);
+    .map(({ name }) => name)
+    .concat(handovers.map(({ predecessor }) => nameOf(predecessor)));
   return ReleaseOrigin.fromPartial({ ...release.origin, message, restores: release.number, scaled });
 }

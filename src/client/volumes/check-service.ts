@@ -25,6 +25,8 @@ export interface ServiceChange {
   readonly current: { readonly id: string; readonly spec: ServiceSpec | undefined } | undefined;
   readonly spec: ServiceSpec;
   readonly isRollback?: boolean;
+  /** The services that are stopped before this one starts. */
+  readonly stopped?: { readonly serviceIds: readonly string[] };
 }
 
 export interface CheckOptions {
@@ -61,12 +63,16 @@ export async function networksToCheck(connection: Connection, spec: ServiceSpec)
 
 async function askLeader(
   connection: Connection,
-  { current, spec, isRollback }: ServiceChange,
+  { current, spec, isRollback, stopped }: ServiceChange,
   { timeoutMs }: CheckOptions,
 ): Promise<readonly string[]> {
   const unknown = unknownToOlderLeader(spec, current?.spec);
   if (unknown === undefined && !concernsVolumes(spec) && !concernsVolumes(current?.spec)) return [];
-  const call = connection.call(VolumePinsService.checkService, { serviceId: current?.id ?? "", spec }, timeoutMs);
+  const call = connection.call(
+    VolumePinsService.checkService,
+    { serviceId: current?.id ?? "", spec, stopped },
+    timeoutMs,
+  );
   const answer = await unlessOutdated(call).catch((error: unknown) => {
     // The leader checks the specification as that of an update; whether it may be rolled back to is decided with the rollback.
     if (isRollback && error instanceof RpcError) return { warnings: [error.message] };

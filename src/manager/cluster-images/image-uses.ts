@@ -5,7 +5,8 @@ import { timestampMs } from "../../api/time.js";
 import { getOrAdd } from "../../async/get-or-add.js";
 import { clusterDigest, clusterImagesOf, clusterImagesOfTask } from "../../model/cluster-images.js";
 import type { StoreReader } from "../../store/tables.js";
-import type { Features } from "../feature.js";
+import type { ControlContext } from "../control/context.js";
+import type { Features, LeaderPart } from "../feature.js";
 import { REVISIONS } from "../history/revision-records.js";
 import { serviceName } from "../names.js";
 import { isOnNode, isOver } from "../task-life.js";
@@ -62,8 +63,15 @@ export function servicesByImage(read: StoreReader): ReadonlyMap<string, readonly
 }
 
 /** Returns the digests of the images that a node may get: those of its tasks, and of those that a feature expects there. */
-export function digestsOfNode(read: StoreReader, nodeId: string, features: Features): ReadonlySet<string> {
-  const expected = features.all.flatMap((feature) => feature.expectedTasks?.(read, nodeId) ?? []);
+export function digestsOfNode(
+  read: StoreReader,
+  nodeId: string,
+  features: Features,
+  leaderPart?: ControlContext["leaderPart"],
+): ReadonlySet<string> {
+  const expected = features.all.flatMap(
+    (feature) => feature.expectedTasks?.(read, nodeId, leaderPart?.(feature) as LeaderPart | undefined) ?? [],
+  );
   const tasks = [...read.find("task", "node", nodeId).filter(isOnNode), ...expected];
   return new Set(tasks.flatMap(({ spec }) => clusterImagesOfTask(spec)).flatMap((one) => clusterDigest(one) ?? []));
 }

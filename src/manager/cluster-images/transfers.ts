@@ -107,7 +107,7 @@ async function nextPart(parts: AsyncIterator<BlobPart>): Promise<BlobPart> {
 
 export function contentService(
   replicator: BlobReplicator,
-  { store, identity, features, log, nodeId: ownId }: FeatureContext,
+  { store, identity, features, control, log, nodeId: ownId }: FeatureContext,
 ): UntypedServiceImplementation {
   const limit = new TransferLimit(READS_AT_ONCE, PER_CALLER);
   /** Returns the images that a node may get. The answer is the same for another service's image and for none at all. */
@@ -116,7 +116,9 @@ export function contentService(
     // That node makes the backups of the state, and can read this manager's folder anyway.
     if (nodeId === ownId) return store.view((read) => IMAGES.all(read));
     return store.view((read) =>
-      [...digestsOfNode(read, nodeId, features)].flatMap((digest) => IMAGES.get(read, digest) ?? []),
+      [...digestsOfNode(read, nodeId, features, control.leaderPart)].flatMap(
+        (digest) => IMAGES.get(read, digest) ?? [],
+      ),
     );
   };
   const describe = ({ digest }: DescribeImageRequest, call: CallContext) => {

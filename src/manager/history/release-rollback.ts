@@ -5,6 +5,7 @@ import {
   ServiceRollback_Action as Action,
   type Release,
   type ReleasedService,
+  type RestoreServiceRequest,
   type ServiceRollback,
 } from "../../api/generated/tswarm/v1/releases.js";
 import { isGood, KEPT_RELEASES, keptReleases, previousRelease } from "../../model/releases.js";
@@ -69,6 +70,14 @@ interface ServicePlan extends Pick<ServiceRollback, "action" | "changes"> {
   readonly present: Service | undefined;
   /** The version that the present service gave the specification. */
   readonly specVersion?: Service["specVersion"];
+}
+
+/** Plans the service that a request names. @throws StatusError */
+export function planRestore(read: StoreReader, { stack, number, name }: RestoreServiceRequest): ServicePlan {
+  const release = restorableRelease(read, stack, number);
+  const released = release.services.find((one) => one.name === name);
+  if (!released) throw notFound(`release ${number} of ${stack} has no service ${name}`);
+  return planService(read, release, released);
 }
 
 /** Plans one service of a release that can be restored. */

@@ -14,14 +14,14 @@ import {
 import { ResolveImages } from "../../api/generated/tswarm/v1/service_images.js";
 import { keptReleases } from "../../model/releases.js";
 import { RESOLVED_IMAGES_LABEL } from "../../model/service-images.js";
-import { failedPrecondition, notFound } from "../../rpc/status-error.js";
+import { failedPrecondition } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import { type ControlContext, control, controlWrite } from "../control/context.js";
 import { rollBackToSpec } from "../control/roll-back-to.js";
 import { createService } from "../control/services.js";
 import { specDependencies } from "../task-references.js";
 import { releasesOf } from "./release-records.js";
-import { obstacleOf, planRollback, planService, restorableRelease } from "./release-rollback.js";
+import { obstacleOf, planRestore, planRollback, restorableRelease } from "./release-rollback.js";
 import { beginRelease, finishRelease } from "./releases.js";
 import { findRevision } from "./revision-records.js";
 
@@ -60,13 +60,8 @@ async function restoreService(
   context: ControlContext,
   request: RestoreServiceRequest,
 ): Promise<RestoreServiceResponse> {
-  const { stack, number, name, serviceVersion } = request;
-  const { action, spec, present, specVersion } = context.store.view((read) => {
-    const release = restorableRelease(read, stack, number);
-    const released = release.services.find((one) => one.name === name);
-    if (!released) throw notFound(`release ${number} of ${stack} has no service ${name}`);
-    return planService(read, release, released);
-  });
+  const { number, name, serviceVersion } = request;
+  const { action, spec, present, specVersion } = context.store.view((read) => planRestore(read, request));
   if (action === Action.SKIP) throw failedPrecondition(`a rollback does not run the job ${name}`);
   if (!present) {
     const options = { resolve: ResolveImages.NEVER, takesOverRoutes: true };

@@ -19,6 +19,7 @@ import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { ALGORITHM_LABEL } from "../../model/load-balancing.js";
 import { ALLOW_LABEL } from "../../model/rehearsal.js";
 import { isProtected } from "../../model/released-proxy.js";
+import { isStopped } from "../../model/stopped-service.js";
 import type { StoreReader } from "../../store/tables.js";
 import { ownLoginAdvice } from "./own-login.js";
 import { loopingRoutes } from "./redirect-checks.js";
@@ -95,6 +96,7 @@ export function changesRoutes(service: Service | undefined, previous: Service | 
   const [labels, before] = [service, previous].map((one) => one?.spec?.annotations?.labels);
   return (
     !hasSameHttpLabels(labels, before) ||
+    isStopped(service?.spec) !== isStopped(previous?.spec) ||
     [STACK_LABEL, ALGORITHM_LABEL, ALLOW_LABEL].some((name) => labels?.[name] !== before?.[name])
   );
 }
@@ -192,8 +194,11 @@ function withAccessOf(
   };
 }
 
+/** A service that was stopped for its successor keeps only what no other one claims. */
 function inQueue(claimants: readonly Claimant[], claim: string): readonly Claimant[] {
-  return claimants.length === 1 ? claimants : claimants.toSorted((a, b) => a.placeOf(claim) - b.placeOf(claim));
+  if (claimants.length === 1) return claimants;
+  const active = claimants.filter(({ service }) => !isStopped(service.spec));
+  return (active.length > 0 ? active : claimants).toSorted((a, b) => a.placeOf(claim) - b.placeOf(claim));
 }
 
 function idOf({ service }: RoutedService): string {

@@ -175,7 +175,7 @@ export class Planner {
 }
 
 /** Places the planned tasks that name volumes, which take the lowest slots that keep no task. */
-function boundPlacement(
+export function boundPlacement(
   service: Service,
   keptSlots: ReadonlySet<number>,
   view: PlacementView,

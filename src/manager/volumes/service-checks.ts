@@ -15,6 +15,7 @@ import { control, findService } from "../control/context.js";
 import type { ServiceWrite, WriteContext } from "../control/hooks.js";
 import { checkLabels, labelRegistry } from "../control/validation/service-labels.js";
 import { checkUnderDocker } from "../feature-use.js";
+import { withoutTasksOf } from "../without-tasks.js";
 import { changedDefinitions, definitionProblem } from "./definition-check.js";
 import { directoriesOf, directoryProblem, directoryWarnings } from "./directory-checks.js";
 import { serviceWarnings } from "./service-warnings.js";
@@ -50,7 +51,7 @@ export async function checkDefinitions(
 /** Refuses what a write would be refused for, as far as that can be told yet, and lists what the user should know beforehand. @throws StatusError */
 export async function checkService(
   context: WriteContext,
-  { serviceId, spec }: CheckServiceRequest,
+  { serviceId, spec, stopped }: CheckServiceRequest,
   surveyor: Pick<Surveyor, "survey">,
 ): Promise<readonly string[]> {
   const { store } = context;
@@ -64,7 +65,10 @@ export async function checkService(
   const names = store.view((read) => slotsOf(service, read)).flatMap(({ uses }) => uses.map(({ name }) => name));
   const survey = await surveyor.survey([...new Set(names)], !stored);
   return store.view((read) => [
-    ...serviceWarnings({ service, stored, survey, nowMs: store.clock.now() }, read),
+    ...serviceWarnings(
+      { service, stored, survey, nowMs: store.clock.now() },
+      withoutTasksOf(read, stopped?.serviceIds ?? []),
+    ),
     ...emptyVolumeWarnings(read, service, survey, store.clock.now()),
     ...directoryWarnings(read, service, survey),
     ...backupWarnings(read, service, survey),

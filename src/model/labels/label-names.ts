@@ -14,7 +14,8 @@ export const LABEL_NAMES: readonly Label[] = [
     com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval
     com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.pull`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
-    com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images tswarm.docker-socket-default`),
+    tswarm.stack.stopped com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images
+    tswarm.docker-socket-default`),
   ...named({ places: ["cluster"], isInternal: true }, `tswarm.client. tswarm.dashboard-token. tswarm.rehearsal-of`),
   ...named({ places: ["secret", "config"], isInternal: true }, `tswarm.stack.version-of`),
   ...named({ places: ["cluster"] }, `tswarm.load-balancer tswarm.default-ipv6-egress tswarm.network-encryption`),

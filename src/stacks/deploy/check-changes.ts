@@ -10,6 +10,7 @@ import { asksForRoutes, tryChanges, warningsIn } from "../../client/route-warnin
 import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import { secretNamed, secretVariablesOf } from "../../model/secret-variables.js";
 import { readWorkload } from "../../model/workload.js";
+import { stoppedPredecessors } from "./handover-plan.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { PayloadKind } from "./payload-versions.js";
 import { changesAnything, type Plan, type ServicePlan } from "./plan.js";
@@ -91,7 +92,7 @@ function changesOf(plan: Plan, live: LiveObjects, ignoreOrder: boolean): CheckCh
         spec: present?.spec ? mergedSpec(present.spec, spec, naming, !wanted.hasReplicas) : spec,
       };
     });
-  return { networks, secrets, configs, services };
+  return { networks, secrets, configs, services: [...stoppedPredecessors(plan.handovers), ...services] };
 }
 
 /** Sorts the services as a rollout writes them: first all that wait for nothing. The order decides whether a port is free in time. */

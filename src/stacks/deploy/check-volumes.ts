@@ -23,10 +23,11 @@ export async function checkVolumes(
   live: LiveObjects,
   options: CheckOptions,
 ): Promise<readonly string[]> {
+  const stopped = { serviceIds: (plan.handovers ?? []).map(({ predecessor }) => predecessor.id) };
   const check = async (service: ServicePlan) => {
     const named = (text: string) => `service ${service.name}: ${text}`;
     try {
-      const change = { current: service.live, spec: specToCheck(service, plan, live) };
+      const change = { current: service.live, spec: specToCheck(service, plan, live), stopped };
       const ofPorts = openingWarnings(service.live?.spec, service.wanted.spec);
       return {
         warnings: [...(await volumeWarnings(connection, change, options)), ...ofPorts].map(named),

@@ -1,17 +1,20 @@
 /** Carries out a planned deployment: first what services need, then the services, and at last it removes what nothing needs any more. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
 import type { ConfigSpec, SecretSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
+import { ServiceWrite } from "../../api/generated/tswarm/v1/service_images.js";
 import { type Connection, unlessStatus } from "../../client/connection.js";
 import { type PollOptions, pollOrFail } from "../../client/poll.js";
 import { retryOnConflict } from "../../client/retry-on-conflict.js";
 import { Status } from "../../client/rpc/status.js";
 import { findUnused, remove } from "./clean-up.js";
+import { Handovers } from "./handovers.js";
 import type { LiveObjects } from "./live-stack.js";
 import type { Payload, PayloadPlan } from "./payload-versions.js";
-import type { Plan, StackObject } from "./plan.js";
-import { namingOf, referencesOf } from "./references.js";
+import type { Plan, ServicePlan, StackObject } from "./plan.js";
+import { namingOf, referencesOf, withIds } from "./references.js";
 import { withSubject } from "./refusal.js";
 import { Rollout, type RolloutOptions } from "./rollout.js";
+import { mergedSpec } from "./service-change.js";
 import { readStackView } from "./stack-view.js";
 
 /** One thing that a deployment has done. */
@@ -19,7 +22,7 @@ export interface Change {
   readonly kind: "service" | "network" | "secret" | "config";
   readonly id: string;
   readonly name: string;
-  readonly action: "created" | "updated" | "removed";
+  readonly action: "created" | "updated" | "stopped" | "removed";
 }
 
 export interface DeployOptions extends Omit<RolloutOptions, "changed"> {
@@ -57,7 +60,20 @@ export async function deploy(
   }
   const objects = { references: referencesOf(plan.payloads, live, made), naming: namingOf(live) };
   const changed: RolloutOptions["changed"] = (service, action) => options.did({ kind: "service", ...service, action });
-  await new Rollout(connection, plan, objects, { ...options, changed }).run();
+  const writeOf = ({ wanted, live: present, images }: ServicePlan) => {
+    const written = withIds(wanted.spec, objects.references);
+    const spec = present?.spec ? mergedSpec(present.spec, written, objects.naming, !wanted.hasReplicas) : written;
+    return {
+      $case: "write" as const,
+      value: { ...ServiceWrite.fromPartial({ ...images, serviceId: present?.id }), spec },
+    };
+  };
+  const handovers = new Handovers(connection, plan, writeOf, options);
+  await new Rollout(connection, plan, objects, {
+    ...options,
+    changed,
+    makeWay: (next) => handovers.makeWayFor(next),
+  }).run();
 }
 
 async function createPayload(connection: Connection, { kind, name, spec }: PayloadPlan): Promise<Change> {

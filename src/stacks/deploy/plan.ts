@@ -35,6 +35,24 @@ export interface Plan {
   readonly services: readonly ServicePlan[];
   /** What belongs to the stack and is not in the file any more, services first. It is removed only when asked for. */
   readonly orphans: readonly StackObject[];
+  /** The orphans that stop early, because others take their volumes or ports. Only a deployment that prunes has them. */
+  readonly handovers?: readonly Handover[];
+}
+
+/** The predecessor stops after all of its successors are prepared, and before the first of them is written. */
+export interface Handover {
+  readonly predecessor: Service;
+  readonly successors: readonly Successor[];
+}
+
+export interface Successor {
+  readonly name: string;
+  /** The most delicate thing that it takes: "database" is a volume in which both are servers. */
+  readonly kind: "database" | "volume" | "port";
+  /** That thing for people: "volume shop_data", "port 80/tcp". */
+  readonly takes: string;
+  /** False when both services ask for it already, so that one of them may be waiting for the other. */
+  readonly isNew: boolean;
 }
 
 /** An object of the cluster. */

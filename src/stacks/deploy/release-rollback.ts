@@ -18,8 +18,10 @@ import type { Dependency } from "../stack.js";
 import { remove } from "./clean-up.js";
 import { checkSpec } from "./concurrent-changes.js";
 import { type DeployOptions, untilRemovedTasksStop } from "./deploy.js";
+import { planHandovers, stoppedPredecessors } from "./handover-plan.js";
+import { Handovers } from "./handovers.js";
 import { nameOf } from "./live-stack.js";
-import type { ServicePlan } from "./plan.js";
+import type { Handover, ServicePlan } from "./plan.js";
 import { Rollout } from "./rollout.js";
 import type { Naming } from "./service-fields.js";
 
@@ -31,6 +33,7 @@ export interface RollbackStep extends ServiceRollback {
 export interface RollbackPlan {
   readonly release: Release;
   readonly steps: readonly RollbackStep[];
+  readonly handovers?: readonly Handover[];
 }
 
 const BY_ID: Naming = { network: (id) => id, payload: (id) => id };
@@ -39,7 +42,9 @@ const BY_ID: Naming = { network: (id) => id, payload: (id) => id };
 export async function readRollbackPlan(connection: Connection, stack: string, number: number): Promise<RollbackPlan> {
   const live = new Map((await listServices(connection)).map((service) => [nameOf(service), service]));
   const { release, services } = await planRollback(connection, stack, number);
-  return { release: release!, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
+  const plan = { release: release!, steps: services.map((step) => ({ ...step, live: live.get(step.name) })) };
+  const leaving = removalsOf(plan.steps).map(({ name }) => live.get(name)!);
+  return { ...plan, handovers: planHandovers(servicePlans(plan), leaving) };
 }
 
 export function isWritten({ action }: RollbackStep): boolean {
@@ -47,13 +52,19 @@ export function isWritten({ action }: RollbackStep): boolean {
 }
 
 /** Has the leader try all changes. @returns the warnings about routes @throws ClientError that names what would be refused */
-export async function checkRollback(connection: Connection, { steps }: RollbackPlan): Promise<readonly string[]> {
+export async function checkRollback(
+  connection: Connection,
+  { steps, handovers }: RollbackPlan,
+): Promise<readonly string[]> {
   // No object's id has a space in it.
   const services = steps
     .filter(isWritten)
     .map(({ name, live, spec }) => ({ ...Service.fromPartial({ id: live?.id ?? `new ${name}` }), spec }));
   const removed = { serviceIds: removalsOf(steps).map(({ id }) => id) };
-  const request = { ...CheckChangesRequest.fromPartial({ removed }), services };
+  const request = {
+    ...CheckChangesRequest.fromPartial({ removed }),
+    services: [...stoppedPredecessors(handovers), ...services],
+  };
   const { refusals, routes } = await tryChanges(connection, request, false);
   if (refusals.length === 0) return routes?.warnings ?? [];
   throw new ClientError(
@@ -76,11 +87,22 @@ export async function rollBackStack(connection: Connection, plan: RollbackPlan, 
         (await connection.call(ControlService.getService, { serviceId: live.id, insertDefaults: false })).service,
     });
   const references = { network: String, secret: missing, config: missing };
+  const order = { stack, services: servicePlans(plan), handovers: plan.handovers };
+  const writeOf = ({ name }: ServicePlan) => ({
+    $case: "restore" as const,
+    value: { stack, number, name, serviceVersion: undefined },
+  });
+  const handovers = new Handovers(connection, order, writeOf, options);
   await new Rollout(
     connection,
-    { stack, services: servicePlans(plan) },
+    order,
     { references, naming: BY_ID },
-    { ...options, restore, changed: (service, action) => options.did({ kind: "service", ...service, action }) },
+    {
+      ...options,
+      restore,
+      makeWay: (next) => handovers.makeWayFor(next),
+      changed: (service, action) => options.did({ kind: "service", ...service, action }),
+    },
   ).run();
   const removals = removalsOf(plan.steps);
   for (const service of removals) if (await remove(connection, service)) options.did({ ...service, action: "removed" });

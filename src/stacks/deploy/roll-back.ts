@@ -9,9 +9,12 @@ import { ClientError } from "../../client/failure.js";
 import { serviceName } from "../../client/objects.js";
 import { pollOrFail } from "../../client/poll.js";
 import { safeRollback } from "../../model/safe-rollback.js";
+import { isStopped } from "../../model/stopped-service.js";
 import { remove } from "./clean-up.js";
 import { type Change, untilRemovedTasksStop } from "./deploy.js";
+import { untilGivenBack } from "./handovers.js";
 import type { LiveObjects } from "./live-stack.js";
+import type { Handover } from "./plan.js";
 import type { RolloutOptions } from "./rollout.js";
 import { progressOf } from "./service-progress.js";
 import { readStackView } from "./stack-view.js";
@@ -29,34 +32,62 @@ export async function rollBack(
   live: LiveObjects,
   changes: readonly Change[],
   options: Pick<RolloutOptions, "now" | "signal" | "waitTimeoutMs" | "tell">,
+  handovers: readonly Handover[] = [],
 ): Promise<readonly string[]> {
+  const was = (action: Change["action"], { id }: Service) =>
+    changes.some((change) => change.kind === "service" && change.action === action && change.id === id);
+  const pruned = handovers.find(({ predecessor }) => was("removed", predecessor));
+  if (pruned) throw new ClientError(`service ${serviceName(pruned.predecessor)} is already removed`);
   const created = changes.filter(({ action }) => action === "created");
   for (const change of created.filter(({ kind }) => kind === "service")) await remove(connection, change);
-  const before = live.services.filter(({ id }) =>
-    changes.some((change) => change.kind === "service" && change.action === "updated" && change.id === id),
-  );
   const notes = new Map<string, string>();
-  for (const service of before) {
-    const restore = (failed: ServiceSpec): ServiceSpec => {
-      const { spec, note } = safeRollback(failed, service.spec!);
-      const text = `service ${serviceName(service)}${note.replace(/^;/, ":")}`;
-      if (!spec) throw new ClientError(text);
-      if (note !== "") notes.set(service.id, text);
-      return spec;
-    };
-    const { service: present = service } = await connection.call(ControlService.getService, {
-      serviceId: service.id,
-      insertDefaults: false,
-    });
-    await changeService(connection, present, restore, {
-      restoredSpecVersion: service.specVersion,
-      takesOverRoutes: true,
-    });
+  const restoreAll = async (services: readonly Service[]) => {
+    for (const service of services) await restoreService(connection, service, notes);
+  };
+  const updated = live.services.filter((service) => was("updated", service));
+  const stopped = handovers.filter(({ predecessor }) => was("stopped", predecessor));
+  const names = stopped.flatMap(({ successors }) => successors.map(({ name }) => name));
+  const takers = updated.filter((service) => names.includes(serviceName(service)));
+  if (stopped.length > 0) {
+    // Handovers are undone first, because the other services may need the predecessors in order to start.
+    await restoreAll(takers);
+    await untilRemovedTasksStop(connection, stack, options);
+    await untilGivenBack(connection, stack, takers, options);
+    // A second server does not return, and a service that shared a port before may have to wait for it now.
+    const back = stopped.filter(({ successors }) =>
+      successors.every(({ isNew, kind }) => isNew || kind !== "database"),
+    );
+    await restoreAll(back.map(({ predecessor }) => predecessor));
+    const awaited = back.flatMap(({ predecessor, successors }) =>
+      successors.every(({ isNew }) => isNew) ? predecessor : [],
+    );
+    await untilAsBefore(connection, stack, awaited, options);
   }
+  await restoreAll(updated.filter((service) => !takers.includes(service)));
   if (created.length > 0) await untilRemovedTasksStop(connection, stack, options);
-  await untilAsBefore(connection, stack, before, options);
+  await untilAsBefore(connection, stack, updated, options);
   for (const change of created.filter(({ kind }) => kind !== "service")) await remove(connection, change);
   return [...notes.values()];
+}
+
+/** @param notes gets a line, by the service's id, if it keeps restrictions */
+async function restoreService(connection: Connection, service: Service, notes: Map<string, string>): Promise<void> {
+  const restore = (failed: ServiceSpec): ServiceSpec => {
+    if (isStopped(failed) || isStopped(service.spec)) return service.spec!;
+    const { spec, note } = safeRollback(failed, service.spec!);
+    const text = `service ${serviceName(service)}${note.replace(/^;/, ":")}`;
+    if (!spec) throw new ClientError(text);
+    if (note !== "") notes.set(service.id, text);
+    return spec;
+  };
+  const { service: present = service } = await connection.call(ControlService.getService, {
+    serviceId: service.id,
+    insertDefaults: false,
+  });
+  await changeService(connection, present, restore, {
+    restoredSpecVersion: service.specVersion,
+    takesOverRoutes: true,
+  });
 }
 
 async function untilAsBefore(

@@ -42,6 +42,8 @@ export interface RolloutOptions extends PollOptions {
   readonly verifyMs: number;
   /** Writes a service by a rollback, in place of its specification in the plan. @returns its id */
   restore?(service: ServicePlan): Promise<string>;
+  /** Is awaited in each round, with the services that are about to be written. */
+  makeWay?(next: readonly ServicePlan[]): Promise<void>;
   /** Reports that a service was created or changed. */
   changed(service: { readonly id: string; readonly name: string }, action: "created" | "updated"): void;
   /** Reports how far all services are. */
@@ -233,6 +235,7 @@ export class Rollout {
     const next = this.#plans.filter(
       ({ wanted }, at) => !this.#applied.has(wanted.name) && states[at]!.waitsFor.length === 0,
     );
+    await this.#options.makeWay?.(next);
     for (const plan of next) {
       this.#applied.set(plan.wanted.name, await withSubject(`service ${plan.name}`, this.#apply(plan)));
     }

@@ -6,6 +6,7 @@ import { HTTP_LABEL_PREFIX, serviceRouting } from "../../model/http-routes.js";
 import { hasPorts } from "../../model/http-targets.js";
 import { NATIVE_IPV6_LABEL } from "../../model/native-ipv6.js";
 import { PUBLISH_LABEL } from "../../model/publish-label.js";
+import { modeBeforeStop } from "../../model/stopped-service.js";
 import { heldNode, withHold } from "../../model/volume-hold.js";
 import { containerOf } from "../../model/workload.js";
 import { fieldsOf, type Naming, PARTS, type Part } from "./service-fields.js";
@@ -60,7 +61,8 @@ export function mergedSpec(
   // A hold of a migration is in no file, and stays until the migration releases it.
   const held = withHold(written, heldNode(live));
   const wanted = keepsPause(live, written) ? withPause(held, true) : held;
-  const scaled = keepsReplicas && live.mode?.$case === wanted.mode?.$case ? { ...wanted, mode: live.mode } : wanted;
+  const scaled =
+    keepsReplicas && live.mode?.$case === wanted.mode?.$case ? { ...wanted, mode: modeBeforeStop(live) } : wanted;
   const changed = new Set(changesBetween(live, scaled, naming).map(({ part }) => part));
   const pick = <K extends Part & keyof ServiceSpec>(part: K) => (changed.has(part) ? scaled[part] : live[part]);
   const pickOfTask = <K extends Part & keyof TaskSpec>(part: K) =>

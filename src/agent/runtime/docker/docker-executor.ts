@@ -42,7 +42,7 @@ import { enginePlugins, lanPlugins } from "./engine-facts.js";
 import { EngineFitness } from "./engine-fitness.js";
 import { evidentProblem } from "./engine-problems.js";
 import { EngineProof, PROOF_TASK } from "./engine-proof.js";
-import { imageLookUp } from "./image-look-up.js";
+import { imageFetch, imageLookUp } from "./image-look-up.js";
 import { LogLimits } from "./log-limit.js";
 
 export interface DockerExecutorOptions {
@@ -185,9 +185,9 @@ export class DockerExecutor implements Executor {
     return this.#watch.state.kind === "available" ? this.#watch.state.info : undefined;
   }
 
-  /** The handlers by which the leader resolves tags through this engine. */
+  /** The handlers by which the leader resolves tags and fetches images through this engine. */
   get lookUps(): readonly CallHandler[] {
-    return imageLookUp(this.#client, this.images);
+    return [...imageLookUp(this.#client, this.images), imageFetch(this.#client, this.#deps.images)];
   }
 
   start(): void {

@@ -13,11 +13,12 @@ import { type ImageReference, normalizedName, normalizedText, parseImage } from 
 import { NODE_LABEL } from "../../../model/labels/spec-labels.js";
 import { isImageId } from "../../../model/service-images.js";
 import { invalidArgument, unavailable } from "../../../rpc/status-error.js";
-import { type CallHandler, unaryHandler } from "../../calls/call-handler.js";
+import { type CallHandler, streamHandler, unaryHandler } from "../../calls/call-handler.js";
 import type { EngineClient } from "../../engine/engine-client.js";
 import { EngineError } from "../../engine/engine-error.js";
 import type { ImageStore } from "../../images/image-store.js";
-import { inspectImage } from "./recorded-images.js";
+import { imagesOf } from "./container-task.js";
+import { earlierBuilds, inspectImage } from "./recorded-images.js";
 
 /** The ways in which registries say that they have no such tag or repository: the error codes of the distribution specification, and Harbor's words. */
 const DENIAL = /manifest unknown|name unknown|not known to registry|(?:artifact|repository) \S+ not found/i;
@@ -40,6 +41,24 @@ export function imageLookUp(client: EngineClient, images: ImageStore): readonly 
       }),
     ),
   ];
+}
+
+/** Creates the handler by which the leader has images pulled for a task that does not exist yet. */
+export function imageFetch(client: EngineClient, images: Pick<ImageStore, "ensure">): CallHandler {
+  return streamHandler(ImageLookUpService.fetch, async ({ requests, send, over }) => {
+    // When the caller has left, `over` ends the pull.
+    const progress = (text: string) => void send({ text }).catch(() => {});
+    for await (const { container } of requests) {
+      if (!container) throw invalidArgument("invalid argument: container spec is missing");
+      try {
+        const builds = await earlierBuilds(client, container);
+        for (const one of imagesOf(container)) if (!builds.has(one.image)) await images.ensure(one, over, progress);
+        return;
+      } catch (error) {
+        throw error instanceof EngineError ? unavailable(error.message) : error;
+      }
+    }
+  });
 }
 
 async function askRegistry(

@@ -3,6 +3,7 @@ import { containerLabel, internalLabel, type Label, oneOf, serviceLabel } from "
 import * as names from "../../../model/labels/spec-labels.js";
 import { VERSION_LABEL } from "../../../model/labels/stack-labels.js";
 import * as traffic from "../../../model/service-traffic.js";
+import { STOPPED_LABEL } from "../../../model/stopped-service.js";
 import { HOLD_LABEL } from "../../../model/volume-hold.js";
 import { parseProgressDeadline } from "../../orchestrator/progress-deadline.js";
 import { parseSwitch, SSH_PORT_TAKEN_LABEL } from "./endpoint-spec.js";
@@ -33,7 +34,9 @@ export const CORE_LABELS: readonly Label[] = [
     "a list such as /dev/fuse,/dev/sda:/dev/xvda:r",
   ),
   containerLabel(names.GPUS_LABEL, "the GPUs that it gets", "all, a number, or device=ID,ID"),
-  ...[names.PLATFORMS_LABEL, HOLD_LABEL, "com.tswarm.wide-integers"].map((name) => internalLabel(name, "service")),
+  ...[names.PLATFORMS_LABEL, HOLD_LABEL, STOPPED_LABEL, "com.tswarm.wide-integers"].map((name) =>
+    internalLabel(name, "service"),
+  ),
   ...["tswarm.client.", "tswarm.dashboard-token."].map((prefix) => internalLabel(prefix, "cluster")),
   internalLabel(VERSION_LABEL, "secret", "config"),
 ];
