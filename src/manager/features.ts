@@ -1,7 +1,7 @@
 /** The one list of the manager's features. Only the code that assembles a manager imports it. */
 
 import { BACKUP_MAKERS, BACKUPS } from "./backups/feature.js";
-import { DUMP_LOADS } from "./backups/load-feature.js";
+import { DUMP_LOADS, OFFLINE_LOADS } from "./backups/load-feature.js";
 import { BUDGETS } from "./budgets/feature.js";
 import { CLUSTER_IMAGES } from "./cluster-images/feature.js";
 import { DEFAULT_ENCRYPTION } from "./default-encryption/feature.js";
@@ -56,6 +56,7 @@ export const FEATURES: Features = combineFeatures([
   BACKUPS,
   BACKUP_MAKERS,
   DUMP_LOADS,
+  OFFLINE_LOADS,
   BUDGETS,
   DNS_CHALLENGES,
   PRE_START,

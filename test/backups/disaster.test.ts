@@ -10,8 +10,8 @@ import { headOf, type PageCommand, pageCommands, Shell } from "../https/applicat
 import { READER_NAME, READER_PAGE, Reader } from "../https/application/reader.js";
 import { HttpsBed, type HttpsBedOptions } from "../https/bed.js";
 import { THREE_HOSTS } from "../https/use-bed.js";
-import { sourceText } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
+import { dumpRecipe } from "./recipes.js";
 
 const PAGE = new Map([...pageCommands("docs/reference/backups.md"), ...pageCommands("docs/backup.md")]);
 const NEW_HOSTS: readonly string[] = ["host4", "host5", "host6"];
@@ -128,8 +128,10 @@ function updateDatabase(bed: HttpsBed, flags: readonly string[]): Promise<string
 
 /** Returns the flags that set the guide's labels for a dump. */
 function dumpLabels(): readonly string[] {
-  const labels = sourceText("docs/backup.md").matchAll(/^ +(tswarm\.backup\.(?:dump|load)): (.*)$/gm);
-  return [...labels].flatMap(([, name, command]) => ["--label-add", `${name}=${command}`]);
+  return Object.entries(dumpRecipe("docs/backup.md")).flatMap(([name, command]) => [
+    "--label-add",
+    `${name}=${command}`,
+  ]);
 }
 
 async function recover(t: ExecutionContext, reader: Reader, folders: Folders, lost: Lost): Promise<void> {

@@ -8,9 +8,11 @@ import test from "ava";
 import { baseImageOf } from "../cluster/replication/bed.js";
 import { running, STEADY_LEADER, withCluster } from "../cluster/with-cluster.js";
 import { PROJECT } from "../sources.js";
+import { dumpRecipe } from "./recipes.js";
 
 const ROWS = 20_000;
 const PASSWORD = 'MYSQL_PWD="$MARIADB_ROOT_PASSWORD"';
+const ofGuide = (key: string) => dumpRecipe("docs/backup.md")[`tswarm.backup.${key}`]!.replace("miniflux", "postgres");
 
 const DATABASES = [
   {
@@ -20,8 +22,15 @@ const DATABASES = [
     changes: ["EXPOSE 5432", "ENV PATH=/usr/lib/postgresql/15/bin:/usr/bin"],
     // It passes with the temporary server too.
     check: "pg_isready -U postgres",
-    dump: "pg_dump -U postgres shop",
-    load: "dropdb -U postgres shop && createdb -U postgres shop && psql -U postgres -v ON_ERROR_STOP=1 shop",
+    dump: ofGuide("dump"),
+    load: ofGuide("load"),
+    // What the image does not create, and rows that look like the lines which the recipe changes.
+    more: [
+      "CREATE DATABASE second",
+      `CREATE ROLE "Analyst" LOGIN PASSWORD 'secret' IN ROLE clerk; GRANT SELECT ON customers TO "Analyst"`,
+      "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('DROP ROLE a;'), ('CREATE ROLE a;')",
+    ],
+    whole: "pg_dumpall -U postgres",
     client: 'psql -h 127.0.0.1 -U postgres -XAtq -v ON_ERROR_STOP=1 shop -c "$0"',
     numbers: `generate_series(1, ${ROWS}) seq`,
     // pg_dump's random key for the restricted mode of psql.
@@ -35,13 +44,28 @@ const DATABASES = [
     check: "mariadb-admin ping",
     dump: `${PASSWORD} mariadb-dump --single-transaction --routines --events --databases shop`,
     load: `${PASSWORD} mariadb`,
+    more: [],
+    whole: undefined,
     client: `${PASSWORD} mariadb -h 127.0.0.1 -N shop -e "$0"`,
     numbers: `seq_1_to_${ROWS}`,
     varying: /^-- Dump completed on .*$/gm,
   },
 ] as const;
 
-for (const { name, base, script, changes, check, dump, load, client, numbers, varying } of DATABASES) {
+for (const {
+  name,
+  base,
+  script,
+  changes,
+  check,
+  dump,
+  load,
+  more: statements,
+  whole: showAll,
+  client,
+  numbers,
+  varying,
+} of DATABASES) {
   test.serial(`${name}: a dump comes back row for row, and a load that fails changes nothing`, async (t) => {
     await withCluster(
       t,
@@ -54,7 +78,8 @@ for (const { name, base, script, changes, check, dump, load, client, numbers, va
         const label = (key: string, text: string) =>
           tsctl("service update db --label-add", `tswarm.backup.${key}=${text}`);
         /** The schema and all rows. */
-        const content = async () => (await tsctl("exec db.1 -- sh -c", dump)).replace(varying, "").split("\n");
+        const content = async () =>
+          (await tsctl("exec db.1 -- sh -c", showAll ?? dump)).replace(varying, "").split("\n");
         const answers = () =>
           cluster.until("the database answers", () => sql("SELECT 1").then(Boolean, () => false), 120_000);
         const file = (path: string, text: string) => {
@@ -79,6 +104,7 @@ for (const { name, base, script, changes, check, dump, load, client, numbers, va
         await answers();
         await sql(`CREATE TABLE customers (id int PRIMARY KEY, name varchar(40)); CREATE INDEX by_name ON customers (name);
         INSERT INTO customers SELECT seq, md5(concat(seq)) FROM ${numbers}`);
+        for (const statement of statements) await sql(statement);
         const dumped = await content();
         const whole = (await tsctl("backup create data")).trim();
 
@@ -100,6 +126,7 @@ for (const { name, base, script, changes, check, dump, load, client, numbers, va
           running(cluster, "db").map(({ id }) => id),
           [task!.id],
         );
+        t.regex(await tsctl("backup ls"), /^data +nas +unloadable /m);
         t.notRegex(await tsctl("volume ls"), /incoming|before-restore/);
 
         const restored = await restore("--force", "--backup", whole);

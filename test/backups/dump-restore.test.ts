@@ -145,6 +145,16 @@ for (const [title, load, error] of [
   });
 }
 
+test.serial("an offline load runs before the server, and ends the state that failed loads have left", async (t) => {
+  t.regex(await tsctl("backup ls"), /^data +nas +unloadable /m);
+  await setLoad(`[ ! -e ${data}/interfaces ] && ${plainLoad()}`);
+  await tsctl("service update db --label-add tswarm.backup.load-offline=true");
+  await tsctl("backup restore data --as offline");
+  await tsctl("service update db --label-rm tswarm.backup.load-offline");
+  t.deepEqual([read("host3", "offline"), read("host3", "offline", "stopped")], ["dumped\n", ""]);
+  t.regex(await tsctl("backup ls"), /^data +nas +ok /m);
+});
+
 for (const [title, interrupt, error] of [
   ["--cancel", () => tsctl("backup restore data --cancel"), /was canceled/],
   [

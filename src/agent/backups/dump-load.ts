@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
 import { readdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
+import { status as Code } from "@grpc/grpc-js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ResticProgress, Snapshot } from "../../api/generated/tswarm/v1/restic.js";
 import type { RestoreStepRequest_Load as Load } from "../../api/generated/tswarm/v1/restores.js";
@@ -11,6 +12,7 @@ import { withoutValues } from "../../model/hidden-values.js";
 import type { PayloadSpecs } from "../../model/payload-template.js";
 import { withLoadOutput } from "../../model/program-output.js";
 import { volumeUses } from "../../model/volume-use.js";
+import { StatusError } from "../../rpc/status-error.js";
 import type { TaskController } from "../runtime/contract.js";
 import { quote } from "../shell.js";
 import type { Volume } from "../volumes/contract.js";
@@ -20,7 +22,8 @@ import { checkSpace } from "../volumes/transfer/transfer-target.js";
 import { ErrorTail, planDump } from "./dump-command.js";
 import { succeedsIn } from "./dump-file.js";
 import { type IsolatedTask, whileServing } from "./dump-server.js";
-import { type LoadPlace, loadTask } from "./dump-task.js";
+import { type LoadPlace, loadTask, withoutProgram } from "./dump-task.js";
+import { sizeProblem } from "./loaded-size.js";
 import type { Restic } from "./restic.js";
 import { DUMP_FILE } from "./snapshots.js";
 import { socketFoldersOf } from "./socket-folders.js";
@@ -56,6 +59,8 @@ export class DumpLoad {
   readonly #options: DumpLoadOptions;
   readonly #task: Task;
   readonly #failed = new AbortController();
+  /** Whether the node has the dump and the image, so that a failure says something about the backup. */
+  #isPrepared = false;
   #bytes: () => number = () => 0;
 
   constructor(options: DumpLoadOptions) {
@@ -76,33 +81,52 @@ export class DumpLoad {
     } catch (error) {
       const secrets = this.#options.load.secrets.map(({ spec }) => Buffer.from(spec?.data ?? []).toString());
       const { spec, serviceAnnotations } = this.#task;
-      throw new Error(withoutValues((error as Error).message, spec, serviceAnnotations?.name, secrets));
+      const text = withoutValues((error as Error).message, spec, serviceAnnotations?.name, secrets);
+      if (!this.#isPrepared || signal.aborted) throw new Error(text);
+      throw new StatusError(Code.DATA_LOSS, text.replace(/\s*\n\s*/g, " ").trim());
     } finally {
       clearInterval(watch);
     }
   }
 
   async #load(signal: AbortSignal): Promise<void> {
-    const { load, staging } = this.#options;
+    const { load, staging, snapshot } = this.#options;
+    const { isOffline = false, isMember, acceptsSize } = load;
     const service = `service ${this.#task.serviceAnnotations?.name}`;
     const path = await this.#fetch(signal);
     const place = await this.#prepareVolume(signal);
     const first = loadTask(this.#task, newTaskId(), place);
-    this.#begin(`starting ${service} on a new volume, without a network`);
-    await this.#serve(first.task, signal, async (controller, running) => {
-      await this.#feed(controller, path, running);
-      this.#begin("stopping it");
-    });
+    if (isOffline) {
+      this.#begin(`preparing ${service} on a new volume, without its server`);
+      await this.#withTask(withoutProgram(first.task), signal, async (idle) => {
+        await idle.start();
+        await this.#feed(idle.controller, path, signal);
+      });
+    } else {
+      this.#begin(`starting ${service} on a new volume, without a network`);
+      await this.#serve(first.task, signal, async (controller, running) => {
+        await this.#feed(controller, path, running);
+        this.#begin("stopping it");
+      });
+    }
     if ((await readdir(staging.mountpoint)).length === 0) {
       throw new Error(`${service} has written nothing into volume ${load.volume}: check where it keeps its data`);
     }
-    if (first.standIns.length === 0) return;
-    // A database that keeps a part of its files there, such as its log, has just lost them.
-    this.#begin("starting it again, to check the new volume");
-    await this.#serve(loadTask(this.#task, newTaskId(), place).task, signal, async () => {}).catch((error: Error) => {
+    if (isOffline ? !isMember : first.standIns.length > 0) await this.#tryStart(place, signal);
+    const problem = acceptsSize ? undefined : await sizeProblem(staging.mountpoint, snapshot.bytes, isOffline);
+    if (problem !== undefined) throw new Error(problem);
+  }
+
+  /** A database may reject the files of an offline load, or miss those that it kept in another volume, such as its log. */
+  async #tryStart(place: LoadPlace, signal: AbortSignal): Promise<void> {
+    const { isOffline } = this.#options.load;
+    const { task, standIns } = loadTask(this.#task, newTaskId(), place);
+    this.#begin(`starting ${isOffline ? "the server" : "it again"}, to check the new volume`);
+    await this.#serve(task, signal, async () => {}).catch((error: Error) => {
       signal.throwIfAborted();
+      if (isOffline) throw error;
       throw new Error(
-        `the loaded data needs files in ${first.standIns.join(" or ")}, which is not restored: ${error.message}`,
+        `the loaded data needs files in ${standIns.join(" or ")}, which is not restored: ${error.message}`,
       );
     });
   }
@@ -145,6 +169,12 @@ export class DumpLoad {
     signal: AbortSignal,
     work: (controller: TaskController, signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
+    return this.#withTask(task, signal, (server) =>
+      whileServing(server, (running) => work(server.controller, running), signal),
+    );
+  }
+
+  #withTask(task: Task, signal: AbortSignal, use: (prepared: IsolatedTask) => Promise<void>): Promise<void> {
     const { load, runIsolated } = this.#options;
     const payloads: PayloadSpecs = {
       secret: (id) => load.secrets.find((one) => one.id === id)?.spec,
@@ -160,7 +190,8 @@ export class DumpLoad {
         await controller.prepare(signal, () => {});
       }
       signal.throwIfAborted();
-      await whileServing(server, (running) => work(controller, running), signal);
+      this.#isPrepared = true;
+      await use(server);
     });
   }
 

@@ -1,6 +1,11 @@
 /** Derives the task that loads a dump from one of its service. It runs beside that one, and must touch nothing of it. The module is pure. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { Annotations, Mount, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  Annotations,
+  HealthConfig,
+  Mount,
+  Mount_Type as MountType,
+} from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ISOLATED_LABEL, taskLabel } from "../../model/labels/task-label.js";
 import { inRehearsal, rehearsalOf } from "../../model/rehearsal.js";
 import { stopGraceMs } from "../../model/task-limits.js";
@@ -69,6 +74,19 @@ export function loadTask(original: Task, id: string, place: LoadPlace): LoadTask
   const spec = { ...original.spec!, runtime, networks: [] };
   const task = { ...original, id, annotations, spec, networks: [], endpoint: undefined };
   return { task: inRehearsal(task, rehearsalOf(original)), standIns };
+}
+
+/** Replaces the program of a task with one that only waits, so that a command in it has the files to itself. */
+export function withoutProgram(task: Task): Task {
+  const workload = readWorkload(task.spec);
+  const idle = {
+    command: ["sh", "-c", "while sleep 3600; do :; done"],
+    healthcheck: HealthConfig.fromPartial({ test: ["NONE"] }),
+  };
+  let runtime = task.spec?.runtime;
+  if (workload.kind === "process") runtime = processRuntime({ ...workload.spec, ...idle });
+  if (workload.kind === "container") runtime = { $case: "container", value: { ...workload.spec, ...idle, args: [] } };
+  return { ...task, spec: { ...task.spec!, runtime } };
 }
 
 function stagingMount(mount: Mount, staging: string): Mount {

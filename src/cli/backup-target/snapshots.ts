@@ -43,9 +43,14 @@ export async function printSnapshots(invocation: Invocation, subject: BackupSubj
   const statuses = (await findBackups(connection))?.statuses ?? [];
   const status = statuses.find((one) => one.volume === subject.volume && one.target === target);
   const damaged = status?.checks?.damage?.snapshotIds.filter((id) => snapshots.some((one) => one.id === id)) ?? [];
+  const unloadable = snapshots.filter(({ id }) => id === status?.checks?.failedLoad?.snapshot?.id).map(shortSnapshotId);
   const killed = snapshots.filter(({ wasKilled }) => wasKilled).map(shortSnapshotId);
   const remark = (what: string, ids: readonly string[]) => (ids.length > 0 ? [`${what}: ${ids.join(", ")}`] : []);
-  const remarks = [...remark("damaged", damaged), ...remark("as after a crash, because a task was killed", killed)];
+  const remarks = [
+    ...remark("damaged", damaged),
+    ...remark("could not be loaded", unloadable),
+    ...remark("as after a crash, because a task was killed", killed),
+  ];
   printRemarks(invocation, [...remarks, ...none], "");
   return undefined;
 }

@@ -34,7 +34,7 @@ export function statusSections(status: BackupStatus, nowMs: number): readonly Se
     ["Schedule", schedule === "" ? "none" : `${schedule} (${timeZone || "UTC"})`],
     ["Last", last ? `${shortSnapshotId(last)}, ${lastText}` : "none"],
     ["Next", next ? `${utcText(nextMs)} (${nextMs > nowMs ? `in ${humanDuration(nextMs - nowMs)}` : "due"})` : ""],
-    ["Checked", checks ? `${timeAgo(checks.checked, nowMs)}${part}` : ""],
+    ["Checked", checks?.checked ? `${timeAgo(checks.checked, nowMs)}${part}` : ""],
     ["Verified", last ? (checks?.verified ? timeAgo(checks.verified, nowMs) : "never in full") : ""],
     ["Warnings", runWarnings(status)],
     ["Running", run && !hasRunEnded(run) ? `${phaseText(run)} (began ${timeAgo(run.started, nowMs)})` : ""],

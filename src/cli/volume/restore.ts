@@ -32,7 +32,7 @@ const restoreVolume: Action = async (invocation) => {
   const volume = volumeArgument(invocation);
   if (flags.isSet("--cancel")) {
     flags.refuse(
-      ["--at", "--backup", "--target", "--to", "--as", "--replace", "--no-load", "--alone", "--force"],
+      ["--at", "--backup", "--target", "--to", "--as", "--replace", "--no-load", "--alone", "--accept-size", "--force"],
       "cannot be combined with --cancel",
     );
     return cancelRestore(invocation, volume);
@@ -51,6 +51,7 @@ const restoreVolume: Action = async (invocation) => {
     newName: flags.value("--as", volumeName) ?? "",
     replaces: flags.isSet("--replace") || undefined,
     isAlone: flags.isSet("--alone") || undefined,
+    acceptsSize: flags.isSet("--accept-size") || undefined,
     isConfirmed: flags.isSet("--force"),
     canChoose: true,
   };
@@ -160,6 +161,7 @@ export const VOLUME_RESTORE_COMMAND: CommandDefinition = {
       .option("--replace", "With --as, replace that volume if it exists, and restart its tasks")
       .option("--no-load", "With --as, put a dump into the new volume as a file")
       .option("--alone", "Replace the volume of one member or shard while the others run")
+      .option("--accept-size", "Use a loaded dump although it has left less than a tenth of its size")
       .option("-f, --force", "Do not prompt for confirmation")
       .option("--cancel", "Cancel the restore in progress")
       .option("-d, --detach", "Exit immediately instead of waiting for the restore to finish")

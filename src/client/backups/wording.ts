@@ -116,6 +116,16 @@ export function backupFault(status: BackupStatus): BackupFault | undefined {
       sinceMs: undefined,
     };
   }
+  if (state === "unloadable") {
+    const { snapshot, error, time } = status.checks!.failedLoad!;
+    return {
+      kind: state,
+      summary: "its dump could not be loaded",
+      cause: `backup ${shortSnapshotId(snapshot!)}: ${error}; this is shown until that dump or a newer one has been loaded`,
+      command: `${tsctl("backup restore", volume)}${targetFlag(status)} --as ${volume}-test`,
+      sinceMs: timestampMs(time),
+    };
+  }
   if (run?.phase !== Phase.DONE || run.error === "") return undefined;
   return { kind: "unpruned", summary: "its old backups were not removed", cause: run.error, command, sinceMs };
 }

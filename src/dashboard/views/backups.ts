@@ -26,6 +26,7 @@ const STATES: Readonly<Record<BackupState, Status>> = {
   damaged: { tone: "warning", text: "Damaged" },
   empty: { tone: "warning", text: "Empty" },
   shrunk: { tone: "warning", text: "Shrunk" },
+  unloadable: { tone: "warning", text: "Unloadable" },
 };
 
 export function backupRow(status: BackupStatus): BackupRow {

@@ -1,11 +1,13 @@
 /** Finds the service that loads the dumps of a volume, and what its node needs for that. The functions read the store and nothing else. */
 import type { BackupStatus } from "../../api/generated/tswarm/v1/backups.js";
+import { Consistency } from "../../api/generated/tswarm/v1/restic.js";
 import type {
   DumpLoader,
   RestoreStepRequest_Load as Load,
   VolumeRestore,
 } from "../../api/generated/tswarm/v1/restores.js";
 import { BACKUP_LABEL, NO_LOAD, usesLoadLabel } from "../../model/backups/labels.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
 import { inRehearsal } from "../../model/rehearsal.js";
 import { slotUser, volumeUses } from "../../model/volume-use.js";
 import { readWorkload } from "../../model/workload.js";
@@ -17,6 +19,7 @@ import { rehearsalId } from "../state-restore.js";
 import { PINS } from "../volumes/records.js";
 import { type SlotUses, slotsOf } from "../volumes/users.js";
 import { type VolumePolicy, volumePolicies } from "./policies.js";
+import { membersOf } from "./restore-members.js";
 
 type Policies = ReadonlyMap<string, VolumePolicy>;
 
@@ -38,8 +41,16 @@ export function loadsDumps(read: StoreReader, volume: string): boolean {
   return volumePolicies(read, labelled).get(volume)?.policy?.load !== undefined;
 }
 
+/** A load that has failed no longer counts once the backups are not dumps that the cluster loads. */
 export function withLoader(status: BackupStatus, read: StoreReader): BackupStatus {
-  return loadsDumps(read, status.volume) ? { ...status, loadsDumps: true } : status;
+  const { volume, last, checks } = status;
+  const isLoaded = loadsDumps(read, volume);
+  const counts = isLoaded && (!last || last.consistency === Consistency.CONSISTENCY_DUMP);
+  return {
+    ...status,
+    ...(isLoaded && { loadsDumps: true }),
+    ...(checks?.failedLoad && !counts && { checks: { ...checks, failedLoad: undefined } }),
+  };
 }
 
 /** @throws StatusError when the service is gone */
@@ -54,17 +65,28 @@ export function loaderSlot(read: StoreReader, { serviceId, serviceName: name, sl
  * @returns undefined for a restore that loads nothing
  * @throws StatusError
  */
-export function loadOf(read: StoreReader, { loader, source: volume, nodeId }: VolumeRestore): Load | undefined {
+export function loadOf(
+  read: StoreReader,
+  { loader, source: volume, nodeId, acceptsSize }: VolumeRestore,
+): Load | undefined {
   if (!loader) return undefined;
   const { service, slot } = loaderSlot(read, loader);
-  const command = volumePolicies(read).get(volume)?.policy?.load;
+  const { load: command, loadsOffline: isOffline } = volumePolicies(read).get(volume)?.policy ?? {};
   if (!command) throw failedPrecondition(`volume ${volume} no longer has the label ${BACKUP_LABEL.load}`);
+  if (isOffline && !hasFeature(read.get("node", nodeId)?.description, "offline-loads")) {
+    throw failedPrecondition(
+      `its tswarm does not know ${BACKUP_LABEL.loadOffline}: upgrade it, or choose another node with --to`,
+    );
+  }
   const task = inRehearsal({ ...plannedTask(service), slot, nodeId }, rehearsalId(read));
   const { secrets, configs } = readWorkload(task.spec).settings;
   return {
     task,
     volume,
     command: [...command],
+    isOffline,
+    acceptsSize,
+    isMember: isOffline && membersOf(read, volume).peers.length > 0,
     secrets: secrets.flatMap(({ secretId }) => read.get("secret", secretId) ?? []).filter(({ spec }) => !spec?.driver),
     configs: configs.flatMap(({ configId }) => read.get("config", configId) ?? []),
   };
@@ -72,16 +94,22 @@ export function loadOf(read: StoreReader, { loader, source: volume, nodeId }: Vo
 
 /** Warns of dumps that a restore could not load, or not safely. Labels that stay as they are get no warning. */
 export function loadWarnings(volumes: ReadonlySet<string>, before: Policies, after: Policies): readonly string[] {
-  const { dump, load } = BACKUP_LABEL;
+  const { dump, load, loadOffline } = BACKUP_LABEL;
   const labelsOf = (policies: Policies, volume: string) => policies.get(volume)?.labels ?? {};
   const changed = [...volumes].filter((volume) =>
-    [dump, load].some((key) => labelsOf(before, volume)[key] !== labelsOf(after, volume)[key]),
+    [dump, load, loadOffline].some((key) => labelsOf(before, volume)[key] !== labelsOf(after, volume)[key]),
   );
   const unloaded = changed.find((volume) => dump in labelsOf(after, volume) && !(load in labelsOf(after, volume)));
   if (unloaded !== undefined) {
     return [
       `a restore cannot load the dumps of volume ${unloaded}: set ${load} to the command that reads them, or to ${NO_LOAD} if you load them by hand`,
     ];
+  }
+  for (const policy of changed.flatMap((volume) => after.get(volume)?.policy ?? [])) {
+    if (policy.loadsOffline && !policy.load) return [`label ${loadOffline} has no effect without a command in ${load}`];
+    if (!policy.loadsOffline && policy.load?.some((text) => />\s*\S+\.rdb$/.test(text))) {
+      return [`label ${load}: the server overwrites that file when it stops: set ${loadOffline}=true`];
+    }
   }
   const commands = changed.map((volume) => labelsOf(after, volume)[load] ?? "");
   if (!commands.some((text) => /\bpsql\b/.test(text) && !text.includes("ON_ERROR_STOP"))) return [];

@@ -1,7 +1,10 @@
 /** Remembers what failed runs and restores have shown of a repository, so that no list calls those backups good. Nodes say it in their errors. */
 import { BackupChecks, type BackupRun } from "../../api/generated/tswarm/v1/backups.js";
 import type { Damage } from "../../api/generated/tswarm/v1/restic.js";
+import type { VolumeRestore } from "../../api/generated/tswarm/v1/restores.js";
+import { compareTimes, timestampOf } from "../../api/time.js";
 import { faultyBackupIn, unreadableBackupIn } from "../../model/backups/fault-texts.js";
+import { withoutLoadOutput } from "../../model/program-output.js";
 import type { RecordWriter } from "../resource-records.js";
 import { BACKUPS, recordOf, type Subject, TARGETS } from "./records.js";
 
@@ -27,6 +30,26 @@ export function noteUnreadable(tx: RecordWriter, subject: Subject, error: string
 export function noteMissing(tx: RecordWriter, subject: Subject, id: string): void {
   const cause = `target ${subject.target} has lost the last backup, or cannot read it`;
   if (recordOf(tx, subject).last?.id === id) addDamage(tx, subject, { snapshotIds: [id], cause, remedy: "" });
+}
+
+/**
+ * Records how the load of a dump has ended. Neither a new backup nor the load of an older one ends a failure, since
+ * newer dumps probably fail alike.
+ * @param error undefined after a success
+ */
+export function noteLoad(
+  tx: RecordWriter,
+  { source, target, snapshot }: VolumeRestore,
+  nowMs: number,
+  error?: string,
+): void {
+  const record = recordOf(tx, { volume: source, target });
+  const known = record.checks?.failedLoad;
+  const isNews = known ? compareTimes(snapshot?.time, known.snapshot?.time) >= 0 : error !== undefined;
+  if (!isNews || !TARGETS.get(tx, target)) return;
+  const failedLoad =
+    error === undefined ? undefined : { snapshot, error: withoutLoadOutput(error), time: timestampOf(nowMs) };
+  BACKUPS.put(tx, { ...record, checks: BackupChecks.fromPartial({ ...record.checks, failedLoad }) });
 }
 
 function addDamage(tx: RecordWriter, subject: Subject, found: Damage): void {

@@ -1,5 +1,5 @@
-/** The label that names the command which loads a dump. A manager that does not know it would stop the backups of its volumes. */
-import { BACKUP_LABEL, usesLoadLabel } from "../../model/backups/labels.js";
+/** The labels that say how a dump is loaded. A manager that does not know one would stop the backups of its volumes. */
+import { BACKUP_LABEL, usesBackupLabel, usesLoadLabel } from "../../model/backups/labels.js";
 import { harmful } from "../../model/docker-limits.js";
 import type { Feature } from "../feature.js";
 
@@ -7,4 +7,13 @@ const LOADS = harmful("manager", `the label ${BACKUP_LABEL.load}`, "Docker resto
 
 export const DUMP_LOADS: Feature = {
   use: { capability: "dump-loads", byService: ({ spec }) => usesLoadLabel(spec) && LOADS },
+};
+
+const OFFLINE = harmful("manager", `the label ${BACKUP_LABEL.loadOffline}`, "Docker restores no backups");
+
+export const OFFLINE_LOADS: Feature = {
+  use: {
+    capability: "offline-loads",
+    byService: ({ spec }) => usesBackupLabel(spec, BACKUP_LABEL.loadOffline) && OFFLINE,
+  },
 };

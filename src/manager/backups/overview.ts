@@ -54,7 +54,7 @@ function volumesWithoutBackups(read: StoreReader, statuses: readonly BackupStatu
 function unscheduledStatus(record: BackupRecord, read: StoreReader): BackupStatus | readonly [] {
   const { volume, target, last, runIds, checks } = record;
   if (volume === "" || PINS.get(read, volume))
-    return last || runIds.length > 0 || checks?.damage ? statusOf(record, read, []) : [];
+    return last || runIds.length > 0 || checks?.damage || checks?.failedLoad ? statusOf(record, read, []) : [];
   return last
     ? BackupStatus.fromPartial({ volume, target, last, checks: checks && { ...checks, damage: undefined } })
     : [];

@@ -77,7 +77,7 @@ export function nearestBackup(chosen: Snapshot, others: readonly Snapshot[]): Sn
 /** Writes the refusal, with the commands that restore all members. @param backups by the other members' volumes */
 export function membersRefusal(
   read: StoreReader,
-  { volume, source, target, snapshot, nodeId, nodeName, fromNodeId }: VolumeRestore,
+  { volume, source, target, snapshot, nodeId, nodeName, fromNodeId, acceptsSize }: VolumeRestore,
   backups: ReadonlyMap<string, Snapshot | undefined>,
 ): string {
   const { services } = membersOf(read, volume);
@@ -85,9 +85,9 @@ export function membersRefusal(
   const running = [...new Set([...services, ...peers.map(({ service }) => service)])].filter(replicasOf);
   const scale = (count: (service: Service) => number) =>
     `tsctl service scale ${running.map((one) => `${serviceName(one)}=${count(one)}`).join(" ")}`;
-  const targetFlag = TARGETS.all(read).length > 1 ? ` --target ${target}` : "";
+  const flags = (TARGETS.all(read).length > 1 ? ` --target ${target}` : "") + (acceptsSize ? " --accept-size" : "");
   const restore = (from: string, { id }: Snapshot, to: string) =>
-    `tsctl backup restore -f ${from}${targetFlag} --backup ${id}${from === to ? "" : ` --as ${to} --replace`}`;
+    `tsctl backup restore -f ${from}${flags} --backup ${id}${from === to ? "" : ` --as ${to} --replace`}`;
   const restores = [restore(source, snapshot!, volume) + (nodeId === fromNodeId ? "" : ` --to ${nodeName}`)];
   const without: string[] = [];
   for (const peer of peers.slice(0, MAX_NAMED_PEERS)) {

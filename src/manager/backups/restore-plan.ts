@@ -47,6 +47,8 @@ export interface RestoreOrder {
   readonly replaces?: boolean | undefined;
   /** Whether the other members of its application may go on running. */
   readonly isAlone?: boolean | undefined;
+  /** Whether a load may leave far less than the size of its dump. */
+  readonly acceptsSize?: boolean | undefined;
   /** Empty to have one chosen. */
   readonly nodeId: string;
   /** What the nodes have said about the volume that gets the data. */
@@ -98,6 +100,7 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     labels: (survey.found.get(fromNodeId) ?? mounts[0])?.labels ?? {},
     loader,
     needsStoppedMembers: (members.peers.length > 0 && !isLost && !order.isAlone) || undefined,
+    acceptsSize: order.acceptsSize,
     oldCopyName: oldCopyNameOf(volume, BEFORE_RESTORE, nowMs),
     since: timestampOf(nowMs),
     serviceIds: [...new Set(slots.map(({ service }) => service.id))],
@@ -107,6 +110,10 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
     .map((other) => splitWarning(other, node, read));
   warnings.unshift(...makerWarnings(read, target, snapshot));
   if (!order.isAlone) warnings.push(...memberWarnings(read, members, isLost));
+  if (order.acceptsSize && !loader) warnings.push("--accept-size has no effect, because no dump is loaded");
+  if (loader && !hasFeature(node.description, "offline-loads")) {
+    warnings.push(`node ${hostnameOf(node)} runs an older tswarm, which does not check the size of what it loads`);
+  }
   if (isDamaged(snapshot, recordOf(read, { volume: source, target }))) {
     warnings.push(`the last check found backup ${snapshot.id} damaged, so its restore will probably fail`);
   }

@@ -1,4 +1,5 @@
 /** Takes one restore from the phase in which it is recorded to its end. The node's steps can be repeated, so a new leader begins that phase again. */
+import { status } from "@grpc/grpc-js";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeStatus_State as NodeState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { ResticProgress } from "../../api/generated/tswarm/v1/restic.js";
@@ -30,6 +31,7 @@ import {
 import { PINS } from "../volumes/records.js";
 import { lateUser, STOP_POLL_MS } from "../volumes/users.js";
 import { loadOf } from "./dump-loader.js";
+import { noteLoad } from "./faults.js";
 import { repositoryOf, targetFor } from "./repositories.js";
 import { isRestoring, RESTORES } from "./restore-records.js";
 import { isGivenUp, stopUsers, usersOf, writeRestore } from "./restore-writes.js";
@@ -87,6 +89,9 @@ export class RestoreRun {
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
       if (!isRestoring(restore)) return CLEAN_UP_RETRY_MS;
+      if (restore.loader && error.code === status.DATA_LOSS) {
+        await store.update((tx) => noteLoad(tx, restore, store.clock.now(), nodeError(restore.nodeName, error)));
+      }
       const isPatient = awaitsNode(restore) || store.clock.now() < this.#heardMs + SILENCE_LIMIT_MS;
       return isPassing(error) && isPatient ? CALL_RETRY_MS : this.#fail(restore, nodeError(restore.nodeName, error));
     }

@@ -143,6 +143,7 @@ export class LeaderRestores extends OperationDriver<VolumeRestore, RestoreRun> {
       snapshot,
       loader,
       replaces,
+      acceptsSize: request.acceptsSize,
       isAlone: request.isAlone,
       nodeId,
       survey,

@@ -14,7 +14,7 @@ import { giveUpUnreachable } from "../volumes/pin-changes.js";
 import { newPin, PINS, pinnedTo } from "../volumes/records.js";
 import { liveUsers, restartElsewhere } from "../volumes/users.js";
 import { locked, unlocked } from "../volumes/volume-lock.js";
-import { noteUnreadable } from "./faults.js";
+import { noteLoad, noteUnreadable } from "./faults.js";
 import { noteRestored } from "./lineage.js";
 import { activePeers } from "./restore-members.js";
 import { isReady, whyNoSwitch } from "./restore-plan.js";
@@ -59,6 +59,7 @@ export function writeRestore(
   const pin = PINS.get(tx, restore.volume);
   RESTORES.put(tx, restore);
   if (change.error) noteUnreadable(tx, { volume: restore.source, target: restore.target }, change.error);
+  if (restore.loader && change.phase === Phase.STOPPING) noteLoad(tx, restore, moment.nowMs);
   if (pin?.moveId !== restore.id) return;
   if (restore.phase === Phase.STOPPING) {
     PINS.put(tx, { ...pin, isFrozen: true });

@@ -11,7 +11,7 @@ import { formatBytes } from "../text/format.js";
 
 /** The words are documented and must not change. */
 export type BackupState = "ok" | "none" | "running" | "failed" | "overdue" | "invalid" | ContentFault;
-type ContentFault = "damaged" | "empty" | "shrunk";
+type ContentFault = "damaged" | "empty" | "shrunk" | "unloadable";
 
 /** Scheduled backups read one of this many parts of a repository's data each day. */
 export const DATA_PARTS = 30;
@@ -31,7 +31,8 @@ export function backupState(status: BackupStatus): BackupState {
 /** Says what is wrong with the backups that exist. */
 export function contentFault({ checks, shrinkage, last }: BackupStatus): ContentFault | undefined {
   if (checks?.damage) return "damaged";
-  return shrinkage && (last?.bytes ? "shrunk" : "empty");
+  if (shrinkage) return last?.bytes ? "shrunk" : "empty";
+  return checks?.failedLoad && "unloadable";
 }
 
 export function damageText({ cause, snapshotIds: ids, remedy }: Damage): string {

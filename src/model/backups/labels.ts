@@ -17,6 +17,7 @@ export const BACKUP_LABEL = {
   keep: `${PREFIX}.keep`,
   dump: `${PREFIX}.dump`,
   load: `${PREFIX}.load`,
+  loadOffline: `${PREFIX}.load-offline`,
   live: `${PREFIX}.live`,
 } as const;
 
@@ -40,6 +41,7 @@ export const BACKUP_LABELS: readonly Label[] = [
     "reads that output in a restore",
     `a shell line, a JSON list of words, or ${NO_LOAD}`,
   ),
+  serviceLabel(BACKUP_LABEL.loadOffline, "runs the load command without the server", "true or false"),
   serviceLabel(BACKUP_LABEL.live, "reads the files while they are in use", "true or false"),
 ].map((label) => ({ ...label, places: ["service", "mount"], reserves: /^tswarm\.backup/ }));
 
@@ -56,6 +58,8 @@ export interface BackupPolicy {
   readonly dump: readonly string[] | undefined;
   /** The command that reads a dump. */
   readonly load?: readonly string[];
+  /** Whether that command runs without the service's program. */
+  readonly loadsOffline?: boolean;
   readonly isLive: boolean;
 }
 
@@ -92,9 +96,13 @@ export function usesBackupLabels(spec: ServiceSpec | undefined): boolean {
 }
 
 export function usesLoadLabel(spec: ServiceSpec | undefined): boolean {
+  return usesBackupLabel(spec, BACKUP_LABEL.load);
+}
+
+export function usesBackupLabel(spec: ServiceSpec | undefined, key: string): boolean {
   if (!usesBackupLabels(spec)) return false;
   const all = [spec?.annotations?.labels ?? {}, ...Object.values(mountBackupLabels(spec?.task))];
-  return all.some((labels) => BACKUP_LABEL.load in labels);
+  return all.some((labels) => key in labels);
 }
 
 /** Returns the labels that hold for a volume. A dump and a live copy are two answers to one question, so either replaces both. */
@@ -127,6 +135,7 @@ export function parseBackupLabels(labels: Labels): BackupPolicy {
     retention: BACKUP_LABEL.keep in labels ? read(BACKUP_LABEL.keep, parseKeep) : parseKeep(DEFAULT_KEEP),
     dump: read(BACKUP_LABEL.dump, (text) => parseCommand(text, "writes a dump to its standard output")),
     ...(load && { load }),
+    ...(read(BACKUP_LABEL.loadOffline, parseSwitch) && { loadsOffline: true }),
     isLive: read(BACKUP_LABEL.live, parseSwitch) ?? false,
   };
   if (policy.dump && policy.isLive) {

@@ -68,6 +68,7 @@ export const FEATURES = [
   "backup-checks",
   "backup-makers",
   "dump-loads",
+  "offline-loads",
   "pinned-directories",
   "anonymous-volumes",
   "route-rules",

@@ -42,7 +42,7 @@ export function postgresImage(tag: string): Buffer {
   for (const name of ["postgres", "initdb"]) {
     Object.assign(files, program(`${POSTGRES}/bin/${name}`, join(SERVER_PACKAGE, POSTGRES, "bin", name)));
   }
-  for (const name of ["pg_isready", "psql", "pg_dump", "pg_restore"]) {
+  for (const name of ["pg_isready", "psql", "pg_dump", "pg_dumpall", "pg_restore"]) {
     Object.assign(files, program(`${POSTGRES}/bin/${name}`));
   }
   const modules = ["plpgsql", "dict_snowball", "hstore"].map((name) => `${POSTGRES}/lib/${name}.so`);

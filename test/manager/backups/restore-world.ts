@@ -29,6 +29,7 @@ export class Restores {
   readonly steps: string[] = [];
   /** The steps that get an error. */
   readonly failing = new Map<string, status>();
+  backupSeconds = 1;
   failure = "no luck";
   consistency = Consistency.CONSISTENCY_STOPPED;
   /** What the last fill was to load. */
@@ -100,7 +101,7 @@ export class Restores {
       return { volumes: disk.has(name) ? [NodeVolume.fromPartial({ ...disk.get(name), name })] : [], problem: "" };
     }
     if (path === ResticService.step.path) {
-      const snapshots = [{ id: "0a1b2c3d", time: { seconds: 1 }, consistency: this.consistency }];
+      const snapshots = [{ id: "0a1b2c3d", time: { seconds: this.backupSeconds }, consistency: this.consistency }];
       return ResticStepResponse.fromPartial({ isDone: true, snapshots });
     }
     const code = this.failing.get(step.$case);

@@ -263,6 +263,8 @@ test("a backup whose restore has failed as damaged is shown so, is not taken aga
 
 const DUMP = { "tswarm.backup.dump": "pg_dump" };
 const LOADED = { ...DUMP, "tswarm.backup.load": '["pg_restore"]' };
+const OFFLINE = { "tswarm.backup.load-offline": "true" };
+const AS_FILE = { ...DUMP, "tswarm.backup.load": "cat >/data/dump.rdb" };
 
 async function withDump(t: ExecutionContext, wish: Wish): Promise<Restores> {
   const restores = await Restores.of(t, wish);
@@ -291,6 +293,39 @@ for (const [title, labels, loadsDump] of [
   });
 }
 
+test("a failed load is remembered, without its output, until that dump or a newer one is loaded", async (t) => {
+  const restores = await withDump(t, { labels: LOADED });
+  const shown = () => restores.world.store.view((read) => backupOverview(read, { hostMs: 0, clusterMs: 0 })).statuses;
+  restores.failure = "no luck; its output ends with: a row";
+  for (const [seconds, code, isRemembered] of [
+    [5, status.FAILED_PRECONDITION, false],
+    [5, status.DATA_LOSS, true],
+    [4, undefined, true],
+    [6, undefined, false],
+  ] as const) {
+    restores.backupSeconds = seconds;
+    restores.failing.clear();
+    if (code) restores.failing.set("fill", code);
+    await restores.start({ loadsDump: true });
+    const faults = shown().filter((one) => backupState(one) === "unloadable");
+    t.deepEqual(
+      faults.map(({ checks }) => checks!.failedLoad!.error),
+      isRemembered ? ["node a: no luck"] : [],
+    );
+  }
+});
+
+test("an offline load is not given to a node that would start the server", async (t) => {
+  const restores = await withDump(t, { labels: { ...AS_FILE, ...OFFLINE } });
+  await restores.world.changeNode("a", (node) => {
+    const engine = { ...node.description!.engine!, labels: { [FEATURES_LABEL]: "volume-pins,backups,dump-loads" } };
+    return { ...node, description: { ...node.description!, engine } };
+  });
+  t.regex((await restores.start({ loadsDump: true }))().error, /^node a: its tswarm does not know .*load-offline/);
+  await restores.start({ loadsDump: true, nodeId: "b" });
+  t.like(restores.load, { isOffline: true, isMember: false, task: { nodeId: "b" } });
+});
+
 test("a copy of files is not given to the load command", async (t) => {
   const restores = await Restores.of(t, { labels: LOADED });
   const restore = await restores.start({ loadsDump: true });
@@ -317,6 +352,9 @@ for (const [title, before, labels, warning] of [
   ["a psql that ignores errors", DUMP, { ...DUMP, "tswarm.backup.load": "psql shop" }, /add "-v ON_ERROR_STOP=1"/],
   ["a dump that had no load command before", DUMP, { ...DUMP, other: "1" }, undefined],
   ["a dump that is loaded by hand", {}, { ...DUMP, "tswarm.backup.load": "off" }, undefined],
+  ["a file that the server would overwrite", {}, AS_FILE, /set tswarm.backup.load-offline=true/],
+  ["a file that is loaded offline", {}, { ...AS_FILE, ...OFFLINE }, undefined],
+  ["an offline load without a command", {}, OFFLINE, /has no effect without a command/],
   ["a dump with its load command", {}, LOADED, undefined],
 ] as const) {
   test(`${title} gets ${warning ? "a" : "no"} warning`, async (t) => {
