@@ -30,6 +30,7 @@ services:
       com.tswarm.on-unhealthy: no-traffic
       # The service's name leads to the member that passes this check.
       com.tswarm.primary-check: curl -fsS localhost:8008/primary
+      com.tswarm.primary-check.single: "true"
       # On a very busy host the check is slow, and the primary must keep its name. A new primary takes it anyway.
       com.tswarm.primary-check.timeout: 30s
     pre_stop:

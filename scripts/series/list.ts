@@ -62,6 +62,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/primaries",
     "cluster/primaries-old-node",
     "cluster/redis-hand-over",
+    "cluster/redis-partitions",
     "cluster/rehearsal",
     "cluster/retire",
     "cluster/service-updates",

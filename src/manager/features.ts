@@ -26,6 +26,7 @@ import { ONE_OFF_TASKS } from "./one-off/feature.js";
 import { PRE_START } from "./pre-start/feature.js";
 import { PUBLISH_ADDRESSES } from "./publish-addresses/feature.js";
 import { READINESS } from "./readiness/feature.js";
+import { SINGLE_PRIMARY } from "./readiness/single-primary.js";
 import { REHEARSAL } from "./rehearsal/feature.js";
 import { RESTARTS } from "./restarts/feature.js";
 import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/feature.js";
@@ -62,6 +63,7 @@ export const FEATURES: Features = combineFeatures([
   PRE_START,
   LIFECYCLE_HOOKS,
   READINESS,
+  SINGLE_PRIMARY,
   SIDECARS,
   ONE_OFF_TASKS,
   SCHEDULED_JOBS,

@@ -9,6 +9,7 @@ import { containerLabelOf, readWorkload } from "./workload.js";
 
 export const ON_UNHEALTHY_LABEL = "com.tswarm.on-unhealthy";
 export const PRIMARY_CHECK_LABEL = "com.tswarm.primary-check";
+export const SINGLE_PRIMARY_LABEL = `${PRIMARY_CHECK_LABEL}.single`;
 const INTERVAL_LABEL = `${PRIMARY_CHECK_LABEL}.interval`;
 const TIMEOUT_LABEL = `${PRIMARY_CHECK_LABEL}.timeout`;
 const RETRIES_LABEL = `${PRIMARY_CHECK_LABEL}.retries`;
@@ -46,6 +47,11 @@ export const READINESS_LABELS: readonly Label[] = [
     form: "a number from 1 to 999",
     parse: (text) => readRetries(text) !== undefined,
   }),
+  containerLabel(
+    SINGLE_PRIMARY_LABEL,
+    "whether only the newest of the tasks that pass the primary check gets traffic; false by default",
+    oneOf("true", "false"),
+  ),
 ];
 
 export function isReadinessLabel(name: string): boolean {
@@ -71,6 +77,10 @@ export function primaryCheckOf(task: TaskSpec | undefined): PrimaryCheck | undef
   };
 }
 
+export function hasSinglePrimary(task: TaskSpec | undefined): boolean {
+  return containerLabelOf(task, SINGLE_PRIMARY_LABEL) === "true" && primaryCheckOf(task) !== undefined;
+}
+
 /** Whether a task may run without getting traffic. */
 export function usesReadiness(task: TaskSpec | undefined): boolean {
   return keepsUnhealthy(task) || primaryCheckOf(task) !== undefined;
@@ -88,7 +98,7 @@ export function* readinessWithoutEffect(spec: ServiceSpec): Iterable<string> {
     yield `label ${ON_UNHEALTHY_LABEL} only keeps the unhealthy tasks of a job from being retried: remove it`;
   }
   if (containerLabelOf(task, PRIMARY_CHECK_LABEL) === undefined) {
-    for (const name of [INTERVAL_LABEL, TIMEOUT_LABEL, RETRIES_LABEL]) {
+    for (const name of [INTERVAL_LABEL, TIMEOUT_LABEL, RETRIES_LABEL, SINGLE_PRIMARY_LABEL]) {
       if (containerLabelOf(task, name) === undefined) continue;
       yield `label ${name} has no effect without the label ${PRIMARY_CHECK_LABEL}`;
     }

@@ -33,6 +33,13 @@ export function withReadinessNote(message: string, readiness: Readiness): string
 /** Begins the error of a standby whose primary check gives no answer. */
 export const PRIMARY_FAULT = "task: the primary check ";
 
+/** The error of a standby that passes its check. To earlier releases it is one more fault of that check. */
+export const SUPERSEDED = `${PRIMARY_FAULT}passes, but another task has taken its place`;
+
+export function isSuperseded(task: Pick<Task, "status">): boolean {
+  return readinessOf(task) === "standby" && task.status?.err === SUPERSEDED;
+}
+
 /** Whether the error of a running task only says why it gets no traffic. */
 export function isReadinessError(err: string): boolean {
   return err.startsWith("task: unhealthy: ") || err.startsWith(PRIMARY_FAULT);

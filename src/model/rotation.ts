@@ -1,8 +1,9 @@
 /** Puts what the checks say of a task into its rows. docs/design/rotation.md has the reasons. The module is pure. */
 import { type Endpoint, EndpointState, RotationRole } from "../api/generated/tswarm/v1/link.js";
+import type { Claimant } from "./primary-claims.js";
 import type { Readiness } from "./readiness.js";
 
-export interface Standing {
+export interface Standing extends Claimant {
   readonly readiness: Readiness;
   /** The last term that the task has had as a primary; 0 if it never was one. */
   readonly term: number;
@@ -26,11 +27,11 @@ export function getsTraffic(readiness: Readiness): boolean {
  */
 export function rotatedRow(row: Endpoint, standing: Standing | undefined): Endpoint {
   if (!standing || row.state === EndpointState.ENDPOINT_CONNECTED) return row;
-  const { readiness, term, hasPrimaryCheck } = standing;
+  const { readiness, term, hasPrimaryCheck, claim } = standing;
   const isStopping = row.state === EndpointState.ENDPOINT_DRAINING;
   const outOfRotation = hasPrimaryCheck ? EndpointState.ENDPOINT_CONNECTED : EndpointState.ENDPOINT_DRAINING;
   const state = getsTraffic(readiness) ? row.state : outOfRotation;
-  return { ...row, state, rotation: { role: ROLES[readiness], term, isStopping } };
+  return { ...row, state, rotation: { role: ROLES[readiness], term, isStopping, ...(claim && { claim }) } };
 }
 
 export function highestTerm(rows: Iterable<Endpoint>): number {

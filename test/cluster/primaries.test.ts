@@ -9,7 +9,8 @@ import { sandboxOfTask } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { DOUBT_MS } from "../../src/agent/link/primary-directory.js";
 import { resolveIn } from "../../src/agent/probe/dns-probe.js";
-import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL } from "../../src/model/readiness-checks.js";
+import { RESIGN_MS } from "../../src/model/primary-claims.js";
+import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL, SINGLE_PRIMARY_LABEL } from "../../src/model/readiness-checks.js";
 import { ask, Rotation } from "./rotation.js";
 import { running, withCluster } from "./with-cluster.js";
 
@@ -126,6 +127,64 @@ test.serial("the virtual IP and the ports follow the primary, whatever has becom
     t.regex(await ask(outsideToDead), ENDED);
     await web.rotation.until([H1, H3], [H3], 2);
     t.is(await ask(member, 100), "no answer", "a connection between members is left alone");
+  });
+});
+
+function singlePrimary(check: string): readonly string[] {
+  const settings = [`${PRIMARY_CHECK_LABEL}=${check}`, `${PRIMARY_CHECK_LABEL}.interval=200ms`];
+  return [...settings, `${SINGLE_PRIMARY_LABEL}=true`].flatMap((setting) => ["--env", setting]);
+}
+
+async function untilWhy(cluster: Cluster, pattern: RegExp): Promise<void> {
+  await cluster.until(`why says ${pattern}`, async () => {
+    return pattern.test((await cluster.outcomeMeanwhile(["why", "web"])).stdout);
+  });
+}
+
+test.serial("a superseded primary returns only when its successor has been a standby for a while", async (t) => {
+  await withCluster(t, "p1", SETTING, async (cluster) => {
+    using web = new Checked(cluster, [H2], singlePrimary);
+    await web.rotation.until(ALL, [H2], 3);
+    const pooled = await web.hold(H1, "web", H2);
+    cluster.pauseManager(H1);
+    web.pass(H3);
+    t.regex(await web.untilClosed(pooled), ENDED);
+    for (const host of [H2, H3]) await cluster.install(host);
+    await web.rotation.until(ALL, [H3], 3);
+
+    const failedMs = performance.now();
+    web.fail(H3);
+    await web.rotation.until(ALL, [H2], 3);
+    t.true(performance.now() - failedMs > RESIGN_MS);
+    web.pass(H3);
+    await web.rotation.until(ALL, [H3], 3);
+  });
+});
+
+test.serial("a new leader knows of a lost successor that no task has seen, and an operator decides", async (t) => {
+  await withCluster(t, "p2", SETTING, async (cluster) => {
+    // The tasks stay on nodes that are down, as those with volumes do.
+    const flags = ["--constraint", `node.hostname!=${H1}`, "--label", "tswarm.at-most-one=true"];
+    using web = new Checked(cluster, [H2], (check) => [...singlePrimary(check), ...flags]);
+    await web.rotation.until([H2, H3], [H2], 2);
+    const idOn = (host: string) => running(cluster, "web").find(({ node }) => node === host)!.id;
+    const first = idOn(H2);
+    t.regex(cluster.outcome(["task", "promote", idOn(H3)]).stderr, /does not pass its primary check/);
+    cluster.cut(H2);
+    web.pass(H3);
+    await untilWhy(cluster, /passes in .*on host3/);
+    cluster.cut(H3);
+    await cluster.install(H1);
+    cluster.heal(H2);
+    await untilWhy(cluster, new RegExp(`tsctl task promote ${first}`));
+    t.is(await ask(web.rotation.connectTo(H1)), "ECONNREFUSED");
+
+    cluster.control(["task", "promote", first]);
+    await web.holdPort(H1, H2);
+    t.regex(cluster.control(["events", "--since", "1h", "--until", "0s"]), new RegExp(`task promote ${first}`));
+    cluster.heal(H3);
+    await untilWhy(cluster, /host3\s+\(superseded/);
+    await web.rotation.until([H2, H3], [H2], 2);
   });
 });
 

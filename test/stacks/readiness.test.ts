@@ -7,6 +7,7 @@ import { FEATURES } from "../../src/manager/features.js";
 import { stepTask } from "../../src/manager/pre-start/step-job.js";
 import { neededPlugins } from "../../src/manager/scheduler/plugins.js";
 import { serviceLimits } from "../../src/model/docker-limits.js";
+import { FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import { primaryCheckOf, usesReadiness } from "../../src/model/readiness-checks.js";
 import { specWarnings } from "../../src/model/spec-warnings.js";
 import { processService, TestCluster } from "../manager/test-cluster.js";
@@ -41,6 +42,7 @@ for (const [name, keys] of Object.entries({ container: CONTAINER, process: PROCE
     [CHECK, '["CMD", "a"]', "it must not begin with CMD"],
     [`${CHECK}.interval`, "1", '"1" is not a duration from 100ms to 1h'],
     [`${CHECK}.timeout`, "10ms", '"10ms" is not a duration from 100ms to 1h'],
+    [`${CHECK}.single`, "yes", '"yes" is not true or false'],
     [`${CHECK}.retries`, "0", '"0" is not a number from 1 to 999'],
   ] as const) {
     test(`${label}=${value} of a ${name} is refused, unless the service has it already`, (t) => {
@@ -84,5 +86,16 @@ test("a node of the last release is not promoted while a service has a primary c
   const older = Node.fromPartial({ description: { hostname: "old", engine: { engineVersion: "0.3.0" } } });
   t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
     message: /older tswarm, which would ignore the label com.tswarm.primary-check of service db/,
+  });
+});
+
+test("a single primary needs nodes and managers that know more than the primary check", async (t) => {
+  const { task } = specOf({ [CHECK]: "a", [`${CHECK}.single`]: "true" }, PROCESS);
+  t.true(neededPlugins({ ...Task.fromPartial({}), spec: task }).some(({ name }) => name === "single-primary"));
+  const cluster = await TestCluster.start(t, 1);
+  await cluster.createService(processService("db", 0, { task: { runtime: task!.runtime } }));
+  const older = Node.fromPartial({ description: { engine: { labels: { [FEATURES_LABEL]: "readiness" } } } });
+  t.throws(() => cluster.manager.store.view((read) => checkPromotion(read, older, FEATURES)), {
+    message: /would ignore the label com.tswarm.primary-check.single of service db/,
   });
 });

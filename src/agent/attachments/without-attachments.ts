@@ -13,6 +13,7 @@ export function withoutAttachments(network: TaskNetwork & Required<Pick<TaskNetw
     activate: (task, options) => network.activate(task, options),
     setReadiness: (taskId, readiness) => network.setReadiness?.(taskId, readiness),
     confirmPrimary: (taskId, checkAgain) => network.confirmPrimary?.(taskId, checkAgain),
+    claimPrimary: (task, answer, checkAgain) => network.claimPrimary?.(task, answer, checkAgain) ?? true,
     drain: (task, options) => network.drain(task, options),
     withdraw: (taskId) => network.withdraw(taskId),
     release: (taskId) => network.release(taskId),

@@ -10,6 +10,8 @@ const RUNTIME_GRACE_MS = 60_000;
 /** A shell's exit statuses for a command that it cannot execute, and for one that it cannot find. */
 const CANNOT_RUN = 126;
 const NOT_FOUND = 127;
+/** The exit statuses of `timeout`, and of a command that SIGKILL or SIGTERM has ended. */
+const CUT_SHORT = [124, 137, 143];
 const TIMED_OUT: CheckResult = { status: undefined, output: "" };
 
 export interface PrimaryWatchOptions {
@@ -21,6 +23,8 @@ export interface PrimaryWatchOptions {
    * @param fault says why the check gave no answer, as when its program is missing; empty when it gave one
    */
   readonly onRole: (role: "primary" | "standby", fault: string) => void;
+  /** Called after every check, before `onRole`. @param passes undefined when the check gave no answer */
+  readonly onAnswer?: ((passes: boolean | undefined) => void) | undefined;
 }
 
 export class PrimaryWatch {
@@ -60,7 +64,7 @@ export class PrimaryWatch {
   }
 
   async #run(): Promise<void> {
-    const { clock, onRole } = this.#options;
+    const { clock, onRole, onAnswer } = this.#options;
     const { signal } = this.#stopped;
     let failures = 0;
     let answeredMs = clock.steady();
@@ -68,6 +72,7 @@ export class PrimaryWatch {
       this.#pause = new AbortController();
       const result = await this.#checkOnce();
       if (signal.aborted) return;
+      onAnswer?.(answerOf(result?.status));
       if (result) answeredMs = clock.steady();
       else if (clock.steady() - answeredMs < RUNTIME_GRACE_MS) continue;
       failures = result?.status === 0 ? 0 : failures + 1;
@@ -102,6 +107,10 @@ export class PrimaryWatch {
       });
     return { result, kill };
   }
+}
+
+function answerOf(status: number | undefined): boolean | undefined {
+  return status === undefined || [CANNOT_RUN, NOT_FOUND, ...CUT_SHORT].includes(status) ? undefined : status === 0;
 }
 
 function faultText(result: CheckResult | undefined, timeoutMs: number): string {

@@ -2,8 +2,9 @@
  * A directory's rows, with those primaries taken out of rotation that others have replaced. This node decides that alone, because the node of such a
  * primary may be unable to say anything.
  */
-import { EndpointState, RotationRole, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
+import { EndpointState, type PrimaryClaim, RotationRole, type RowUpdate } from "../../api/generated/tswarm/v1/link.js";
 import { getOrAdd } from "../../async/get-or-add.js";
+import { newestClaim } from "../../model/primary-claims.js";
 import { highestTerm } from "../../model/rotation.js";
 import type { Endpoint, EndpointDirectory } from "../cluster-view.js";
 import { isBackend, serviceKey } from "../network/rows/row-table.js";
@@ -14,16 +15,25 @@ export const DOUBT_MS = 2000;
 
 export type Verdict = "doubted" | "replaced";
 
-/** Returns the verdicts by row id. A primary without one is as its node says. @param rows those of one service on one network */
-export function judgePrimaries(rows: readonly Endpoint[]): ReadonlyMap<string, Verdict> {
+/**
+ * Returns the verdicts by row id. A primary without one is as its node says.
+ * @param rows those of one service on one network
+ * @param stored the claim in the service's row
+ */
+export function judgePrimaries(rows: readonly Endpoint[], stored?: PrimaryClaim): ReadonlyMap<string, Verdict> {
+  const claim = newestClaim([stored, ...rows.map(({ rotation }) => rotation?.claim)]);
   const term = highestTerm(rows);
   const primaries = rows.filter((row) => row.rotation?.role === RotationRole.ROLE_PRIMARY && isBackend(row));
   const hasAlternative = primaries.some(
     (row) => row.rotation!.term === term && row.state === EndpointState.ENDPOINT_ACTIVE && !row.isUnreachable,
   );
   const verdicts = new Map<string, Verdict>();
-  for (const { id, rotation, isUnreachable } of primaries) {
-    if (rotation!.term < term) verdicts.set(id, isUnreachable ? "replaced" : "doubted");
+  for (const { id, taskId, rotation, isUnreachable } of primaries) {
+    // A row that a leader has built has the term 0, and no claim.
+    const isSingle = claim !== undefined && (rotation!.claim !== undefined || rotation!.term === 0);
+    const ownTerm = Math.max(rotation!.term, isSingle ? claim.term : 0);
+    if (isSingle && claim.taskId !== taskId) verdicts.set(id, "replaced");
+    else if (ownTerm < term) verdicts.set(id, isUnreachable ? "replaced" : "doubted");
     else if (isUnreachable && hasAlternative) verdicts.set(id, "doubted");
   }
   return verdicts;
@@ -56,10 +66,10 @@ export class PrimaryDirectory {
     clearTimeout(this.#timer);
   }
 
-  #changed({ complete, endpoints, removedEndpointIds }: RowUpdate): void {
+  #changed({ complete, services, endpoints, removedEndpointIds }: RowUpdate): void {
     const ids = [...(complete ? this.#rotated.keys() : removedEndpointIds), ...endpoints.map(({ id }) => id)];
     const rows = this.#source.view().endpoints;
-    let isChanged = false;
+    let isChanged = services.length > 0 && this.#rotated.size > 0;
     for (const id of ids) {
       const row = rows.get(id);
       isChanged ||= row?.rotation !== undefined || this.#rotated.has(id);
@@ -74,8 +84,8 @@ export class PrimaryDirectory {
     const byService = new Map<string, Endpoint[]>();
     for (const row of this.#rotated.values()) getOrAdd(byService, serviceKey(row), () => []).push(row);
     const endsMs = new Map<string, number>();
-    for (const rows of byService.values()) {
-      for (const [id, verdict] of judgePrimaries(rows)) {
+    for (const [key, rows] of byService) {
+      for (const [id, verdict] of judgePrimaries(rows, this.#source.view().services.get(key)?.claim)) {
         const endMs = verdict === "replaced" ? nowMs : nowMs + DOUBT_MS;
         endsMs.set(id, Math.min(endMs, this.#endsMs.get(id) ?? endMs));
       }

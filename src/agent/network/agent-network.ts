@@ -10,6 +10,7 @@ import type { Log } from "../../log/log.js";
 import { bareAddress, withPrefixLength } from "../../model/address.js";
 import { ingressAttachment } from "../../model/ingress-attachment.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
+import type { PrimaryAnswer } from "../../model/primary-claims.js";
 import { assignedPorts } from "../../model/publish-rows.js";
 import type { Readiness } from "../../model/readiness.js";
 import type { EndpointDirectory } from "../cluster-view.js";
@@ -127,6 +128,10 @@ export class AgentNetwork implements TaskNetwork {
       });
       this.#reportPorts(update);
       this.#rows.rotation.rowsChanged(update.endpoints);
+      // The other listeners must get this update before the next.
+      for (const id of this.#rows.rotation.learnClaims(update.endpoints, update.services)) {
+        queueMicrotask(() => this.#publishAgain(id));
+      }
     });
     const local = this.#checkpoint.restore();
     this.#rows.continueAfter(local.revision ?? 0);
@@ -291,6 +296,11 @@ export class AgentNetwork implements TaskNetwork {
   confirmPrimary(taskId: string, checkAgain: () => void): void {
     const task = this.#tasks.get(taskId)?.task;
     if (task && this.#rows.rotation.confirm(task, checkAgain)) this.#publishAgain(taskId);
+  }
+
+  claimPrimary(task: Task, answer: PrimaryAnswer, checkAgain: () => void): boolean {
+    if (this.#rows.rotation.answer(task, answer, checkAgain)) this.#publishAgain(task.id);
+    return this.#rows.rotation.of(task.id)?.claim?.taskId === task.id;
   }
 
   async drain({ id }: Pick<Task, "id">, options: DrainOptions = {}): Promise<void> {

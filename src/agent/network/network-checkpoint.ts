@@ -54,7 +54,8 @@ export class NetworkCheckpoint {
   rowsChanged(update?: RowUpdate): void {
     // A crash must not bring back the row from before a port was restricted, nor an earlier primary.
     const isVital =
-      update?.services.some(({ restricted }) => restricted) || update?.endpoints.some(({ rotation }) => rotation);
+      update?.services.some(({ restricted, claim }) => restricted || claim) ||
+      update?.endpoints.some(({ rotation }) => rotation);
     if (isVital) this.#writeRows();
     this.#rowsTimer ??= setTimeout(() => {
       this.#rowsTimer = undefined;

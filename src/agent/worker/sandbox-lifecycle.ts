@@ -4,6 +4,7 @@ import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { PortStatus } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Log } from "../../log/log.js";
 import { taskTarget } from "../../model/http-targets.js";
+import type { PrimaryAnswer } from "../../model/primary-claims.js";
 import { assignedPorts } from "../../model/publish-rows.js";
 import type { Readiness } from "../../model/readiness.js";
 import { backOffMs, type Clock } from "../clock.js";
@@ -47,6 +48,12 @@ export interface TaskNetwork {
    * @param checkAgain called then, to run the next check without delay
    */
   confirmPrimary?(taskId: string, checkAgain: () => void): void;
+  /**
+   * Tells what a check has answered in a service with a single primary.
+   * @param checkAgain called when the result may have changed
+   * @returns whether the task holds the service's newest claim
+   */
+  claimPrimary?(task: Task, answer: PrimaryAnswer, checkAgain: () => void): boolean;
   /** Takes the task out of rotation; resolves when every node has applied that and its connections have finished, or at the deadlines. */
   drain(task: Task, options?: DrainOptions): Promise<void>;
   /** Withdraws the endpoints of a task that ended by itself, at once. */

@@ -6,15 +6,23 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { RESIGN_MS } from "../../model/primary-claims.js";
 import { withoutOutput } from "../../model/program-output.js";
 import {
   isReadinessError,
   type Readiness,
   readinessOf,
+  SUPERSEDED,
   withoutReadinessError,
   withReadinessNote,
 } from "../../model/readiness.js";
-import { keepsUnhealthy, type PrimaryCheck, primaryCheckOf, usesReadiness } from "../../model/readiness-checks.js";
+import {
+  hasSinglePrimary,
+  keepsUnhealthy,
+  type PrimaryCheck,
+  primaryCheckOf,
+  usesReadiness,
+} from "../../model/readiness-checks.js";
 import { ownerName } from "../../model/sidecars.js";
 import { execCheck } from "../health/exec-check.js";
 import { TaskHealth } from "../health/health-watch.js";
@@ -39,6 +47,10 @@ export class TaskChecks extends TaskHealth {
   /** What this agent has told the network last. */
   #told: Readiness | undefined;
   #hasBegun = false;
+  /** Whether the last check has passed while another task held the claim of a service with a single primary. */
+  #isSuperseded = false;
+  /** Since when the task has been a healthy standby whose check has always answered no. */
+  #standbySinceMs: number | undefined;
 
   /** @param amend changes the task's status */
   constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
@@ -78,9 +90,11 @@ export class TaskChecks extends TaskHealth {
     this.#watch ??= new PrimaryWatch(check, {
       clock: this.#deps.clock,
       run: (signal) => execCheck({ exec }, check.command, signal),
-      onRole: (role, fault) => {
+      onAnswer: hasSinglePrimary(this.#task().spec) ? (passes) => this.#claim(passes) : undefined,
+      onRole: (checked, fault) => {
+        const role = this.#isSuperseded ? "standby" : checked;
         this.#role = role;
-        this.#fault = fault;
+        this.#fault = this.#isSuperseded ? SUPERSEDED : fault;
         this.#report();
         if (role === "primary") this.#deps.network.confirmPrimary?.(this.#task().id, () => this.#watch?.contest());
       },
@@ -119,6 +133,21 @@ export class TaskChecks extends TaskHealth {
     return this.#illness === undefined ? this.#role : "unhealthy";
   }
 
+  #claim(passes: boolean | undefined): void {
+    const { clock, network } = this.#deps;
+    const nowMs = clock.steady();
+    const isStandby = passes === false && this.#readiness === "standby";
+    this.#standbySinceMs = isStandby ? (this.#standbySinceMs ?? nowMs) : undefined;
+    this.#isSuperseded = false;
+    if (passes === undefined) return;
+    const no = nowMs - (this.#standbySinceMs ?? nowMs) >= RESIGN_MS ? "resigned" : "no";
+    const isHolder = network.claimPrimary?.(this.#task(), passes ? "yes" : no, () => this.#watch?.contest()) ?? true;
+    this.#isSuperseded = passes && !isHolder;
+    if (passes || this.#fault !== SUPERSEDED) return;
+    this.#fault = "";
+    this.#report();
+  }
+
   #setIllness(reason: string | undefined): void {
     // Later failures do not replace the reason, because each status is an entry in the managers' log.
     this.#illness = reason === undefined ? undefined : this.#illness || reason;
@@ -130,7 +159,9 @@ export class TaskChecks extends TaskHealth {
     const before = this.#told;
     this.#tell();
     if (before !== undefined && before !== this.#told) {
-      const what = this.#illness ? withoutOutput(this.#illness) : `is ${this.#told} now`;
+      const what = this.#illness
+        ? withoutOutput(this.#illness)
+        : `is ${this.#isSuperseded ? "superseded" : this.#told} now`;
       this.#deps.log(`${taskLabel(this.#task())}: ${what}`);
     }
     this.#amend({});

@@ -9,7 +9,7 @@ import {
 import { ProcessSpec } from "../../api/generated-json/tswarm/v1/process.js";
 import { type HookKey, hooksOf } from "../../model/lifecycle-hooks.js";
 import { withoutLabelEntries } from "../../model/process-labels.js";
-import { keepsUnhealthy, PRIMARY_CHECK_LABEL, primaryCheckOf } from "../../model/readiness-checks.js";
+import { hasSinglePrimary, keepsUnhealthy, PRIMARY_CHECK_LABEL, primaryCheckOf } from "../../model/readiness-checks.js";
 import { secretVariablesOf, variableEntries } from "../../model/secret-variables.js";
 import { containerLabelOf, PROCESS_TYPE_URL, readWorkload, type Workload } from "../../model/workload.js";
 import type { NameOf } from "../names.js";
@@ -78,7 +78,7 @@ function primaryCheckText(task: TaskSpec | undefined): string {
   const check = primaryCheckOf(task);
   if (!check) return "";
   const times = `every ${check.intervalMs / 1000}s, timeout ${check.timeoutMs / 1000}s, ${check.retries} retries`;
-  return `${containerLabelOf(task, PRIMARY_CHECK_LABEL)} (${times})`;
+  return `${containerLabelOf(task, PRIMARY_CHECK_LABEL)} (${times}${hasSinglePrimary(task) ? ", single primary" : ""})`;
 }
 
 function commandOf(workload: Workload): readonly string[] {

@@ -4,7 +4,7 @@ import { byName, createdMs, taskName } from "../../client/objects.js";
 import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
-import { readinessOf } from "../../model/readiness.js";
+import { isSuperseded, readinessOf } from "../../model/readiness.js";
 import { usesReadiness } from "../../model/readiness-checks.js";
 import { RESOLVED_IMAGES_LABEL, recordedIds, recordText } from "../../model/service-images.js";
 import { isWanted } from "../../model/task-states.js";
@@ -134,6 +134,7 @@ function roleColumn(tasks: readonly Task[]): Column<TaskRow>[] {
 
 /** A task that was given up with its node keeps its last status for good. */
 function roleOf(task: Task): string {
+  if (isWanted(task) && isSuperseded(task)) return "superseded";
   return (usesReadiness(task.spec) && isWanted(task) && readinessOf(task)) || "";
 }
 

@@ -51,6 +51,12 @@ export const TASK_GROUP: GroupEntry = {
     },
     EXEC_ENTRY,
     {
+      usage: "promote <task>",
+      summary: "Give a superseded primary its service's traffic again",
+      details: "TASK must pass its primary check. It lacks the writes that only its successor has taken",
+      load: async () => (await import("./promote.js")).TASK_PROMOTE_COMMAND,
+    },
+    {
       usage: "stats [task...]",
       summary: "Display a live stream of task resource usage",
       load: async () => (await import("./usage.js")).TASK_STATS_COMMAND,

@@ -65,6 +65,7 @@ export const KINDS = table({
   "tasks-unhealthy": { group: "tasks" },
   "update-stalled": { group: "tasks" },
   "no-primary": {},
+  "two-primaries": {},
   "job-schedule": {},
   "job-run": {},
   "job-skipped": {},

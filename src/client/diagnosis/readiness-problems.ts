@@ -1,7 +1,9 @@
 /** Explains tasks that run without getting traffic: unhealthy ones, and standbys without a primary. This module is pure. */
 
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
+import { RESIGN_MS } from "../../model/primary-claims.js";
+import { isSuperseded, readinessOf, runsWithTraffic } from "../../model/readiness.js";
+import { hasSinglePrimary } from "../../model/readiness-checks.js";
 import { readUnhealthy } from "../../model/sentences.js";
 import { isWanted } from "../../model/task-states.js";
 import { serviceName } from "../objects.js";
@@ -29,19 +31,20 @@ export function unhealthyCause(serviceCase: ServiceCase, task: Task): Cause {
   return withCallees(serviceCase, cause, undefined);
 }
 
-/** Finds a service that has standbys, and no task that gets its traffic. */
+/** Finds a service that has standbys, and no task that gets its traffic; or two primaries instead of a single one. */
 export function primaryProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary: string): readonly Problem[] {
   const { snapshot, service, nowMs } = serviceCase;
   const tasks = slots.flatMap((slot) => slot.tasks);
   const running = tasks.filter((task) => snapshot.nodes.has(task.nodeId) && !isDown(snapshot.nodes.get(task.nodeId)));
   const standbys = running.filter((task) => readinessOf(task) === "standby");
-  if (standbys.length === 0 || running.some(runsWithTraffic)) return [];
+  if (standbys.length === 0 || running.some(runsWithTraffic)) return twoPrimaries(serviceCase, running, summary);
   // A task that keeps crashing must not begin the wait again and again.
   const steady = slots.flatMap((slot) => (slot.symptom?.kind === "failing" ? [] : slot.tasks));
   const sinceMs = Math.max(...[...standbys, ...steady].map(notedMs));
   if (nowMs - sinceMs < ELECTION_GRACE_MS) return [];
   const faulty = standbys.find((task) => task.status?.err);
   const name = serviceName(service);
+  const superseded = standbys.filter((task) => isWanted(task) && isSuperseded(task));
   const error = faulty && taskError(snapshot, faulty);
   return [
     {
@@ -56,6 +59,39 @@ export function primaryProblems(serviceCase: ServiceCase, slots: readonly Slot[]
       output: error?.output,
       command: tsctl(faulty ? "service inspect --pretty" : "service logs --tail 50", name),
       sinceMs,
+      ...(superseded.length > 0 && lostSuccessor(serviceCase, superseded)),
+    },
+  ];
+}
+
+function lostSuccessor(serviceCase: ServiceCase, superseded: readonly Task[]): Partial<Problem> {
+  const names = superseded.map((task) => placed(serviceCase, task)).join(" and ");
+  return {
+    cause:
+      `the primary check passes only in ${names}, whose successor is lost or has not been a standby for ` +
+      `${RESIGN_MS / 1000}s. Bring the successor back, or give up the writes that only it has`,
+    output: undefined,
+    command: tsctl("task promote", superseded[0]!.id),
+  };
+}
+
+function twoPrimaries(serviceCase: ServiceCase, running: readonly Task[], summary: string): readonly Problem[] {
+  const { service } = serviceCase;
+  const passing = running.filter((task) => isWanted(task) && (isSuperseded(task) || readinessOf(task) === "primary"));
+  if (passing.length < 2 || !hasSinglePrimary(service.spec?.task)) return [];
+  const names = passing.map(
+    (task) => placed(serviceCase, task) + (isSuperseded(task) ? " (superseded, no traffic)" : ""),
+  );
+  return [
+    {
+      kind: "two-primaries",
+      key: `service/${service.id}/primaries`,
+      severity: "warning",
+      subject: serviceSubject(service),
+      summary: `${summary}, but ${passing.length} are primaries`,
+      cause: `the primary check passes in ${names.join(" and ")}; the application has to demote all but one`,
+      command: tsctl("service logs --tail 50", serviceName(service)),
+      sinceMs: Math.max(...passing.map(notedMs)),
     },
   ];
 }

@@ -14,7 +14,7 @@ import { whyHeldBack } from "../../client/volumes/waiting-task.js";
 import { bareAddress } from "../../model/address.js";
 import { shortReference } from "../../model/image-reference.js";
 import { EVICTED_LABEL, errorOf } from "../../model/labels/task-label.js";
-import { readinessOf } from "../../model/readiness.js";
+import { isSuperseded, readinessOf } from "../../model/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../../model/task-states.js";
 import { capital, formatEnum } from "../../model/text/format.js";
 import { readWorkload } from "../../model/workload.js";
@@ -69,6 +69,7 @@ export function taskStatus(snapshot: ClusterSnapshot, task: Task): Status {
   if (snapshot.leaderless) return SEEN[taskAsSeen(task, snapshot.nodes, snapshot.leaderless)];
   if (isOnLostNode(snapshot, task)) return { tone: isWanted(task) ? "error" : "idle", text: "Node down" };
   if (isStopping(task)) return { tone: "busy", text: "Stopping" };
+  if (isSuperseded(task)) return { tone: "warning", text: "Superseded" };
   const readiness = readinessOf(task);
   if (readiness === "unhealthy") return { tone: "error", text: "Unhealthy" };
   if (readiness) {

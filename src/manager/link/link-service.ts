@@ -18,6 +18,7 @@ import {
 import { getOrAdd } from "../../async/get-or-add.js";
 import { oneLine } from "../../log/one-line.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
+import { hasSinglePrimary } from "../../model/readiness-checks.js";
 import { MAX_DRIFT_TEXT } from "../../model/traffic.js";
 import { bidirectional, type RequestListener, type ResponseStream } from "../../rpc/server-call.js";
 import { aborted, invalidArgument, unavailable } from "../../rpc/status-error.js";
@@ -34,6 +35,7 @@ import { changesScope, nodeScope } from "./node-scope.js";
 import type { PathWatch } from "./path-watch.js";
 import { ManagerRelayMachine } from "./relay-machine.js";
 import { serviceRows } from "./service-rows.js";
+import { CLAIMS, storeClaim } from "./stored-claims.js";
 
 /** What feeds the nodes' proxies over their links. */
 export interface ProxyLinks {
@@ -109,7 +111,7 @@ export class LinkService {
     const { store, clock } = this.#options;
     const { end } = store.viewAndWatch(
       (read) => this.#begin(read),
-      [{ kind: "service" }, { kind: "node" }, { kind: "network" }],
+      [{ kind: "service" }, { kind: "node" }, { kind: "network" }, CLAIMS.selector],
       (events) => {
         for (const event of events) this.#handleEvent(event);
         this.#flush.trigger();
@@ -271,6 +273,9 @@ export class LinkService {
     if (event.kind === "service") {
       if (event.action === "remove") this.#machine.serviceChanged(event.object.id, []);
       else this.#serviceChanged(event.object);
+    } else if (event.kind === "resource") {
+      const service = this.#options.store.view((read) => read.get("service", CLAIMS.of(event.object).serviceId));
+      if (service) this.#serviceChanged(service);
     } else if (event.kind === "node") {
       this.#dockerNodes.put(event.object.id, event.action === "remove" ? undefined : event.object);
       const { object: node, previous } = event;
@@ -302,7 +307,20 @@ export class LinkService {
   }
 
   #serviceChanged(service: Service): void {
-    this.#machine.serviceChanged(service.id, serviceRows(service, this.#ingressId));
+    const { id, spec } = service;
+    const claim = hasSinglePrimary(spec?.task) && this.#options.store.view((read) => CLAIMS.get(read, id)?.claim);
+    const rows = serviceRows(service, this.#ingressId);
+    this.#machine.serviceChanged(id, claim ? rows.map((row) => ({ ...row, claim })) : rows);
+  }
+
+  #storeClaims(published: readonly Endpoint[]): void {
+    const { store, log } = this.#options;
+    for (const { id, rotation } of published) {
+      const accepted = rotation?.claim && this.#machine.rows.endpoints.get(id);
+      if (!accepted) continue;
+      // The next leader gets the row again.
+      storeClaim(store, accepted).catch((error: Error) => log(`cannot store a new primary: ${error.message}`));
+    }
   }
 
   #accept(stream: ResponseStream<ManagerMessage>): RequestListener<AgentMessage> {
@@ -355,6 +373,7 @@ export class LinkService {
       case "update":
         this.#downNodes.release(nodeId);
         this.#gate.update(nodeId, message.value);
+        this.#storeClaims(message.value.endpoints);
         return;
       case "applied":
         this.#machine.applied(nodeId, message.value.revision);

@@ -21,7 +21,7 @@ import { hasHooks } from "../../model/lifecycle-hooks.js";
 import { hasNativeIpv6 } from "../../model/native-ipv6.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { publishingOf, restrictsPorts } from "../../model/publish-label.js";
-import { usesReadiness } from "../../model/readiness-checks.js";
+import { hasSinglePrimary, usesReadiness } from "../../model/readiness-checks.js";
 import { hasSecretVariables } from "../../model/secret-variables.js";
 import { ownerName } from "../../model/sidecars.js";
 import { hasOwnedTmpfs } from "../../model/tmpfs-options.js";
@@ -103,6 +103,8 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
   // It would kill an unhealthy task, and give a standby traffic.
   if (usesReadiness(task.spec)) needed.push({ type: "Feature", name: "readiness" satisfies Feature });
+  // It would give a superseded primary traffic again.
+  if (hasSinglePrimary(task.spec)) needed.push({ type: "Feature", name: "single-primary" satisfies Feature });
   // It would run the image's own command.
   if (isOneOff(task)) needed.push(ONE_OFFS);
   // It would look for a registry.

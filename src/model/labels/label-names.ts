@@ -12,7 +12,7 @@ export const LABEL_NAMES: readonly Label[] = [
   ...named({ places: ["service", "cluster"] }, `tswarm.placement.strategy`),
   ...named({ places: ["container"] }, `com.tswarm.privileged com.tswarm.devices com.tswarm.gpus com.tswarm.post-start
     com.tswarm.pre-stop com.tswarm.on-unhealthy com.tswarm.primary-check com.tswarm.primary-check.interval
-    com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.pull`),
+    com.tswarm.primary-check.timeout com.tswarm.primary-check.retries com.tswarm.primary-check.single com.tswarm.pull`),
   ...named({ places: ["service"], isInternal: true }, `tswarm.placement.platforms tswarm.migration.hold
     tswarm.stack.stopped com.tswarm.wide-integers tswarm.pre-start.of tswarm.resolved-images
     tswarm.docker-socket-default`),

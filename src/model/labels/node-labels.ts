@@ -88,6 +88,7 @@ export const FEATURES = [
   "lifecycle-hooks",
   "native-ipv6",
   "readiness",
+  "single-primary",
   "rehearsal",
   "one-off-tasks",
   "route-conditions",

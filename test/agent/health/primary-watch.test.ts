@@ -12,9 +12,11 @@ function begin(t: ExecutionContext) {
   const clock = new FakeClock();
   const runs: { signal: AbortSignal; resolve: (result: CheckResult) => void; reject: (error: Error) => void }[] = [];
   const said: string[] = [];
+  const answers: (boolean | undefined)[] = [];
   const watch = new PrimaryWatch(CHECK, {
     clock,
     run: (signal) => new Promise((resolve, reject) => runs.push({ signal, resolve, reject })),
+    onAnswer: (passes) => answers.push(passes),
     onRole: (role, fault) => said.push(fault ? `${role}: ${fault}` : role),
   });
   t.teardown(() => watch.stop());
@@ -30,7 +32,7 @@ function begin(t: ExecutionContext) {
     await pass(CHECK.intervalMs);
     return said.splice(0).join();
   };
-  return { runs, said, pass, end };
+  return { runs, said, answers, pass, end };
 }
 
 test("one pass makes a primary, and only failures in a row make a standby", async (t) => {
@@ -54,4 +56,11 @@ test("a primary keeps its role for a minute while its engine is away", async (t)
   await end(0);
   for (let second = 1; second < 62; second++) t.is(await end(away), "");
   t.is(await end(away), "standby: task: the primary check cannot be started");
+});
+
+test("a check that times out, is killed or cannot run has not answered no", async (t) => {
+  const { answers, pass, end } = begin(t);
+  for (const result of [0, 1, 124, 127, 137, new TaskError("the engine does not answer", false)]) await end(result);
+  await pass(CHECK.timeoutMs);
+  t.deepEqual(answers, [true, false, ...Array(5).fill(undefined)]);
 });

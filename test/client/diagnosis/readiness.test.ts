@@ -4,6 +4,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
 import { observe } from "../../../src/manager/notifications/conditions.js";
+import { SUPERSEDED } from "../../../src/model/readiness.js";
 import { DOWN, NOW_MS, node, service, type TaskFacts, task } from "./sample-cluster.js";
 
 const PRIMARY = { message: "started; primary" };
@@ -14,10 +15,20 @@ const UNHEALTHY = {
 };
 
 function examine(...members: readonly TaskFacts[]) {
+  return examineWith({}, members);
+}
+
+function examineWith(labels: Readonly<Record<string, string>>, members: readonly TaskFacts[]) {
+  const runtime = { $case: "container", value: { image: "db", labels } } as const;
   const db = service(
     "db",
-    {},
-    { spec: { mode: { $case: "replicated", value: { replicas: members.length } }, annotations: { name: "db" } } },
+    { runtime },
+    {
+      spec: {
+        mode: { $case: "replicated", value: { replicas: members.length } },
+        annotations: { name: "db" },
+      },
+    },
   );
   const tasks = members.map((facts, at) => task(db, { slot: at + 1, on: `h${at + 1}`, ...facts }));
   const snapshot = snapshotOf({ nodes: [node("h1"), node("h2"), node("lost", DOWN)], services: [db], tasks });
@@ -27,6 +38,7 @@ function examine(...members: readonly TaskFacts[]) {
 
 for (const [title, members] of Object.entries<readonly TaskFacts[]>({
   "a primary and a standby": [PRIMARY, STANDBY],
+  "two primaries of a service that may have several": [PRIMARY, PRIMARY],
   "a change of the primary": [{ ...STANDBY, changed: 5 }, STANDBY],
   "a primary that is stopping": [{ ...PRIMARY, desired: TaskState.SHUTDOWN }, STANDBY],
   "a primary that has just stopped": [{ state: TaskState.SHUTDOWN, changed: 5 }, STANDBY],
@@ -72,3 +84,18 @@ for (const how of ["exited with status 127", "took longer than 3s"]) {
     t.deepEqual(sent, [cause]);
   });
 }
+
+const SINGLE = { "com.tswarm.primary-check": "is-primary", "com.tswarm.primary-check.single": "true" };
+const OLD_PRIMARY = { ...STANDBY, err: SUPERSEDED };
+
+test("two primaries are named where there should be a single one", (t) => {
+  for (const other of [OLD_PRIMARY, PRIMARY]) {
+    t.like(examineWith(SINGLE, [other, PRIMARY]).problems, [{ summary: "2 of 2 replicas run, but 2 are primaries" }]);
+  }
+  t.deepEqual(examineWith(SINGLE, [STANDBY, PRIMARY]).problems, []);
+});
+
+test("the command that decides is named when the successor is lost", (t) => {
+  const { problems } = examineWith(SINGLE, [STANDBY, OLD_PRIMARY, { ...PRIMARY, on: "lost" }]);
+  t.regex(`${problems[0]?.cause}: ${problems[0]?.command}`, /only in db.2 on h2, .*: tsctl task promote \S+$/);
+});

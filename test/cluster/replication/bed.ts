@@ -72,7 +72,7 @@ export class Bed {
       return password;
     });
     this.note("the deployment begins");
-    const deploy = ["stack", "deploy", "--strict", "--build", "-c", "compose.yaml", database.name];
+    const deploy = ["stack", "deploy", "--strict", "--build", "-c", database.file ?? "compose.yaml", database.name];
     await run(process.execPath, [TSCTL, "-s", cluster.socket, ...deploy], { env, cwd: folder });
     await this.#untilUp();
     if (database.prepare) await this.ask("exec", database.groups[0]![0]!, "--", ...database.prepare);
@@ -131,6 +131,13 @@ export class Bed {
     await this.cluster.powerOff(host);
   }
 
+  /** Disconnects a host from all others, until `cluster.heal`. */
+  cut(host: string): void {
+    this.note(`${host} is cut off`);
+    this.#desk = HOSTS.find((other) => other !== host)!;
+    this.cluster.cut(host);
+  }
+
   async powerOn(host: string): Promise<void> {
     this.note(`${host} boots`);
     const engine = this.cluster.engines.of(host);
@@ -140,9 +147,8 @@ export class Bed {
     await this.cluster.startDaemon(host);
   }
 
-  /** Waits until a write that begins from now on is acknowledged. */
-  async untilWritten(): Promise<void> {
-    const sinceMs = Date.now();
+  /** Waits until a write that begins after a moment is acknowledged. */
+  async untilWritten(sinceMs = Date.now()): Promise<void> {
     await this.until("a write is acknowledged", () => (this.writes.acknowledged.at(-1)?.begunMs ?? 0) > sinceMs);
   }
 
@@ -154,8 +160,8 @@ export class Bed {
   }
 
   /** Returns the ids of the acknowledged writes that some member lacks, although it has had time to catch up. */
-  async lostWrites(): Promise<readonly string[]> {
-    const ids = this.writes.acknowledged.map(({ id }) => id);
+  async lostWrites(sinceMs = 0): Promise<readonly string[]> {
+    const ids = this.writes.acknowledged.filter(({ begunMs }) => begunMs > sinceMs).map(({ id }) => id);
     const lost = new Set<string>();
     for (const member of this.database.groups[0]!) {
       let missing = ids;

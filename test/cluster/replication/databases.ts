@@ -5,6 +5,8 @@ export interface Database {
   readonly name: string;
   /** The project's folder with compose.yaml and the Dockerfile. */
   readonly folder: string;
+  /** Another Compose file of that folder. */
+  readonly file?: string;
   /** The files of its secrets. The writer has the first password. */
   readonly secrets: readonly string[];
   /** The members that share a budget of one, as service and slot. Those of the first group hold the rows. */
@@ -74,6 +76,14 @@ export const REDIS: Database = {
   host: "db",
   list: ["redis-cli", "smembers", "writes"],
   isPrimary: "redis-cli role | grep -x master",
+};
+
+export const SENTINEL: Database = {
+  ...REDIS,
+  file: "sentinel.yaml",
+  protocol: "redisUnpooled",
+  groups: [slots("redis_db"), slots("redis_sentinel")],
+  isPrimary: "redis-cli info replication | grep -c state=online | grep -x 2",
 };
 
 export function servicesOf({ groups }: Database): readonly string[] {

@@ -2,7 +2,7 @@
 //   write ID BEGUN ENDED   for each acknowledged write, with times in ms since 1970
 //   primary TIME           when a new connection has reached a PostgreSQL that is no standby
 //   error TIME MESSAGE
-// usage: PASSWORD=… writer.mjs postgres|etcd|mariadb|redis NAME FILE
+// usage: PASSWORD=… writer.mjs postgres|etcd|mariadb|redis|redisUnpooled NAME FILE
 import { spawn } from "node:child_process";
 import { appendFileSync } from "node:fs";
 import { Agent, request } from "node:http";
@@ -66,6 +66,17 @@ const CLIENTS = {
     const socket = connect(6379, host);
     const ask = dialogue(socket, socket);
     return { write: (id) => ask(`SADD writes ${id}`, ":1"), close: () => socket.destroy() };
+  },
+
+  /** Each write has a connection of its own, so any task in the load balancer gets some. */
+  redisUnpooled() {
+    let client;
+    const write = (id) => {
+      client?.close();
+      client = CLIENTS.redis();
+      return client.write(id);
+    };
+    return { write, close: () => client.close() };
   },
 };
 

@@ -24,7 +24,11 @@ export class RowPublisher {
     this.#directory = directory;
     this.#owner = owner;
     this.#now = now;
-    this.rotation = new OwnRotation(() => directory.view().endpoints.values(), now);
+    this.rotation = new OwnRotation(
+      () => directory.view().endpoints.values(),
+      now,
+      () => directory.view().services.values(),
+    );
   }
 
   /** The revision of the newest row. */
