@@ -200,11 +200,12 @@ const MANAGER: readonly Folder[] = [
   },
   { folder: "budgets", imports: `${CORE} volumes`, reason: "the budget can be overridden for a volume's operation" },
   { folder: "one-off", imports: `${CORE} volumes`, reason: "a one-off task reads a pinned volume on its node" },
+  { folder: "standalone", imports: `${CORE} volumes`, reason: "only a container on the pinned copy is in the way" },
   { folder: "sidecars", imports: `${CORE} volumes`, reason: "the volumes of a sidecar tie its owner to a node" },
   {
     folder: "features.ts",
     imports:
-      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off successors",
+      "feature.ts default-encryption failure-logs history holds cluster-images images ipv6-egress lan-networks lifecycle-hooks load-balancing local-view native-ipv6 publish-addresses readiness rehearsal restarts schedules secret-variables sockets tmpfs-owners ingress notifications volumes budgets sidecars one-off standalone successors",
     reason: "one list names the features",
   },
   {

@@ -68,6 +68,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/service-updates",
     "cluster/sidecars",
     "cluster/slow-init",
+    "cluster/standalone-containers",
     "cluster/task-churn",
     "cluster/volume-upgrade",
     "cluster/vpn",

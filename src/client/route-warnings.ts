@@ -1,24 +1,27 @@
-/** Finds what users should know about HTTP routes and native ports before a service is created or changed. */
+/** Finds what users should know about HTTP routes, ports and shared volumes before a service is created or changed. */
 import { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { CheckChangesRequest, CheckChangesResponse, PlannerService } from "../api/generated/tswarm/v1/planner.js";
 import { HTTP_HOST_LABEL, hasSameHttpLabels } from "../model/http-routes.js";
 import { newNativePorts } from "../model/native-ports.js";
 import { openedRoute } from "../model/route-opening.js";
+import { newlyPublished, newlyWritten } from "../model/standalone-containers.js";
 import { type Connection, RpcError } from "./connection.js";
 import { unlessFailed } from "./failure.js";
 import { Status } from "./rpc/status.js";
 import type { ServiceChange } from "./volumes/check-service.js";
 
 /**
- * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routed services and new native ports.
+ * Returns the warnings about a change; none when it is going to be refused. The leader is asked only about routes, new ports and new volumes.
  * @throws RpcError, also when the leader would ignore new routes
  */
 export async function routeWarnings(connection: Connection, change: ServiceChange): Promise<readonly string[]> {
   if (
     !hasHost(change.spec) &&
     !hasHost(change.current?.spec) &&
-    newNativePorts(change.spec, change.current?.spec).length === 0
+    [newNativePorts, newlyPublished, newlyWritten].every(
+      (added) => added(change.spec, change.current?.spec).length === 0,
+    )
   )
     return [];
   const answer = await tryChange(connection, change);

@@ -33,6 +33,7 @@ import { RESTORE_PAUSES, RUN_TIMEOUTS, SCHEDULED_JOBS } from "./schedules/featur
 import { SECRET_VARIABLES } from "./secret-variables/feature.js";
 import { SIDECARS } from "./sidecars/feature.js";
 import { SOCKETS } from "./sockets/feature.js";
+import { STANDALONE_CONTAINERS } from "./standalone/feature.js";
 import { SUCCESSORS } from "./successors/feature.js";
 import { TMPFS_OWNERS } from "./tmpfs-owners/feature.js";
 import { HOST_DIRECTORIES } from "./volumes/directory-feature.js";
@@ -54,6 +55,7 @@ export const FEATURES: Features = combineFeatures([
   ROUTE_CONDITIONS,
   HOST_DIRECTORIES,
   VOLUMES,
+  STANDALONE_CONTAINERS,
   BACKUPS,
   BACKUP_MAKERS,
   DUMP_LOADS,

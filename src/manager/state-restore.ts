@@ -11,6 +11,8 @@ export interface StateRestore {
   readonly timeMs: number;
   /** Whether the copy runs beside the original, and must not act in its place. */
   readonly isRehearsal: boolean;
+  /** The manager that made the backup, whose place the host takes. Releases up to 0.4.0 did not note it. */
+  readonly nodeId?: string;
 }
 
 /** A restore that the store may not know of yet. */

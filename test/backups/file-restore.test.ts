@@ -40,8 +40,11 @@ test("a locked cluster of two managers comes back from a file, on another host",
     for (const host of HOSTS) cluster.leave(host);
     const stateDir = cluster.stateDir("host2");
     rmSync(stateDir, { recursive: true });
-    const restore = (flags: readonly string[], input = "") =>
-      spawnSync(DAEMON, ["restore", "-d", stateDir, ...flags, file], { encoding: "utf8", input });
+    const restore = (flags: readonly string[], input = "") => {
+      const command = [DAEMON, "restore", "-d", stateDir, ...flags, file];
+      const [program, ...args] = cluster.engines.command(cluster.host("host2"), command);
+      return spawnSync(program!, args, { encoding: "utf8", input });
+    };
     t.regex(restore([], "password").stderr, /not a valid backup key/);
     t.regex(restore(["--key-file", keyText.trim()]).stderr, /--key-file: cannot read the file \(ENOENT\)\n$/);
     t.regex(restore([], keyText).stdout, /start tswarmd\n +tsctl unlock\n +tsctl init --force-new-cluster\n/);

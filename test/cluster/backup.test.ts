@@ -38,9 +38,9 @@ test("a lost cluster comes back from its backup, with its services, secrets and 
     // The cluster's only manager is lost, including its disk.
     const nodeId = cluster.nodeId("host1");
     const restore = (backup: string, keyFile = key) => {
-      const { status, stderr } = spawnSync(DAEMON, ["restore", "-d", stateDir, "--key-file", keyFile, backup], {
-        encoding: "utf8",
-      });
+      const command = [DAEMON, "restore", "-d", stateDir, "--key-file", keyFile, backup];
+      const [program, ...args] = cluster.engines.command(cluster.host("host1"), command);
+      const { status, stderr } = spawnSync(program!, args, { encoding: "utf8" });
       return { status, stderr };
     };
     t.regex(restore(file).stderr, /another tswarmd .* is using the state directory.*stop it first/);

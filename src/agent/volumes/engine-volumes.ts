@@ -2,8 +2,9 @@
 import { existsSync, mkdirSync, opendirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
 import { NODE_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../model/labels/spec-labels.js";
-import { boundDevice, cleanPath, isWithin } from "../../model/volume-directories.js";
+import { boundDevice, cleanPath, directoryOf, isWithin } from "../../model/volume-directories.js";
 import { syncFolder } from "../../security/at-rest/durable-folder.js";
 import { Semaphore } from "../concurrency.js";
 import { keepAnonymousVolumes } from "../engine/anonymous-volumes.js";
@@ -22,6 +23,7 @@ import {
   type VolumeUser,
   volumeInUse,
 } from "./contract.js";
+import { type ContainerUse, describeStandalone, type UseQuestion } from "./standalone-containers.js";
 import { heldTaskId, holdVolumes, releaseVolumes } from "./volume-holder.js";
 
 interface EngineVolume {
@@ -31,16 +33,6 @@ interface EngineVolume {
   readonly CreatedAt?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly Options?: Readonly<Record<string, string>> | null;
-}
-
-interface ContainerUse {
-  readonly Id: string;
-  readonly State?: string;
-  readonly Names?: readonly string[] | null;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly Mounts?:
-    | readonly { readonly Type: string; readonly Name?: string; readonly Source?: string; readonly RW?: boolean }[]
-    | null;
 }
 
 /** The limit on concurrent mounts for tasks: each creates a container, and more at once do not make an engine faster. */
@@ -119,8 +111,7 @@ export class EngineVolumes implements VolumeStore {
   /** Lists the running containers that mount a directory of the host, or a part of it, and belong to no task. @throws VolumeError */
   async foreignUsers(path: string, withReaders: boolean): Promise<readonly VolumeReference[]> {
     const running = this.#client.json<readonly ContainerUse[]>({ path: "/containers/json" });
-    const [containers, volumes] = await withVolumeErrors(Promise.all([running, this.#all()]));
-    const devices = new Map(volumes.map(({ Name, Driver, Options }) => [Name, boundDevice(Driver, Options ?? {})]));
+    const [containers, devices] = await withVolumeErrors(Promise.all([running, this.#devices()]));
     const mountsIt = ({ Mounts }: ContainerUse) =>
       Mounts?.some(
         ({ Name = "", Source = "", RW }) =>
@@ -128,6 +119,17 @@ export class EngineVolumes implements VolumeStore {
       );
     const references = containers.filter(mountsIt).map((container) => this.#referenceOf(container));
     return references.filter(({ taskId, isRunning }) => taskId === undefined && isRunning);
+  }
+
+  /** Tasks of Docker's swarm, or of a node that this host was before, count as standalone too. @throws VolumeError */
+  async standaloneUsers(question: UseQuestion): Promise<readonly StandaloneContainer[]> {
+    const request = { path: "/containers/json", query: { all: question.volumes.length > 0 ? "1" : "0" } };
+    const listed = await withVolumeErrors(this.#client.json<readonly ContainerUse[]>(request));
+    const others = listed.filter((one) => this.#referenceOf(one).taskId === undefined);
+    const needsDevices = others.length > 0 && question.volumes.some((name) => directoryOf(name) !== undefined);
+    const devices = needsDevices ? await withVolumeErrors(this.#devices()) : new Map<string, string>();
+    const described = others.map((one) => describeStandalone(this.#client, one, question, devices));
+    return (await withVolumeErrors(Promise.all(described))).filter((one) => one !== undefined);
   }
 
   /** Returns the directory in which the engine keeps its data. @throws VolumeError */
@@ -183,6 +185,11 @@ export class EngineVolumes implements VolumeStore {
       taskId: heldFor ?? (isOfNode ? labels[TASK_LABEL] : undefined),
       isRunning: heldFor === undefined && !STOPPED_STATES.includes(container.State ?? ""),
     };
+  }
+
+  /** Returns the directories that volumes with o=bind show, by the volumes' names. */
+  async #devices(): Promise<ReadonlyMap<string, string | undefined>> {
+    return new Map((await this.#all()).map(({ Name, Driver, Options }) => [Name, boundDevice(Driver, Options ?? {})]));
   }
 
   async #all(): Promise<readonly EngineVolume[]> {

@@ -4,8 +4,10 @@ import { existsSync, mkdirSync, realpathSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { Mount } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { StandaloneContainer } from "../../api/generated/tswarm/v1/volumes.js";
 import { unlessMissing } from "../../host/missing-file.js";
 import { PHRASE } from "../../model/sentences.js";
+import { isRival, rivalText, type WrittenVolume } from "../../model/standalone-containers.js";
 import { directoryOf } from "../../model/volume-directories.js";
 import { EngineClient } from "../engine/engine-client.js";
 import { chooseVolumeStore } from "./choose-store.js";
@@ -25,6 +27,7 @@ import { FolderVolumes } from "./folder-volumes.js";
 import { isVolume, volumeDraft, withOwnVolumes } from "./mounted-volume.js";
 import { MoveClaims } from "./move-claims.js";
 import { directoryUsers } from "./plain-volume.js";
+import type { UseQuestion } from "./standalone-containers.js";
 
 export interface NodeVolumesOptions {
   readonly stateDir: string;
@@ -172,6 +175,24 @@ export class NodeVolumes {
       const advice = `restore it, or start empty with "tsctl volume release ${name}"`;
       throw new VolumeError(`volume ${name} ${PHRASE.volumeMissing}: ${advice}`, "missing");
     }
+  }
+
+  /** Lists the containers that use some volumes or ports, and are no tasks. @throws VolumeError */
+  async standaloneUsers({ volumes, ports }: UseQuestion): Promise<readonly StandaloneContainer[]> {
+    // To the engine, the name of a volume in the node's own folder means another one.
+    const question = { volumes: volumes.filter((name) => !this.#folder.has(name)), ports };
+    if (question.volumes.length + ports.length === 0 || !this.#hasEngine()) return [];
+    return this.#engine!.standaloneUsers(question);
+  }
+
+  /** Says which container keeps a server from starting on its volumes. @throws VolumeError */
+  async rivalOf(served: readonly WrittenVolume[]): Promise<string | undefined> {
+    const containers = await this.standaloneUsers({ volumes: served.flatMap(({ names }) => names), ports: [] });
+    for (const volume of served) {
+      const rival = containers.find((one) => one.isRunning && isRival(volume, one));
+      if (rival) return rivalText(volume, rival, "this node");
+    }
+    return undefined;
   }
 
   /** Gives directories of the host to a task, which mounts them as its service says. None is created. @throws VolumeError */

@@ -6,6 +6,7 @@ import { hostAccessRefusal, volumeHostAccess } from "../../model/host-access.js"
 import { failedPrecondition, StatusError } from "../../rpc/status-error.js";
 import { type CallHandler, unaryHandler } from "../calls/call-handler.js";
 import { type Volume, VolumeError, type VolumeProblem } from "./contract.js";
+import { copyIds } from "./copy-ids.js";
 import { findDirectories } from "./local-directories.js";
 import type { NodeVolumes } from "./node-volumes.js";
 import { measureVolumes, type VolumeUsage } from "./volume-usage.js";
@@ -20,8 +21,11 @@ const CODES: Readonly<Record<VolumeProblem, status>> = {
   away: status.UNAVAILABLE,
 };
 
-/** @param noHostAccess whether only plain volumes may be created */
-export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readonly CallHandler[] {
+/**
+ * @param noHostAccess whether only plain volumes may be created
+ * @param listeners returns the ports of the host's own programs
+ */
+export function volumeAccess(volumes: NodeVolumes, noHostAccess = false, listeners = () => ""): readonly CallHandler[] {
   const { create, list, remove } = VolumeAccessService;
   return [
     unaryHandler(create, async ({ name, driver, options, labels }) => {
@@ -29,7 +33,7 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readon
       if (access !== undefined) throw failedPrecondition(hostAccessRefusal(access));
       return { volume: toNodeVolume(await withStatusErrors(volumes.create({ name, driver, options, labels }))) };
     }),
-    unaryHandler(list, async ({ name, withUsage, directories: question }) => {
+    unaryHandler(list, async ({ name, withUsage, withCopyIds, directories: question }) => {
       const { names = [], keeps } = question ?? {};
       const [listed, searched] = await Promise.all([
         withStatusErrors(volumes.list(name || undefined)),
@@ -38,7 +42,8 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readon
       const { vacant, refusals, problem = listed.problem ?? "" } = searched;
       const found = [...listed.volumes.filter((one) => !names.includes(one.name)), ...searched.volumes];
       const usage = withUsage ? await measureVolumes(found, USAGE_LIMIT_MS) : undefined;
-      const answer = found.map((volume) => toNodeVolume(volume, usage?.get(volume.name)));
+      const ids = withCopyIds ? await copyIds(found) : undefined;
+      const answer = found.map((one) => ({ ...toNodeVolume(one, usage?.get(one.name)), copyId: ids?.get(one.name) }));
       return { volumes: answer, problem, ...(question && { directories: { vacant, refusals } }) };
     }),
     unaryHandler(remove, async ({ name }) => {
@@ -46,6 +51,10 @@ export function volumeAccess(volumes: NodeVolumes, noHostAccess = false): readon
       return {};
     }),
     unaryHandler(VolumeAccessService.findDirectories, ({ paths }) => findDirectories(noHostAccess ? [] : paths)),
+    unaryHandler(VolumeAccessService.findUsers, async (question) => ({
+      containers: await withStatusErrors(volumes.standaloneUsers(question)),
+      listeners: listeners(),
+    })),
   ];
 }
 

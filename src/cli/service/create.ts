@@ -21,13 +21,13 @@ export const createService: Action = async (invocation) => {
   const found = await findForDraft(invocation, connection, draft);
   const spec = completeDraft(draft, found);
   await checkAlgorithmSupport(connection, spec);
-  await warnOfVolumes(invocation, connection, { current: undefined, spec });
+  const said = await warnOfVolumes(invocation, connection, { current: undefined, spec });
   const { service, report } = await writeNewService(connection, spec, { resolve: resolveFor(draft.image) });
   warnOfImages(invocation, report, found.image);
   if (service === undefined) throw new CommandError("the manager created the service but returned no ID");
   const name = spec.annotations?.name ?? "";
   printChanged(invocation, [{ id: service.id, name }], "id");
-  await warnOfPorts(invocation, connection, spec);
+  await warnOfPorts(invocation, connection, spec, undefined, said);
   return waiting.detach ? undefined : waitForService(invocation, connection, { id: service.id, name }, waiting);
 };
 

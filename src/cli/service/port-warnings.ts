@@ -63,12 +63,16 @@ function leaderWarnings(nodes: readonly Node[]): readonly string[] {
   return [`its ports may be open on all addresses, because the leader, ${nodeName(leader)}, runs ${runs}`];
 }
 
-/** Warns about the ports of a service that was just created or changed, and only about ports that it did not have before. */
+/**
+ * Warns about the ports of a service that was just created or changed, and only about ports that it did not have before.
+ * @param said the warnings before the change, which are not repeated
+ */
 export async function warnOfPorts(
   { terminal }: Invocation,
   connection: Connection,
   spec: ServiceSpec | undefined,
   before?: ServiceSpec,
+  said: readonly string[] = [],
 ): Promise<void> {
   const keyIn = (one: ServiceSpec | undefined) => {
     const { addressesOf } = restrictionOf(one);
@@ -81,5 +85,7 @@ export async function warnOfPorts(
     (port) => (port.publishedPort > 0 || isRestricted) && !known.has(key(port)),
   );
   if (fresh.length === 0) return;
-  for (const line of portWarnings(fresh, spec, await listNodes(connection))) terminal.writeError(`${visible(line)}\n`);
+  for (const line of portWarnings(fresh, spec, await listNodes(connection))) {
+    if (!said.some((text) => text.endsWith(line))) terminal.writeError(`${visible(line)}\n`);
+  }
 }

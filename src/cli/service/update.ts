@@ -36,6 +36,7 @@ export const updateService: Action = async (invocation) => {
   const service = await findService(connection, name);
   refuseImageAsArgument(service, command);
   let after: ServiceSpec | undefined;
+  let said: readonly string[] = [];
   if (rollback) {
     await rollBack(invocation, connection, service);
   } else if (isChange) {
@@ -43,7 +44,7 @@ export const updateService: Action = async (invocation) => {
     if (service.spec) {
       const spec = update.apply(service.spec, found);
       await checkAlgorithmSupport(connection, spec, service.spec);
-      await warnOfVolumes(invocation, connection, { current: service, spec });
+      said = await warnOfVolumes(invocation, connection, { current: service, spec });
       await warnOfUpdate(invocation, connection, service, spec, "update");
     }
     const change = (spec: ServiceSpec) => {
@@ -56,7 +57,7 @@ export const updateService: Action = async (invocation) => {
   await applyBudgetFlag(invocation, connection, { $case: "serviceId", value: service.id });
   const changed = { id: service.id, name: serviceName(service) };
   printChanged(invocation, [changed], "name");
-  await warnOfPorts(invocation, connection, after, service.spec);
+  await warnOfPorts(invocation, connection, after, service.spec, said);
   if (waiting.detach) return undefined;
   return waitForService(invocation, connection, { ...changed, rollbackWanted: !isChange }, waiting);
 };

@@ -148,6 +148,7 @@ function startCause(serviceCase: ServiceCase, task: Task, err: string): Cause {
     const blames = { kind: "node", id: node.id, effect: "cannot start there" } as const;
     return { text, command: onHost(node, "tsctl doctor"), blames };
   }
+  if (node && says(err, "rivalContainer")) return { text, command: onHost(node, "docker ps") };
   const restore = restoreAdvice(snapshot, readMissingVolume(err));
   if (restore) return { text: `${text}; ${restore.backup} can be restored`, command: restore.command };
   const rollBack = rollBackCommand(serviceCase);

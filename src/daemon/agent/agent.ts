@@ -314,7 +314,7 @@ export class Agent {
     this.#calls = new CallServer(
       [
         ...taskAccess(assigned.controller, assigned.tasks),
-        ...volumeAccess(volumes, noHostAccess),
+        ...volumeAccess(volumes, noHostAccess, () => this.ports.hostListeners),
         ...imageAccess(this.#containers?.nodeImages),
         this.#reports.handler,
         usage.handler,

@@ -10,6 +10,7 @@ import { newObjectId, systemRandom } from "../../store/object-id.js";
 import { ENABLED_FILE, FLAGS_FILE } from "../manager/manager-unit.js";
 import { type Membership, readMembership } from "./membership.js";
 import type { RestoreFlags } from "./restore-options.js";
+import { checkOriginal } from "./running-original.js";
 import { checkUnused, readKey, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 
@@ -25,7 +26,11 @@ export async function restore(stateDir: string, { backup, keyFile }: RestoreFlag
   checkUnused(stateDir);
   const key = readKey("--key-file", "backup key", keyFile);
   try {
-    const { settings, nodeId } = await stageNode(stateDir, (folder) => unpackState(backup, key, folder));
+    const { settings, nodeId } = await stageNode(stateDir, async (folder) => {
+      const saved = await unpackState(backup, key, folder);
+      process.stderr.write(await checkOriginal(folder, saved));
+      return saved;
+    });
     const commands = [...(await startCommands(stateDir)), "tsctl init --force-new-cluster"];
     const paragraphs = [
       `Manager ${settings.hostname ?? nodeId} restored to ${stateDir}. If the other managers are lost, force a new cluster:`,
@@ -56,6 +61,7 @@ export async function unpackState(
     id: newObjectId(systemRandom),
     timeMs: Date.now(),
     isRehearsal,
+    nodeId: membership.nodeId,
   });
   return membership;
 }

@@ -13,12 +13,13 @@ import { markRestored } from "../../manager/member/restored-mark.js";
 import { repositoryAt } from "../../model/backups/repository.js";
 import { ArchiveError } from "../../security/at-rest/sealed-archive.js";
 import { hostInterfaces } from "../addresses/interfaces.js";
-import { writeMembership } from "./membership.js";
+import { type Membership, writeMembership } from "./membership.js";
 import { makeRehearsal } from "./rehearsal.js";
 import { startCommands, unpackState } from "./restore.js";
 import { restoreImages } from "./restore-images.js";
 import type { TargetRestoreFlags } from "./restore-options.js";
 import { backupAt, checkOneCluster, formerAddress, restoredMembership, storeEnvironment } from "./restore-plan.js";
+import { checkOriginal } from "./running-original.js";
 import { checkUnused, openStopped, readFlagFile, stageNode } from "./staging.js";
 import { MANAGER_FOLDER } from "./state-directory.js";
 import { TARGET_ARCHIVE_KEY } from "./target-backup.js";
@@ -65,13 +66,16 @@ async function restore(stateDir: string, flags: TargetRestoreFlags): Promise<str
       .read(backup.id, STATE_FILE, createWriteStream(archive, { mode: 0o600 }), interrupted.signal)
       .catch(explain);
     return await stageNode(stateDir, async (folder) => {
-      const text = await unpack(archive, folder, backup, flags);
+      const saved = await unpack(archive, folder, backup, flags);
+      const text = await takeOver(saved, folder, backup, flags);
+      const warning = flags.rehearsal ? "" : await checkOriginal(folder, saved, interrupted.signal);
       const images = await restoreImages(
         restic,
         backups.find(({ id }) => id === backup.id)!,
         stateDir,
         interrupted.signal,
       );
+      process.stderr.write(warning);
       return [text, ...images.map((one) => wrapText(one))].join("\n\n");
     });
   } finally {
@@ -104,14 +108,27 @@ function explain(error: unknown): never {
   throw new Error('--repository: there is no backup target: give the location that has the folder "cluster" in it');
 }
 
-async function unpack(archive: string, folder: string, backup: Snapshot, flags: TargetRestoreFlags): Promise<string> {
-  const which = `${backup.id} of ${utcText(timestampMs(backup.time))}`;
-  const saved = await unpackState(archive, TARGET_ARCHIVE_KEY, folder, flags.rehearsal !== undefined).catch(
-    (error: unknown) => {
-      if (!(error instanceof ArchiveError)) throw error;
-      throw new Error(`the backup ${which} cannot be restored: ${error.message}; choose an earlier one with --at`);
-    },
-  );
+function backupName({ id, time }: Snapshot): string {
+  return `${id} of ${utcText(timestampMs(time))}`;
+}
+
+function unpack(archive: string, folder: string, backup: Snapshot, flags: TargetRestoreFlags): Promise<Membership> {
+  return unpackState(archive, TARGET_ARCHIVE_KEY, folder, flags.rehearsal !== undefined).catch((error: unknown) => {
+    if (!(error instanceof ArchiveError)) throw error;
+    throw new Error(
+      `the backup ${backupName(backup)} cannot be restored: ${error.message}; choose an earlier one with --at`,
+    );
+  });
+}
+
+/** Makes the unpacked manager that of this host. @returns the text that is shown to the user */
+async function takeOver(
+  saved: Membership,
+  folder: string,
+  backup: Snapshot,
+  flags: TargetRestoreFlags,
+): Promise<string> {
+  const which = backupName(backup);
   const membership = restoredMembership(saved, flags.addresses, hostInterfaces());
   writeMembership(folder, membership);
   await markRestored(join(folder, MANAGER_FOLDER));

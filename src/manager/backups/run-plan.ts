@@ -16,6 +16,7 @@ import { BUDGET_POLL_MS, BUDGET_WAIT_LIMIT_MS, waitedTooLong, whyBudgetWaits } f
 import { nodeNameOf } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
 import { isWanted, stateOf } from "../task-life.js";
+import { doubtReason } from "../volumes/doubt-reason.js";
 import { PINS } from "../volumes/records.js";
 import { followsVolumes, lateUser, liveUsers, STOP_POLL_MS } from "../volumes/users.js";
 import { checkAfter } from "./checks.js";
@@ -225,7 +226,7 @@ function obstacle(run: BackupRun, read: StoreReader): string | undefined {
   if (!node) return `node ${nodeName} was removed`;
   const pin = PINS.get(read, volume);
   if (volume !== "" && (pin?.moveId !== id || pin.nodeId !== nodeId)) return `the pin of volume ${volume} was changed`;
-  return backupNodeProblem(node);
+  return doubtReason(pin, read) ?? backupNodeProblem(node);
 }
 
 function lateness(run: BackupRun, { nowMs, progressMs }: RunContext): string | undefined {

@@ -10,6 +10,7 @@ import type { StoreReader } from "../../store/tables.js";
 import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isWanted, stateOf } from "../task-life.js";
+import { doubtReason } from "../volumes/doubt-reason.js";
 import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
 import { isUnpinned } from "../volumes/slot-rules.js";
@@ -103,7 +104,7 @@ export function newRun(read: StoreReader, request: RunRequest, labels: VolumePol
     since: timestampOf(now.clusterMs),
   });
   const refused = (error: string): BackupRun => ({ ...run, phase: Phase.FAILED, error, isClosed: true });
-  const problem = node ? backupNodeProblem(node) : `node ${nodeName} was removed`;
+  const problem = node ? (doubtReason(pin, read) ?? backupNodeProblem(node)) : `node ${nodeName} was removed`;
   if (problem !== undefined) return refused(problem);
   const users = usersOf(run, read).filter(isWanted);
   if (labels && dump) {

@@ -4,6 +4,7 @@ import { VolumeCopy_Kind as CopyKind } from "../../api/generated/tswarm/v1/volum
 import { BACKUP_LABEL } from "../../model/backups/labels.js";
 import type { StoreReader } from "../../store/tables.js";
 import { isRehearsal } from "../state-restore.js";
+import { doubtReason } from "../volumes/doubt-reason.js";
 import { undecidedReason } from "../volumes/reasons.js";
 import { PINS } from "../volumes/records.js";
 import { backupAgentProblem } from "./node-steps.js";
@@ -45,6 +46,7 @@ function volumeSubject(volume: string, labels: VolumePolicy, read: StoreReader):
     (ofTarget && ofTarget + choice) ||
     readOnlyProblem(read, target) ||
     (holder && backupAgentProblem(holder)) ||
+    doubtReason(pin, read) ||
     (isUndecided ? undecidedReason(pin) : "");
   return { volume, target, schedule: ofTimes ? "" : schedule, timeZone, problem, labels };
 }

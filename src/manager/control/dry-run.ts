@@ -92,11 +92,16 @@ async function checkAndAdvise(request: CheckChangesRequest, context: ControlCont
     request.services.map(({ id, spec }) => ({ spec, before: read.get("service", id)?.spec })),
   );
   const warnings = [...(answer.routes?.warnings ?? [])];
+  const refusals = [...answer.refusals];
+  const refuse = (name: string, reason: string) => {
+    if (request.isRollback) warnings.push(`service ${name}: ${reason}`);
+    else refusals.push({ kind: "service", name, reason });
+  };
   for (const feature of features.all) {
     const leader = feature.adviseOn && leaderPart?.(feature);
-    if (leader) warnings.push(...(await feature.adviseOn!(changes, leader)));
+    if (leader) warnings.push(...(await feature.adviseOn!(changes, leader, refuse)));
   }
-  return { ...answer, routes: { ...answer.routes, warnings } };
+  return { ...answer, refusals, routes: { ...answer.routes, warnings } };
 }
 
 /** Creates the methods of tswarm.v1.Planner that need no scheduler. */

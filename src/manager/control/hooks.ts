@@ -105,8 +105,12 @@ export interface ControlFeature<Leader = unknown> extends SpecRules {
   readonly admission?: readonly AdmissionStep<Leader>[];
   /** Returns the warnings about a deployment as a whole. */
   reviewDryRun?(run: DryRun): readonly string[];
-  /** Returns further warnings about a dry run that nothing refuses. It may ask nodes. */
-  adviseOn?(changes: readonly SpecChange[], leader: Leader): Promise<readonly string[]>;
+  /** Returns further warnings about a dry run that nothing refuses. It may ask nodes, and refuse for their answer. */
+  adviseOn?(
+    changes: readonly SpecChange[],
+    leader: Leader,
+    refuse: (service: string, reason: string) => void,
+  ): Promise<readonly string[]>;
   /** Removes the feature's records of a service. */
   removeService?(tx: Transaction, service: Service): void;
   checkCluster?(read: StoreReader, spec: ClusterSpec, before: ClusterSpec | undefined, selfId?: string): void;

@@ -53,6 +53,7 @@ export function adoptTask(tx: RecordWriter, taskId: string): void {
   if (task !== stored) tx.update("task", task);
   for (const use of volumeUses(task)) {
     const before = PINS.get(tx, use.name);
+    if (before?.doubt && before.nodeId === task.nodeId) continue;
     const known = before ?? newPin(use.name);
     const pin =
       followingDocker(known, use, task, service, tx) ?? (hasRun(task) && adopted(known, use, task, service, tx));

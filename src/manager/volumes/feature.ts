@@ -11,6 +11,7 @@ import { CHOSEN } from "../control/hooks.js";
 import type { Feature, FeatureContext } from "../feature.js";
 import type { VolumeBinding } from "../scheduler/volume-binding.js";
 import { LeaderVolumes } from "./leader-volumes.js";
+import { doubtPins } from "./leftovers.js";
 import { tasksAfter } from "./move-run.js";
 import { isUnderWay } from "./move-steps.js";
 import { MOVES, PINS } from "./records.js";
@@ -64,6 +65,7 @@ export const VOLUMES: Feature<LeaderVolumes> = {
       .filter((move) => move.toNodeId === nodeId && isUnderWay(move))
       .flatMap((move) => tasksAfter(move, read)),
   leader: (context) => new LeaderVolumes(context),
+  afterRestore: doubtPins,
   rpcs: [
     {
       definition: VolumePinsService,

@@ -3,6 +3,7 @@
 import type { NodeCaller } from "../access/own-call.js";
 import { ControlLoop } from "../loop/control-loop.js";
 import { adoptCluster } from "./adoption.js";
+import { CopyIdentifier } from "./copy-identifier.js";
 import { PinReconciler } from "./pin-reconciler.js";
 import { Surveyor } from "./survey.js";
 import { VolumeMover } from "./volume-mover.js";
@@ -18,6 +19,8 @@ export class LeaderVolumes {
   readonly surveyor: Surveyor;
   /** The loop that keeps the pins. */
   readonly loop: ControlLoop;
+  /** The loop that identifies copies. No new task should wait for it. */
+  readonly identities: ControlLoop;
   readonly mover: VolumeMover;
   readonly adopt: () => Promise<void>;
 
@@ -26,17 +29,19 @@ export class LeaderVolumes {
     this.surveyor = new Surveyor(store, caller);
     this.mover = new VolumeMover(options);
     this.loop = new ControlLoop(store, store.clock, [new PinReconciler(store, this.surveyor)], log);
+    this.identities = new ControlLoop(store, store.clock, [new CopyIdentifier(store, caller)], log);
     this.pins = new VolumePins({ ...options, surveyor: this.surveyor, mover: this.mover });
     this.adopt = () => adoptCluster(store);
   }
 
   start(): void {
     this.loop.start();
+    this.identities.start();
     this.mover.start();
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.loop.stop(), this.mover.stop()]);
+    await Promise.all([this.loop.stop(), this.identities.stop(), this.mover.stop()]);
   }
 
   idle(): Promise<void> {

@@ -15,6 +15,7 @@ import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
 import { plannedTask } from "../scheduler/plan-placement.js";
 import { isWanted } from "../task-life.js";
+import { doubtReason } from "./doubt-reason.js";
 import { isUnderWay } from "./move-steps.js";
 import { copiesText, undecidedReason } from "./reasons.js";
 import { MOVES, oldCopyNameOf, PINS } from "./records.js";
@@ -141,6 +142,8 @@ function checkSource({ name, nodeId, nodeName }: VolumePin, { names }: VolumeGro
       );
     }
     checkUnlocked(read, one);
+    const doubt = doubtReason(PINS.get(read, one), read);
+    if (doubt) throw failedPrecondition(doubt);
   }
   if (names.length > MAX_VOLUMES) {
     throw failedPrecondition(

@@ -6,6 +6,7 @@ import type { StoreReader } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { whyBudgetWaits } from "../budget.js";
 import { acceptsTasks } from "../scheduler/node-entry.js";
+import { doubtReason } from "./doubt-reason.js";
 import { stayingUser } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { MOVES, PINS, pinnedTo } from "./records.js";
@@ -59,6 +60,8 @@ function obstacle(tx: Transaction, next: VolumeMove, names: readonly string[]): 
   const { phase, id, fromNodeId, toNodeId, toNodeName } = next;
   const changed = names.find((name) => PINS.get(tx, name)?.moveId !== id);
   if (changed !== undefined) return `the pin of volume ${changed} was changed`;
+  const doubt = names.map((name) => doubtReason(PINS.get(tx, name), tx)).find(Boolean);
+  if (doubt) return doubt;
   if (phase < Phase.STOPPING) return undefined;
   const target = tx.get("node", toNodeId);
   if (!target || !acceptsTasks(target)) return `node ${toNodeName} no longer accepts tasks`;

@@ -108,8 +108,10 @@ export function forgetCopy(tx: RecordWriter, name: string, nodeId: string): void
   const pin = PINS.get(tx, name);
   if (pin?.moveId !== "") return;
   if (pin.nodeId === nodeId) {
-    if (liveUsers(tx, nodeId, [name]).length === 0) PINS.remove(tx, name);
-    else PINS.put(tx, { ...pin, hasData: false, lineage: undefined });
+    // The removal of a leftover does not give up the data that was pinned.
+    if (pin.doubt) PINS.put(tx, { ...pin, doubt: undefined });
+    else if (liveUsers(tx, nodeId, [name]).length === 0) PINS.remove(tx, name);
+    else PINS.put(tx, { ...pin, hasData: false, lineage: undefined, copyId: undefined });
   } else if (pin.copies.some((copy) => copy.nodeId === nodeId)) {
     // Without its services, the pin is decided anew when the next task needs it.
     PINS.put(tx, { ...pin, copies: pin.copies.filter((copy) => copy.nodeId !== nodeId), serviceIds: [] });

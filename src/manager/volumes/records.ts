@@ -22,7 +22,8 @@ export function newPin(name: string): VolumePin {
 /** Returns the pin with a node as its holder. Another node's copy is other data. */
 export function pinnedTo(pin: VolumePin, read: StoreReader, nodeId: string): VolumePin {
   const ofData = nodeId === pin.nodeId ? {} : { lineage: undefined, hasStartedEmpty: undefined };
-  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, ...ofData };
+  const ofCopy = { copyId: undefined, doubt: undefined };
+  return { ...pin, nodeId, nodeName: nodeNameOf(read, nodeId), copies: [], isReleased: false, ...ofData, ...ofCopy };
 }
 
 /** Returns the list with the item, which it then has once. */

@@ -24,6 +24,7 @@ import { nodeNameOf, serviceName } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { isOnNode, isOver, isWanted } from "../task-life.js";
 import { volumeDonor } from "../task-succession.js";
+import { doubtReason } from "./doubt-reason.js";
 import { hasOwnCopy, type Rival, rivalsOf } from "./one-writer.js";
 import {
   formerTaskReason,
@@ -132,6 +133,8 @@ function narrowed(demand: VolumeDemand, volume: BoundVolume, task: Task, read: S
     const target = MOVES.get(read, pin.moveId)?.toNodeName ?? "";
     return { ...demand, waits: lockedReason(pin) ?? frozenReason(pin.name, target) };
   }
+  const doubt = doubtReason(pin, read);
+  if (doubt) return { ...demand, waits: doubt };
   if (pin.isReleased) return { ...demand, released: [...(demand.released ?? []), pin] };
   if (pin.nodeId === "" && pin.copies.length === 0) return demand;
   const nodeIds = nodesWith(pin, task.serviceAnnotations?.name ?? "");

@@ -79,7 +79,7 @@ export function specOf(name: string, wish: Wish = {}): ServiceSpec {
 
 export const on = (node: string): Wish["task"] => ({ placement: { constraints: [`node.hostname==${node}`] } });
 
-export interface Copy extends Partial<Pick<NodeVolume, "driver" | "options" | "labels">> {
+export interface Copy extends Partial<Pick<NodeVolume, "driver" | "options" | "labels" | "copyId">> {
   /** The ids of the tasks that have run on the copy. */
   rows: string[];
 }
@@ -159,7 +159,7 @@ export class VolumeWorld {
       scheduler,
       this.rebalancer,
     ];
-    this.#loops = [new ControlLoop(store, clock, reconcilers, log), this.volumes.loop];
+    this.#loops = [new ControlLoop(store, clock, reconcilers, log), this.volumes.loop, this.volumes.identities];
     for (const loop of this.#loops) loop.start();
     this.volumes.mover.start();
     await this.settle();

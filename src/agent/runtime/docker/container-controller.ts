@@ -7,6 +7,7 @@ import type { Privilege } from "../../../model/labels/spec-labels.js";
 import { isOneOff, VOLUMES_FROM_LABEL } from "../../../model/labels/task-label.js";
 import { lanNetworksOf } from "../../../model/lan-networks.js";
 import { OUTSIDE_ENDS } from "../../../model/outside-ends.js";
+import { servedVolumes } from "../../../model/standalone-containers.js";
 import type { Clock } from "../../clock.js";
 import { type Semaphore, SingleFlight } from "../../concurrency.js";
 import {
@@ -153,6 +154,8 @@ export class ContainerController implements TaskController {
       // Another agent process started it, or this one did so earlier; if it has ended, `wait` reports how.
       if (found && found.State.Status !== "created") return this.#started(found);
       if (isHostShuttingDown()) throw new TaskError(`${this.#task.label}: ${OUTSIDE_ENDS.hostShuttingDown}`, false);
+      const rival = await forTask(this.#task.label, this.#deps.volumes.rivalOf(servedVolumes(this.#task.task)));
+      if (rival) throw new TaskError(`${this.#task.label}: ${rival}`, false);
       // The files are lost if the host was restarted since the container was created.
       if (!this.#files.areThere()) await this.#makeFiles();
       const id = this.#id!;

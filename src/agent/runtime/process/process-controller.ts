@@ -267,6 +267,7 @@ export class ProcessController implements TaskController {
 
   async #launch(sandbox: TaskSandbox): Promise<void> {
     const { files } = this.#supervision;
+    await this.#volumes.checkRivals();
     // A task may have waited long for its start, and somebody may have cleaned up the host in the meantime.
     const { account, mountTargets } = await this.#checkHost();
     const data = this.#payloadData();

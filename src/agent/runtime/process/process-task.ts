@@ -4,6 +4,7 @@ import type { ProcessSpec } from "../../../api/generated/tswarm/v1/process.js";
 import { taskLabel } from "../../../model/labels/task-label.js";
 import { withoutLabelEntries } from "../../../model/process-labels.js";
 import { variableEntries } from "../../../model/secret-variables.js";
+import { servedVolumes, type WrittenVolume } from "../../../model/standalone-containers.js";
 import { type ResourceLimits, resourceLimits, stopGraceMs } from "../../../model/task-limits.js";
 import { readWorkload } from "../../../model/workload.js";
 import { type HealthSpec, readHealthSpec } from "../../health/health-spec.js";
@@ -37,6 +38,8 @@ export interface ProcessTask {
   readonly existingVolumes?: readonly string[];
   /** The names of its volumes that are directories of the host. */
   readonly directories?: readonly string[];
+  /** The volumes in which it is a server. */
+  readonly served?: readonly WrittenVolume[];
   /** The capability bounding set, see rights.ts. */
   readonly boundingSet: string;
   readonly limitOptions: readonly string[];
@@ -79,6 +82,7 @@ export function readProcessTask(task: Task): ProcessTask {
     mounts: readTaskMounts(spec.mounts, fail),
     existingVolumes: existingVolumes(task),
     directories: pinnedDirectories(task),
+    served: servedVolumes(task),
     boundingSet: boundingSet(spec.capabilityAdd, spec.capabilityDrop, fail),
     limitOptions: limitOptions(spec.ulimits, fail),
   };

@@ -1,6 +1,7 @@
 /** Holds the volumes of one task for as long as any of its processes may use them. */
-import { forTask } from "../../volumes/contract.js";
+import { forTask, VolumeError } from "../../volumes/contract.js";
 import type { NodeVolumes } from "../../volumes/node-volumes.js";
+import { TaskError } from "../contract.js";
 import type { ProcessTask } from "./process-task.js";
 import { type TaskMount, withVolumes } from "./task-mounts.js";
 
@@ -32,6 +33,15 @@ export class TaskVolumes {
       this.#mounts = undefined;
       throw error;
     }
+  }
+
+  /** @throws TaskError while a container that is no task runs a server on the task's data */
+  async checkRivals(): Promise<void> {
+    const rival = await this.#volumes.rivalOf(this.#task.served ?? []).catch((error: unknown) => {
+      // A process does not depend on the engine, which may have been stopped for good.
+      if (!(error instanceof VolumeError)) throw error;
+    });
+    if (rival) throw new TaskError(`${this.#task.label}: ${rival}`, false);
   }
 
   /** Releases the volumes when the task has ended, which must not wait for this. If it fails, it is done again when the task is removed. */

@@ -1,0 +1,16 @@
+/** Says why a volume of a restored manager must not be used, backed up or moved. This module is pure. */
+import { VolumePin_Doubt as Doubt, type VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
+import type { StoreReader } from "../../store/tables.js";
+import { TARGETS } from "../backups/records.js";
+import { hostnameOf } from "../names.js";
+
+export function doubtReason(pin: VolumePin | undefined, read: StoreReader): string | undefined {
+  const node = pin?.doubt ? read.get("node", pin.nodeId) : undefined;
+  if (!pin || !node) return undefined;
+  const { name } = pin;
+  const host = hostnameOf(node);
+  if (pin.doubt === Doubt.UNCHECKED)
+    return `volume ${name} has not been checked on node ${host} since the cluster was restored: if that lasts, run "tsctl doctor" there`;
+  const restoring = TARGETS.all(read).length > 0 ? `"tsctl backup restore ${name}" restores a backup; ` : "";
+  return `volume ${name} on node ${host} may be a leftover with other data than the restored cluster had: "tsctl volume pin ${name} --node ${host}" uses it as it is; ${restoring}"tsctl volume release ${name}" starts empty`;
+}

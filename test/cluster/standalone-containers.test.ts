@@ -1,0 +1,78 @@
+/** Deploys a stack while the containers of its Compose project still run. Needs root. */
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import test from "ava";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { localSockets } from "../../src/model/local-sockets.js";
+import { running, withCluster } from "./with-cluster.js";
+
+const DATA = "/var/lib/postgresql/data";
+const SERVER = "#!/bin/sh\nexec httpd -f -p 5432\n";
+const FILE = `
+services:
+  db: { image: "postgres:15", pull_policy: never, stop_signal: SIGKILL, ports: ["5432:5432"], volumes: ["data:${DATA}"] }
+  web: { image: "app:1", pull_policy: never, stop_signal: SIGKILL, ports: ["8080:5432"], volumes: ["files:/files"] }
+volumes: { data: {}, files: {} }
+`;
+
+test("a container's database is never joined by a second server, and its volumes and ports are named", async (t) => {
+  await withCluster(t, "sc", { hosts: ["host1", "host2"], engines: {}, timeoutMs: 120_000 }, async (cluster) => {
+    const tsctl = (line: string) => cluster.outcome(line.split(" "));
+    const dockerAt = (socket: string, line: string) =>
+      spawnSync("docker", ["--host", `unix://${socket}`, ...line.split(" ")], { encoding: "utf8" });
+    const engine = (line: string) =>
+      t.like(dockerAt(cluster.engines.of("host2").socket, line), { status: 0, stderr: "" });
+    const docker = (line: string) => dockerAt(localSockets(cluster.socketOf("host1")).docker, line);
+    const image = { files: { "/bin/serve": SERVER }, config: { Cmd: ["serve"] } };
+    await cluster.engines.load(makeImage({ tags: ["postgres:15", "app:1"], ...image }));
+    const file = join(cluster.directory, "compose.yaml");
+    writeFileSync(file, FILE);
+    const deploy = `stack deploy --resolve-image never -c ${file} shop`;
+    const up = "run --detach --network project --restart always --label com.docker.compose.project=shop";
+    engine("network create project");
+    engine(`${up} --name shop-db-1 -v shop_data:${DATA} postgres:15`);
+    engine(`${up} --name shop-web-1 -v shop_files:/files -p 8080:5432 app:1`);
+
+    const create = `service create --detach --no-resolve-image --name db --mount source=shop_data,target=${DATA}`;
+    for (const { status, stderr } of [
+      tsctl(deploy),
+      tsctl(`${create} --image postgres:15`),
+      docker(`${create} postgres:15`),
+    ]) {
+      t.regex(stderr, /container shop-db-1 on node host2 already runs PostgreSQL .*"docker compose -p shop down"/);
+      t.is(status, 1);
+    }
+    t.is(tsctl("service ls --quiet").stdout, "");
+    const taken = /port 8080\/tcp is already published by container shop-web-1 on node host2/;
+    t.regex(
+      docker("service create --detach --no-resolve-image --name web --replicas 0 -p 8080:80 app:1").stderr,
+      taken,
+    );
+    tsctl("service rm web");
+
+    engine("stop -t 0 shop-db-1");
+    const { status, stderr } = tsctl(`${deploy} --strict`);
+    t.regex(stderr, /shop-db-1 on node host2 is stopped, but starts with its engine/);
+    t.regex(stderr, /shop-web-1 on node host2 is no task, and can also write to volume shop_files/);
+    t.regex(stderr, taken);
+    t.is(status, 1);
+    engine("rm --force shop-db-1 shop-web-1");
+    cluster.control(`${deploy} --strict`.split(" "));
+
+    // Scaling is not refused, so the node has to hold the task back, whether that is a container or a process.
+    const program = join(cluster.directory, "postgres");
+    writeFileSync(program, "#!/bin/sh\nexec sleep 1000000\n", { mode: 0o755 });
+    tsctl("service scale shop_db=0");
+    tsctl(`service create --name plain --replicas 0 --mount source=shop_data,target=/mnt -- ${program} -D /mnt`);
+    for (const name of ["shop_db", "plain"]) {
+      engine(`${up} --name shop-db-1 -v shop_data:${DATA} postgres:15`);
+      t.is(tsctl(`service scale --detach ${name}=1`).status, 0);
+      await cluster.until("why names the container", () => tsctl(`why ${name}`).stdout.includes("shop-db-1"));
+      t.deepEqual(running(cluster, name), []);
+      engine("rm --force shop-db-1");
+      await cluster.until("the server starts", () => running(cluster, name).length === 1);
+      tsctl(`service scale ${name}=0`);
+    }
+  });
+});

@@ -1,0 +1,57 @@
+/** Tests what the leader concludes when node b has a container that is no task, and a program on port 25. */
+import test from "ava";
+import { StandaloneContainer } from "../../../src/api/generated/tswarm/v1/volumes.js";
+import { claimsOf, findingsOf } from "../../../src/manager/standalone/findings.js";
+import { programDigest } from "../../../src/model/standalone-containers.js";
+import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
+
+const CONTAINER = StandaloneContainer.fromPartial({
+  name: "old",
+  isRunning: true,
+  mounts: [{ volume: "data2", subpath: "one", programs: [programDigest("PostgreSQL")], isDatabase: true }],
+  ports: [{ port: "5432/tcp", address: "127.0.0.1" }],
+});
+const server = (mount = {}): Wish => ({
+  image: "postgres:15",
+  volumes: [{ source: "data2", target: "/var/lib/postgresql/data", ...mount }],
+});
+const port = (publishedPort: number, address?: string): Wish => ({
+  endpoint: { ports: [{ publishedPort, targetPort: 80 }] },
+  labels: address ? { "tswarm.publish-on": `${address}:${publishedPort}` } : {},
+});
+const PER_SLOT = server({ source: "data{{.Task.Slot}}" });
+const REMOTE = server({ volumeOptions: { driverConfig: { options: { type: "nfs" } } } });
+const REFUSED = /^refused: container old on node b already runs PostgreSQL on volume data2/;
+const SHARED = /^container old on node b is no task, and can also write to volume data2$/;
+const NOTHING = /^$/;
+
+const CASES: readonly (readonly [string, Wish, RegExp, before?: Wish])[] = [
+  ["a new server", server(), REFUSED],
+  ["a server for another node", { ...server(), task: on("a") }, NOTHING],
+  ["a server for another node, on remote storage", { ...REMOTE, task: on("a") }, REFUSED],
+  ["a server in another subpath", server({ volumeOptions: { subpath: "two" } }), SHARED],
+  ["a second slot", { ...PER_SLOT, replicas: 2 }, REFUSED],
+  ["scaling", { ...PER_SLOT, replicas: 2 }, NOTHING, PER_SLOT],
+  ["a service that becomes a server there", server(), REFUSED, { volumes: ["data2"], task: on("b") }],
+  ["a server on the pinned copy of another node", server(), NOTHING, { volumes: ["data2"], task: on("a") }],
+  ["another writer", { volumes: ["data2"] }, SHARED],
+  ["a reader", server({ readonly: true }), NOTHING],
+  ["the container's port", port(5432), /^port 5432\/tcp is already published by container old on node b/],
+  ["that port on its address", port(5432, "127.0.0.1"), /container old/],
+  ["that port on another address", port(5432, "10.0.0.1"), NOTHING],
+  ["a port that the service had", port(5432), NOTHING, port(5432)],
+  ["the program's port", port(25), /instead of the program listening on b$/],
+];
+
+for (const [title, wish, expected, before] of CASES) {
+  test(title, async (t) => {
+    const world = await VolumeWorld.of(t);
+    if (before) await world.deploy("db", before);
+    const [found] = world.store.view((read) => {
+      const hosts = [{ node: read.get("node", "b")!, containers: [CONTAINER], listeners: "tcp/25" }];
+      const change = { spec: specOf("db", wish), before: before && specOf("db", before) };
+      return claimsOf([change], read).map((claim) => findingsOf(claim, hosts, read));
+    });
+    t.regex(found?.refusal ? `refused: ${found.refusal}` : (found?.warnings.join() ?? ""), expected);
+  });
+}
