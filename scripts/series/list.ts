@@ -66,6 +66,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/rehearsal",
     "cluster/retire",
     "cluster/service-updates",
+    "cluster/sidecar-move",
     "cluster/sidecars",
     "cluster/slow-init",
     "cluster/standalone-containers",

@@ -9,7 +9,7 @@ import type { ClusterSnapshot } from "./cluster-snapshot.js";
 import type { Connection } from "./connection.js";
 import { unlessOutdated } from "./volumes/pins.js";
 
-type Members = Pick<ClusterSnapshot, "nodes" | "services" | "tasksByService" | "tasksByNode">;
+type Members = Pick<ClusterSnapshot, "nodes" | "services" | "tasks" | "tasksByService" | "tasksByNode">;
 
 export interface LeavingMember {
   readonly task: Task;
@@ -38,6 +38,7 @@ export function memberView(snapshot: Members): MemberView {
     services: () => snapshot.services.values(),
     service: (id) => snapshot.services.get(id),
     tasksOf: (id) => snapshot.tasksByService.get(id) ?? [],
+    task: (id) => snapshot.tasks.get(id),
     node: (id) => snapshot.nodes.get(id),
   };
 }

@@ -6,9 +6,11 @@ import type { Node, Service, Task } from "../api/generated/docker/swarmkit/v1/ob
 import { TaskState } from "../api/generated/docker/swarmkit/v1/types.js";
 import { timestampMs } from "../api/time.js";
 import { OVERRIDE_LABEL } from "../model/labels/task-label.js";
-import { budgetServices, budgetWait, type MemberView } from "../model/member-budget.js";
+import { budgetServices, budgetWait, isServing, type MemberView } from "../model/member-budget.js";
+import { hasBudget } from "../model/members.js";
 import type { StoreReader } from "../store/tables.js";
-import { stateOf } from "./task-life.js";
+import { sidecarsOf, sidecarTasks, tasksBeside } from "./shared-sandboxes.js";
+import { isWanted, stateOf } from "./task-life.js";
 
 /**
  * A host that has rebooted is ready before it reports that its tasks have ended. The time of its return is not stored, so its members are not relied on
@@ -29,8 +31,21 @@ export function orchestrationOf(service: Service | undefined): string {
   return `version ${service?.specVersion?.index ?? 0}`;
 }
 
+/** Whether the service has a budget, or a sidecar with one. */
+export function obeysBudget(read: StoreReader, service: Service | undefined): boolean {
+  return service !== undefined && withSidecars(read, service).some(({ spec }) => hasBudget(spec));
+}
+
+/** Whether the task's slot has sidecars that are members, and all of them are away. */
+export function areSidecarsAway(read: StoreReader, owner: Task): boolean {
+  const members = sidecarsOf(read, owner.serviceAnnotations)
+    .filter(({ spec }) => hasBudget(spec))
+    .flatMap(({ id }) => tasksBeside(read, owner, id).filter(isWanted));
+  return members.length > 0 && !members.some((task) => isServing(task, memberView(read)));
+}
+
 /**
- * Says why the tasks must not be stopped now; undefined when they may be.
+ * Says why the tasks, with their sidecars, must not be stopped now; undefined when they may be.
  * @param nowMs left out by a caller that asks again only when something changes, and so cannot wait for nodes to settle
  * @param operations the ids of the operations that would stop them
  */
@@ -42,15 +57,21 @@ export function whyBudgetWaits(
 ): string | undefined {
   const guarded = tasks.filter(({ annotations }) => !operations.includes(annotations?.labels[OVERRIDE_LABEL] ?? ""));
   const isJustBack = ({ meta }: Node) => nowMs < Math.floor(timestampMs(meta?.updatedAt)) + NODE_SETTLE_MS;
-  return budgetWait(guarded, { ...memberView(read), isJustBack });
+  const stopped = guarded.flatMap((task) => [task, ...sidecarTasks(read, task)]);
+  return budgetWait(stopped, { ...memberView(read), isJustBack });
 }
 
 /** Returns when a member that shares the service's budget last came up or stopped, in ms since 1970; 0 without a budget. */
 export function lastMemberChangeMs(read: StoreReader, service: Service): number {
-  return budgetServices(service, memberView(read))
+  return withSidecars(read, service)
+    .flatMap((one) => budgetServices(one, memberView(read)))
     .flatMap(({ id }) => read.find("task", "service", id))
     .filter((task) => stateOf(task) === TaskState.RUNNING || stateOf(task) === TaskState.SHUTDOWN)
     .reduce((lastMs, { meta }) => Math.max(lastMs, Math.floor(timestampMs(meta?.updatedAt))), 0);
+}
+
+function withSidecars(read: StoreReader, service: Service): readonly Service[] {
+  return [service, ...sidecarsOf(read, service.spec?.annotations)];
 }
 
 function memberView(read: StoreReader): MemberView {
@@ -58,6 +79,7 @@ function memberView(read: StoreReader): MemberView {
     services: () => read.all("service"),
     service: (id) => read.get("service", id),
     tasksOf: (id) => read.find("task", "service", id),
+    task: (id) => read.get("task", id),
     node: (id) => read.get("node", id),
   };
 }

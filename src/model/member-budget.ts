@@ -8,13 +8,15 @@ import { groupOf, hasBudget, statedBudget } from "./members.js";
 import { nodeName } from "./node-name.js";
 import { isReadinessError, readinessOf } from "./readiness.js";
 import { isJob, wantedTasks } from "./service-spec.js";
-import { isWanted, stateOf } from "./task-states.js";
+import { ownerTaskId } from "./sidecars.js";
+import { hasEnded, isWanted, stateOf } from "./task-states.js";
 
 export interface MemberView {
   services(): Iterable<Service>;
   service(id: string): Service | undefined;
   tasksOf(serviceId: string): readonly Task[];
   node(id: string): Node | undefined;
+  task?(id: string): Task | undefined;
   /** Whether a node may have come back so recently that it has yet to report the tasks that it has lost. */
   isJustBack?(node: Node): boolean;
 }
@@ -97,10 +99,17 @@ function isConfirmed({ nodeId, status }: Task, view: MemberView): boolean {
   return !status?.err || isReadinessError(status.err);
 }
 
-function isServing(task: Task, view: MemberView): boolean {
+export function isServing(task: Task, view: MemberView): boolean {
   if (!isWanted(task) || stateOf(task) !== TaskState.RUNNING || readinessOf(task) === "unhealthy") return false;
+  if (losesOwner(task, view)) return false;
   const node = view.node(task.nodeId);
   return node !== undefined && node.status?.state !== NodeState.DOWN;
+}
+
+/** Whether the task is a sidecar that its node is about to stop. The managers hear of that only afterwards. */
+function losesOwner(task: Task, view: MemberView): boolean {
+  const owner = view.task?.(ownerTaskId(task) ?? "");
+  return owner !== undefined && (!isWanted(owner) || hasEnded(owner));
 }
 
 function absenceOf(tasks: readonly Task[], view: MemberView): string {
@@ -108,7 +117,7 @@ function absenceOf(tasks: readonly Task[], view: MemberView): string {
   if (running) {
     const node = view.node(running.nodeId);
     if (node?.status?.state === NodeState.DOWN) return `is on ${hostname(node)}, which is down`;
-    return isWanted(running) && node ? "is unhealthy" : "is stopping";
+    return isWanted(running) && node && !losesOwner(running, view) ? "is unhealthy" : "is stopping";
   }
   if (tasks.some((task) => isWanted(task) && task.nodeId !== "" && stateOf(task) < TaskState.RUNNING)) {
     return "is starting";

@@ -14,7 +14,7 @@ import { MoveDisplay } from "./move-display.js";
 
 /** Says which volumes move where. */
 export function moveText(move: VolumeMove): string {
-  const together = move.volumes.length > 1 ? " (they share a task)" : "";
+  const together = move.volumes.length > 1 ? " (they must be on one node)" : "";
   return `moving ${movedText(move)} from ${move.fromNodeName} to ${move.toNodeName}${together}`;
 }
 

@@ -8,6 +8,7 @@ import { attempt } from "../../async/attempt.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
 import { taskLabel } from "../../model/labels/task-label.js";
+import { ownerTaskId } from "../../model/sidecars.js";
 import { anonymousData, anonymousText, unpinnedBinds } from "../../model/unpinned-data.js";
 import { PIN_LABEL } from "../../model/volume-directories.js";
 import { slotUser, volumeBinding, volumeUses } from "../../model/volume-use.js";
@@ -54,18 +55,22 @@ export function leftByDrain(connection: Connection, node: Node, movesVolumes: bo
 
 /** Returns the warnings about the tasks that follow a volume to another node. */
 export function leftByMove(connection: Connection, move: VolumeMove): Promise<readonly string[]> {
-  const follows = (task: Task) => volumeUses(task).some((use) => move.volumes.some(({ name }) => name === use.name));
+  const isUser = (task: Task) => volumeUses(task).some((use) => move.volumes.some(({ name }) => name === use.name));
+  const sandboxOf = (task: Task) => ownerTaskId(task) ?? task.id;
+  const follows = (task: Task, all: readonly Task[]) =>
+    all.some((one) => sandboxOf(one) === sandboxOf(task) && isUser(one));
   return leftBehind(connection, move.fromNodeId, follows, true);
 }
 
 async function leftBehind(
   connection: Connection,
   nodeId: string,
-  leaves: (task: Task) => boolean,
+  leaves: (task: Task, all: readonly Task[]) => boolean,
   movesVolumes: boolean,
 ): Promise<readonly string[]> {
   const tasks = (await listTasks(connection, { nodeIds: [nodeId] })).filter(
-    (task) => task.status?.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING && leaves(task),
+    (task, _, all) =>
+      task.status?.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING && leaves(task, all),
   );
   if (tasks.length === 0) return [];
   const [nodes, services] = await Promise.all([listNodes(connection), listServices(connection)]);

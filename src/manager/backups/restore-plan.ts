@@ -21,7 +21,7 @@ import { mayBeWriting } from "../volumes/pin-changes.js";
 import { oldCopyNameOf, PINS } from "../volumes/records.js";
 import { siblingNodes } from "../volumes/siblings.js";
 import type { VolumeSurvey } from "../volumes/survey.js";
-import { allSlots, isTiedTo, liveUsers, type SlotUses } from "../volumes/users.js";
+import { allSlots, isTiedTo, liveUsers, type SlotUses, withSandboxSlots } from "../volumes/users.js";
 import { checkUnlocked } from "../volumes/volume-lock.js";
 import { trialPlacement } from "../volumes/volume-placement.js";
 import { makerWarnings } from "./descent.js";
@@ -76,8 +76,9 @@ export function planRestore(order: RestoreOrder, read: StoreReader): RestorePlan
   const mounts = slots.flatMap(({ uses }) => uses.filter(({ name }) => name === volume));
   if (source !== volume && !order.replaces) checkNew(order, pin, read);
   checkPlain(volume, [...mounts, ...survey.found.values()]);
-  const tied = slots.filter(({ service, uses }) =>
-    uses.some((use) => use.name === volume && isTiedTo(use, service, read)),
+  const tied = withSandboxSlots(
+    slots.filter(({ service, uses }) => uses.some((use) => use.name === volume && isTiedTo(use, service, read))),
+    read,
   );
   const fromNodeId = current.length === 1 ? current[0]! : "";
   const neighbours = neighboursOf(volume, tied, read);

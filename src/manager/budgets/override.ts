@@ -2,11 +2,10 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { OverrideBudgetRequest } from "../../api/generated/tswarm/v1/budgets.js";
 import { OVERRIDE_LABEL } from "../../model/labels/task-label.js";
-import { hasBudget } from "../../model/members.js";
 import { failedPrecondition, invalidArgument } from "../../rpc/status-error.js";
 import type { Cause } from "../../store/cause.js";
 import type { StoreReader } from "../../store/tables.js";
-import { orchestrationOf } from "../budget.js";
+import { obeysBudget, orchestrationOf } from "../budget.js";
 import type { FeatureContext } from "../feature.js";
 import { hostnameOf } from "../names.js";
 import { setTaskLabel } from "../orchestrator/action-applier.js";
@@ -15,7 +14,7 @@ import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { existing } from "../refusals.js";
 import { isDrained, isWanted } from "../task-life.js";
 import { PINS } from "../volumes/records.js";
-import { liveUsers } from "../volumes/users.js";
+import { usersWithOwners } from "../volumes/users.js";
 
 interface Operation {
   /** The tasks that it may stop. */
@@ -34,7 +33,7 @@ export async function overrideBudget(
     const { tasks, id } = operationOf(read, request, features);
     return tasks.filter(isWanted).flatMap((task) => {
       const service = read.get("service", task.serviceId);
-      if (!hasBudget(service?.spec)) return [];
+      if (!obeysBudget(read, service)) return [];
       return { taskId: task.id, name: OVERRIDE_LABEL, value: id ?? orchestrationOf(service) };
     });
   });
@@ -59,7 +58,7 @@ function operationOf(read: StoreReader, { operation }: OverrideBudgetRequest, fe
       if (!pin?.moveId) return { tasks: [] };
       const moved = PINS.all(read).filter(({ moveId }) => moveId === pin.moveId);
       const names = moved.map(({ name }) => name);
-      return { tasks: liveUsers(read, pin.nodeId, names), id: pin.moveId };
+      return { tasks: usersWithOwners(read, pin.nodeId, names), id: pin.moveId };
     }
     default:
       throw invalidArgument("invalid argument: name a service, a node or a volume");

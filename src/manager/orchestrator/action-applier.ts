@@ -7,7 +7,6 @@ import {
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { hasBudget } from "../../model/members.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
@@ -16,7 +15,7 @@ import type { Clock } from "../../store/clock.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
-import { orchestrationOf, whyBudgetWaits } from "../budget.js";
+import { obeysBudget, orchestrationOf, whyBudgetWaits } from "../budget.js";
 import { serviceName } from "../names.js";
 import { addedPorts, findPortConflict, lacksIngressNetwork } from "../port-needs.js";
 import { withCredentialsOf } from "../registry-credentials.js";
@@ -96,7 +95,7 @@ function followsGoodRun(read: StoreReader, task: Task, nowMs: number): boolean {
 /** Whether a step would take a member away that the others cannot spare. Removals never wait. */
 function exceedsBudget(read: StoreReader, serviceId: string, step: Step, nowMs: number): boolean {
   const service = read.get("service", serviceId);
-  if (!hasBudget(service?.spec)) return false;
+  if (!obeysBudget(read, service)) return false;
   const stopped = step.flatMap((action) =>
     action.kind === "desire" && action.desiredState === TaskState.SHUTDOWN
       ? (read.get("task", action.taskId) ?? [])

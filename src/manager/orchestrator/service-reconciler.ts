@@ -8,7 +8,6 @@ import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objec
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { serviceRouting } from "../../model/http-routes.js";
 import { taskLabel } from "../../model/labels/task-label.js";
-import { hasBudget } from "../../model/members.js";
 import { drainTimeoutMs } from "../../model/service-traffic.js";
 import { silentRoutedPorts } from "../../model/silent-routes.js";
 import { atMostOneSetting } from "../../model/volume-use.js";
@@ -234,7 +233,9 @@ export class ServiceReconciler {
       return;
     }
     const progress = progressOf(slot, rules, view);
-    this.#update.see(slot, progress);
+    // The other slots wait for this one's sidecars, which may need the new owner to come back.
+    const isIdle = progress.phase === "old" && progress.isRunning && view.areSidecarsAway?.(slot.tasks[0]!);
+    this.#update.see(slot, isIdle ? { ...progress, isRunning: false, isPrimary: false } : progress);
     const { busyUntilMs, awaited } = progress;
     if (rules.update !== undefined && awaited && stateOf(awaited) === TaskState.RUNNING) {
       timers.push({ key, atMs: view.nowMs + PROXY_CHECK_MS });
@@ -271,7 +272,7 @@ export class ServiceReconciler {
 
   /** Returns what the service's budget means for its update; undefined without either. */
   #budget({ service, update }: ServiceRules, view: ServiceStoreView): UpdateBudget | undefined {
-    if (update === undefined || !hasBudget(service.spec)) return undefined;
+    if (update === undefined || !view.obeysBudget?.(service)) return undefined;
     const task = this.#update.dueToStop();
     const reason = task && view.budgetWait?.(service, task);
     return {
@@ -298,7 +299,7 @@ export class ServiceReconciler {
       if (slot && handled.has(slot)) continue;
       const { steps: own, wakeAtMs } = this.#reconcileByMode(key, slot, rules, view);
       // What follows a stop that has to wait for the budget must wait too.
-      steps.push(...(own.length > 1 && hasBudget(rules.service.spec) ? [own.flat()] : own));
+      steps.push(...(own.length > 1 && view.obeysBudget?.(rules.service) ? [own.flat()] : own));
       if (wakeAtMs !== undefined) timers.push({ key, atMs: wakeAtMs });
       if (slot) steps.push(...deletions(reapableTasks(slot, view.historyLimit, rules.update)));
       if (++examined % STRIDE === 0) yield;

@@ -2,7 +2,7 @@ import type { Cluster, Network, Node, Service, Task } from "../../api/generated/
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { Store } from "../../store/store.js";
 import type { StoreReader } from "../../store/tables.js";
-import { lastMemberChangeMs, orchestrationOf, whyBudgetWaits } from "../budget.js";
+import { areSidecarsAway, lastMemberChangeMs, obeysBudget, orchestrationOf, whyBudgetWaits } from "../budget.js";
 import { isDockerManager } from "../docker-support.js";
 import { specDependencies } from "../task-references.js";
 import type { ClusterContext } from "./slot.js";
@@ -21,6 +21,8 @@ export interface ServiceStoreView extends ClusterContext {
   isHeldBack?(service: Service): boolean;
   replacesForRoutes?(service: Service): boolean;
   isProxied?(serviceId: string): boolean;
+  obeysBudget?(service: Service): boolean;
+  areSidecarsAway?(owner: Task): boolean;
   /** Says why the service's budget does not let the task stop now. */
   budgetWait?(service: Service, task: Task): string | undefined;
   /** Returns when a member that shares the service's budget last came up or stopped. */
@@ -51,6 +53,8 @@ export function serviceStoreView(store: Pick<Store, "view">, nowMs: number, feat
     isHeldBack: (service) => view((read) => features.isHeldBack(read, service)),
     replacesForRoutes: (service) => view((read) => features.replacesForRoutes(read, service)),
     isProxied: (serviceId) => view((read) => features.isProxied(read, serviceId)),
+    obeysBudget: (service) => view((read) => obeysBudget(read, service)),
+    areSidecarsAway: (owner) => view((read) => areSidecarsAway(read, owner)),
     budgetWait: (service, task) => view((read) => whyBudgetWaits(read, [task], nowMs, [orchestrationOf(service)])),
     lastMemberChangeMs: (service) => view((read) => lastMemberChangeMs(read, service)),
   };

@@ -3,6 +3,7 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { serviceNetworks } from "../../model/service-spec.js";
 import type { StoreReader } from "../../store/tables.js";
 import { newTask } from "../orchestrator/new-task.js";
 import type { TaskHooks } from "../orchestrator/task-hooks.js";
@@ -28,6 +29,8 @@ export interface PlacementOptions {
    * successor; 0 means all at once. If undefined, all of them are removed before the first successor starts.
    */
   readonly startFirst?: number;
+  /** The networks of the tasks; see {@link plannedNetworks}. */
+  readonly networks?: Task["networks"];
   /** Decides on the next task if its volumes leave no choice of node. */
   readonly placeBound?: (task: Task) => Decision | undefined;
 }
@@ -74,12 +77,12 @@ export function planPlacement(
   view: PlacementView,
   spec: ServiceSpec,
   replicas: number,
-  { serviceId = "", without = [], startFirst, placeBound }: PlacementOptions = {},
+  { serviceId = "", without = [], startFirst, placeBound, networks = [] }: PlacementOptions = {},
 ): PlacementPlan {
   if (replicas > MAX_PLANNED_TASKS)
     throw new RangeError(`a plan can cover at most ${MAX_PLANNED_TASKS} tasks, not ${replicas}`);
   const { state } = view;
-  const sample = plannedTask({ id: serviceId, spec });
+  const sample = { ...plannedTask({ id: serviceId, spec }), networks };
   const isStopFirst = startFirst === undefined;
   const gone = withdraw(state, isStopFirst ? without : []);
   try {
@@ -109,6 +112,14 @@ export function plannedTask(service: Pick<Service, "id" | "spec"> & Partial<Serv
     ...service,
   };
   return newTask(whole, { id: "", slot: 1, nodeId: "", desiredState: TaskState.RUNNING }, 0);
+}
+
+/** Returns the networks of a service's next task as far as the filters look at them, which is without addresses. */
+export function plannedNetworks(read: StoreReader, spec: ServiceSpec | undefined): Task["networks"] {
+  return serviceNetworks(spec).flatMap(({ target }) => {
+    const network = read.get("network", target);
+    return network ? { network, addresses: [], aliases: [], driverAttachmentOpts: {} } : [];
+  });
 }
 
 function withdraw(state: ClusterState, taskIds: readonly string[]): Map<string, TaskReservation> {

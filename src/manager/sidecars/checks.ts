@@ -12,8 +12,8 @@ import { containerOf, readWorkload } from "../../model/workload.js";
 import { invalidArgument } from "../../rpc/status-error.js";
 import type { StoreReader } from "../../store/tables.js";
 import type { ServiceWrite } from "../control/hooks.js";
+import { findOwner, replicasOf, sidecarsOf } from "../shared-sandboxes.js";
 import { startsFirst } from "../volumes/slot-rules.js";
-import { findOwner, replicasOf, sidecarsOf } from "./owners.js";
 
 /** Refuses a problem that the stored service does not have. @throws StatusError */
 export function checkSharing({ spec, stored }: Pick<ServiceWrite, "spec" | "stored">, read: StoreReader): void {

@@ -1,41 +1,16 @@
-/** Finds the owners of sidecars, and the sidecars of owners. The functions are pure. */
+/** Finds the task in whose sandbox a sidecar runs. The functions are pure. */
 
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
-import { type Annotations, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { networkOfNode } from "../../model/node-local-networks.js";
 import { PHRASE } from "../../model/sentences.js";
 import { ownerName, ownerTaskId } from "../../model/sidecars.js";
-import { nameKey, type StoreReader, taskSlotKey } from "../../store/tables.js";
+import type { StoreReader } from "../../store/tables.js";
 import { evictionReason } from "../eviction.js";
 import { serviceName } from "../names.js";
 import { createdMs } from "../orchestrator/slot.js";
+import { findOwner, tasksBeside } from "../shared-sandboxes.js";
 import { isNodeLost, isOnNode, isWanted, stateOf } from "../task-life.js";
-
-/** Finds an owner. It has to be in the sidecar's stack, because a certificate for one stack must not reach into another. */
-export function findOwner(read: StoreReader, name: string, sidecar: Annotations | undefined): Service | undefined {
-  const [owner] = read.find("service", "name", nameKey(name));
-  return owner && isSameStack(owner.spec?.annotations, sidecar) ? owner : undefined;
-}
-
-export function sidecarsOf(read: StoreReader, owner: Annotations | undefined): readonly Service[] {
-  const named = read.find("service", "owner", nameKey(owner?.name ?? ""));
-  return named.filter(({ spec }) => isSameStack(spec?.annotations, owner));
-}
-
-function isSameStack(one: Annotations | undefined, other: Annotations | undefined): boolean {
-  return one?.labels[STACK_LABEL] === other?.labels[STACK_LABEL];
-}
-
-/** Returns the number of replicas; undefined for a service of another mode. */
-export function replicasOf({ spec }: Pick<Service, "spec">): number | undefined {
-  return spec?.mode?.$case === "replicated" ? spec.mode.value.replicas : undefined;
-}
-
-/** Lists the tasks that a service has in the slot of a task, or on its node if that is global. */
-export function tasksBeside(read: StoreReader, task: Task, serviceId: string): readonly Task[] {
-  return read.find("task", "slot", taskSlotKey({ ...task, serviceId }));
-}
 
 /** The reason of a sidecar's task that its node has stopped together with its owner. */
 export function dismissalReason(task: Task): string {

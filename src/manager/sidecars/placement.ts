@@ -16,10 +16,11 @@ import { requirementsOf } from "../scheduler/requirements.js";
 import type { PlacementView, VolumeDecision } from "../scheduler/volume-binding.js";
 import { ANY_NODE } from "../scheduler/volume-tasks.js";
 import { WorkBudget } from "../scheduler/work-budget.js";
+import { replicasOf, sidecarsOf, tasksBeside } from "../shared-sandboxes.js";
 import { PINS } from "../volumes/records.js";
 import { allowsNode, type VolumeDemand, volumeDemand } from "../volumes/task-demand.js";
 import { VolumePlacement } from "../volumes/volume-placement.js";
-import { chooseOwnerTask, replicasOf, sidecarsOf, tasksBeside } from "./owners.js";
+import { chooseOwnerTask } from "./owners.js";
 
 /** The error of a sidecar's task begins with these words while the owner's node does not take it. */
 export const MISFIT = "does not fit beside";
@@ -52,8 +53,14 @@ function placeSidecar(read: StoreReader, view: PlacementView, task: Task, demand
 }
 
 function placeOwner(read: StoreReader, view: RankingView, task: Task, demand: VolumeDemand): VolumeDecision {
+  const sidecars = plannedSidecars(read, task);
+  const keys = [ANY_NODE, ...[task, ...sidecars].flatMap(keysOf)];
+  // The end of the move decides on which node the sidecar needs its owner.
+  const moving = sidecars
+    .map((one) => volumeDemand(read, one, false))
+    .find(({ volumes }) => volumes.some(({ pin }) => pin.isFrozen && pin.operation === undefined));
+  if (moving) return { kind: "waits", reason: moving.waits ?? "", keys };
   const refusals = groupRefusals(read, view, task);
-  const keys = [ANY_NODE, ...[task, ...plannedSidecars(read, task)].flatMap(keysOf)];
   if (![...refusals.values()].includes(undefined)) {
     const reasons = [...new Set(refusals.values())].sort().join("; ");
     return { kind: "waits", reason: `no suitable node for the task with its sidecars (${reasons})`, keys };

@@ -12,8 +12,9 @@ import type { FeatureContext } from "../feature.js";
 import type { Reconciler } from "../loop/control-loop.js";
 import { removeTask } from "../orchestrator/action-applier.js";
 import { placementView } from "../scheduler/plan-placement.js";
+import { findOwner, replicasOf } from "../shared-sandboxes.js";
 import { isSchedulable, isWanted, stateOf } from "../task-life.js";
-import { chooseOwnerTask, dismissalReason, findOwner, replicasOf } from "./owners.js";
+import { chooseOwnerTask, dismissalReason } from "./owners.js";
 import { groupRefusals, MISFIT } from "./placement.js";
 
 /** How often a sidecar that does not fit looks for a better node. Any task's end may make room, and the search reads the whole cluster. */

@@ -9,11 +9,12 @@ import { siblingRefusal } from "../../model/sibling-refusal.js";
 import { directoryOf, movingByRestore } from "../../model/volume-directories.js";
 import { VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
 import { failedPrecondition, notFound, resourceExhausted } from "../../rpc/status-error.js";
-import type { StoreReader } from "../../store/tables.js";
-import { hostnameOf, nodeNameOf, serviceName } from "../names.js";
+import { type StoreReader, slotKey } from "../../store/tables.js";
+import { hostnameOf, nodeNameOf } from "../names.js";
 import type { RecordWriter } from "../resource-records.js";
 import { acceptsTasks, type NodeEntry } from "../scheduler/node-entry.js";
-import { plannedTask } from "../scheduler/plan-placement.js";
+import { plannedNetworks, plannedTask } from "../scheduler/plan-placement.js";
+import type { PlacementView } from "../scheduler/volume-binding.js";
 import { isWanted } from "../task-life.js";
 import { doubtReason } from "./doubt-reason.js";
 import { isUnderWay } from "./move-steps.js";
@@ -22,9 +23,9 @@ import { MOVES, oldCopyNameOf, PINS } from "./records.js";
 import { siblingNodes } from "./siblings.js";
 import { isUnpinned } from "./slot-rules.js";
 import type { Survey } from "./survey.js";
-import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses } from "./users.js";
+import { allSlots, followsVolumes, isTiedTo, liveUsers, type SlotUses, withSandboxSlots } from "./users.js";
 import { checkUnlocked } from "./volume-lock.js";
-import { trialPlacement } from "./volume-placement.js";
+import { trialPlacement, VolumePlacement } from "./volume-placement.js";
 
 /** Each move keeps a disk and a link busy, so more at once would finish no sooner. */
 const MAX_MOVES = 16;
@@ -37,25 +38,29 @@ export interface VolumeGroup {
   readonly slots: readonly SlotUses[];
 }
 
-/** Collects the volumes that share a task with a volume, directly or through others, and are on the same node. */
+/** Collects the volumes that share a task or a sandbox with a volume, directly or through others, and are on the same node. */
 export function volumeGroup(read: StoreReader, name: string): VolumeGroup {
   const holder = PINS.get(read, name)?.nodeId;
-  const tied = allSlots(read).map((slot) => ({
-    slot,
-    names: slot.uses.filter((use) => isTiedTo(use, slot.service, read)).map((use) => use.name),
-  }));
+  const tied = allSlots(read).map((slot) => ({ slot, names: tiedNames(slot, read) }));
   const names = new Set([name]);
-  const slots = new Set<SlotUses>();
+  const slots = new Map<string, SlotUses>();
   // A set's iterator also visits what is added meanwhile.
   for (const member of names) {
     if (names.size > MAX_VOLUMES) break;
     for (const { slot, names: own } of tied) {
       if (!own.includes(member)) continue;
-      slots.add(slot);
-      for (const other of own) if (holder && PINS.get(read, other)?.nodeId === holder) names.add(other);
+      for (const one of withSandboxSlots([slot], read)) {
+        slots.set(slotKey(one.service.id, one.slot), one);
+        for (const other of tiedNames(one, read))
+          if (holder && PINS.get(read, other)?.nodeId === holder) names.add(other);
+      }
     }
   }
-  return { names: [...names], slots: [...slots] };
+  return { names: [...names], slots: [...slots.values()] };
+}
+
+function tiedNames({ service, uses }: SlotUses, read: StoreReader): readonly string[] {
+  return uses.filter((use) => isTiedTo(use, service, read)).map(({ name }) => name);
 }
 
 /** Returns tasks such as the slots would get. */
@@ -64,7 +69,10 @@ export function plannedTasks(slots: readonly SlotUses[], read: StoreReader): rea
   for (const { service } of slots) {
     if (samples.has(service)) continue;
     const allocated = read.find("task", "service", service.id).findLast(({ networks }) => networks.length > 0);
-    samples.set(service, { ...plannedTask(service), networks: allocated?.networks ?? [] });
+    samples.set(service, {
+      ...plannedTask(service),
+      networks: allocated?.networks ?? plannedNetworks(read, service.spec),
+    });
   }
   return slots.map(({ service, slot }) => ({ ...samples.get(service)!, id: `planned-${service.id}-${slot}`, slot }));
 }
@@ -77,6 +85,8 @@ export interface MoveRequest {
   /** What the nodes have said about the volumes of the group. */
   readonly survey: Survey;
   readonly nowMs: number;
+  /** The nodes with their loads, if the caller has them already. */
+  readonly view?: PlacementView;
 }
 
 /**
@@ -180,16 +190,19 @@ export function stayingUser(read: StoreReader, nodeId: string, names: readonly s
 }
 
 function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read: StoreReader): Node {
-  const { name, toNodeId, nowMs } = request;
-  const { state, placement } = trialPlacement(read, nowMs);
+  const { name, toNodeId, nowMs, view } = request;
+  const { state, placement } = view
+    ? { state: view.state, placement: new VolumePlacement(read, view) }
+    : trialPlacement(read, nowMs);
   const tasks = plannedTasks(group.slots, read);
   const refusal = (entry: NodeEntry): string | undefined => {
     const problem = targetProblem(entry.node!, group, request.survey);
     if (problem !== undefined) return problem;
-    // The tasks stay counted on the node, which matters to no other node.
-    const refused = tasks.findIndex((task) => !placement.on(task, entry));
-    if (refused < 0) return undefined;
-    return `cannot run service ${serviceName(group.slots[refused]!.service)} (${placement.refusalOn(tasks[refused]!, entry)})`;
+    const refused = tasks.find((task) => !placement.on(task, entry));
+    const why =
+      refused && `cannot run service ${refused.serviceAnnotations?.name} (${placement.refusalOn(refused, entry)})`;
+    for (const { id } of tasks) state.forget(id);
+    return why;
   };
   if (toNodeId !== "") {
     const entry = state.entry(toNodeId);
@@ -202,7 +215,10 @@ function chooseTarget(request: MoveRequest, from: Node, group: VolumeGroup, read
   const siblings = siblingNodes(group.slots, read);
   const problems: string[] = [];
   const shared: string[] = [];
-  for (const entry of others.sort((a, b) => a.tasks - b.tasks || a.rank - b.rank)) {
+  // Volumes that belong together and are apart come together again.
+  const holders = group.slots.flatMap((slot) => tiedNames(slot, read)).map((one) => PINS.get(read, one)?.nodeId);
+  const isHolder = ({ id }: NodeEntry) => Number(holders.includes(id));
+  for (const entry of others.sort((a, b) => isHolder(b) - isHolder(a) || a.tasks - b.tasks || a.rank - b.rank)) {
     const sibling = siblings.get(entry.id);
     const problem = sibling === undefined ? refusal(entry) : `has ${sibling}`;
     if (problem === undefined) return entry.node!;

@@ -10,7 +10,7 @@ import { doubtReason } from "./doubt-reason.js";
 import { stayingUser } from "./move-start.js";
 import { failed, isUnderWay } from "./move-steps.js";
 import { MOVES, PINS, pinnedTo } from "./records.js";
-import { liveUsers, restartElsewhere } from "./users.js";
+import { liveUsers, restartElsewhere, usersWithOwners } from "./users.js";
 
 /** Replaces a move by its next state. Nothing is written when it has changed meanwhile, as when it was cancelled, or when the budget is spent. */
 export function writeMove(
@@ -27,7 +27,7 @@ export function writeMove(
   let move = problem === undefined ? wanted : failed(seen, problem, nowMs);
   if (move.phase === Phase.STOPPING) {
     if (whyMoveWaits(tx, move, nowMs) !== undefined) return;
-    const users = liveUsers(tx, move.fromNodeId, names);
+    const users = usersWithOwners(tx, move.fromNodeId, names);
     for (const { id } of users) {
       restartElsewhere(tx, id, `its volume ${names[0]} moves to node ${move.toNodeName}`, random, nowMs);
     }
@@ -52,7 +52,7 @@ export function whyMoveWaits(
   nowMs: number,
 ): string | undefined {
   const names = volumes.map(({ name }) => name);
-  return whyBudgetWaits(read, liveUsers(read, fromNodeId, names), nowMs, [id]);
+  return whyBudgetWaits(read, usersWithOwners(read, fromNodeId, names), nowMs, [id]);
 }
 
 /** Checks again what may have changed since the move began. @returns why the move must not enter its next phase */

@@ -3,10 +3,11 @@
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { drainAllowanceMs, drainTimeoutMs } from "../../model/service-traffic.js";
+import { ownerTaskId } from "../../model/sidecars.js";
 import { stopGraceMs } from "../../model/task-limits.js";
 import { namesVolumes, slotUser, type VolumeUse, volumeBinding, volumeUses } from "../../model/volume-use.js";
 import { newObjectId, type RandomBytes } from "../../store/object-id.js";
-import type { StoreReader } from "../../store/tables.js";
+import { type StoreReader, slotKey } from "../../store/tables.js";
 import type { Transaction } from "../../store/transaction.js";
 import { evict } from "../eviction.js";
 import { defaultLogDriver, inVersionOf, newTask } from "../orchestrator/new-task.js";
@@ -14,6 +15,7 @@ import { updateSettings } from "../orchestrator/update-settings.js";
 import { taskSource } from "../pre-start/task-source.js";
 import { hasRuns } from "../schedules/records.js";
 import { newRunTask } from "../schedules/run-task.js";
+import { replicasOf, sandboxServices, sidecarTasks } from "../shared-sandboxes.js";
 import { isOnNode, isWanted, stateOf } from "../task-life.js";
 import { PASSES_VOLUMES } from "../task-succession.js";
 import { PINS } from "./records.js";
@@ -57,6 +59,29 @@ export function allSlots(read: StoreReader): readonly SlotUses[] {
   return read.all("service").flatMap((service) => slotsOf(service, read));
 }
 
+/** Returns the slots and those of their owners and sidecars, which need the same node, each once. */
+export function withSandboxSlots(slots: readonly SlotUses[], read: StoreReader): readonly SlotUses[] {
+  const all = [...slots, ...slots.flatMap((slot) => slotsBeside(slot, read))];
+  return [...new Map(all.map((one) => [slotKey(one.service.id, one.slot), one])).values()];
+}
+
+function slotsBeside(own: SlotUses, read: StoreReader): readonly SlotUses[] {
+  const isPerSlot = own.uses.some((use) => use.isPerSlot);
+  const count = isPerSlot ? 1 : Math.min(replicasOf(own.service) || 1, MAX_SLOTS);
+  return sandboxServices(read, own.service)
+    .filter(({ id }) => id !== own.service.id)
+    .flatMap((service) =>
+      Array.from({ length: count }, (_, at) => own.slot + at)
+        .map((slot) => ({ service, slot, uses: volumeUses(slotUser(service.id, service.spec, slot)) }))
+        // A slot that was scaled away needs its volumes beside the others when it returns.
+        .filter(
+          ({ slot, uses }) =>
+            slot <= (replicasOf(service) ?? 0) ||
+            uses.some((use) => (use.isPerSlot || slot === 1) && PINS.get(read, use.name)),
+        ),
+    );
+}
+
 /** Whether the service's tasks run only where this volume is. */
 export function isTiedTo(use: VolumeUse, service: Service, read: StoreReader): boolean {
   const pin = PINS.get(read, use.name);
@@ -71,11 +96,20 @@ export function liveUsers(read: StoreReader, nodeId: string, names: readonly str
   return read.find("task", "node", nodeId).filter((task) => isOnNode(task) && uses(task));
 }
 
+/** Lists the tasks that a move of the volumes stops: a sidecar can follow its volume only with its owner. */
+export function usersWithOwners(read: StoreReader, nodeId: string, names: readonly string[]): readonly Task[] {
+  const users = liveUsers(read, nodeId, names);
+  const owners = users.flatMap((task) => read.get("task", ownerTaskId(task) ?? "") ?? []);
+  return [...new Set([...users, ...owners.filter(isOnNode)])];
+}
+
 /** Finds a task that was told to stop at a moment, and whose end is past due. */
 export function lateUser(read: StoreReader, users: readonly Task[], sinceMs: number, nowMs: number): Task | undefined {
+  const stopMs = (task: Task) =>
+    drainAllowanceMs(task, drainTimeoutMs(read.get("service", task.serviceId)?.spec)) + stopGraceMs(task.spec);
   return users.find((task) => {
-    const drainMs = drainAllowanceMs(task, drainTimeoutMs(read.get("service", task.serviceId)?.spec));
-    return nowMs > sinceMs + drainMs + stopGraceMs(task.spec) + STOP_REPORT_MS;
+    const sidecarsMs = Math.max(0, ...sidecarTasks(read, task).map(stopMs));
+    return nowMs > sinceMs + sidecarsMs + stopMs(task) + STOP_REPORT_MS;
   });
 }
 

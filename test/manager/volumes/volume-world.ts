@@ -33,6 +33,7 @@ import { ServiceOrchestrator } from "../../../src/manager/orchestrator/service-o
 import { ConstraintEnforcer } from "../../../src/manager/scheduler/constraint-enforcer.js";
 import { Rebalancer } from "../../../src/manager/scheduler/rebalancer.js";
 import { Scheduler } from "../../../src/manager/scheduler/scheduler.js";
+import { SidecarReconciler } from "../../../src/manager/sidecars/sidecar-reconciler.js";
 import { hasEnded, isWanted, stateOf, statusAt } from "../../../src/manager/task-life.js";
 import { adoptCluster } from "../../../src/manager/volumes/adoption.js";
 import { LeaderVolumes } from "../../../src/manager/volumes/leader-volumes.js";
@@ -40,6 +41,7 @@ import { PINS } from "../../../src/manager/volumes/records.js";
 import { checkService } from "../../../src/manager/volumes/service-checks.js";
 import { FEATURES as CAPABILITIES, FEATURES_LABEL } from "../../../src/model/labels/node-labels.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
+import { NETWORK_OF_LABEL, ownerTaskId } from "../../../src/model/sidecars.js";
 import { volumeUses } from "../../../src/model/volume-use.js";
 import { StatusError } from "../../../src/rpc/status-error.js";
 import type { CallerIdentity } from "../../../src/security/identity.js";
@@ -54,6 +56,8 @@ type MountFields = NonNullable<Parameters<typeof Mount.fromPartial>[0]>;
 export interface Wish extends Omit<SpecFields, "annotations" | "task"> {
   readonly replicas?: number;
   readonly image?: string;
+  /** The service whose sidecar this is. */
+  readonly owner?: string;
   readonly labels?: Readonly<Record<string, string>>;
   /** The volumes, by their names or as whole mounts. The default is "data". */
   readonly volumes?: readonly (string | MountFields)[];
@@ -61,7 +65,8 @@ export interface Wish extends Omit<SpecFields, "annotations" | "task"> {
 }
 
 export function specOf(name: string, wish: Wish = {}): ServiceSpec {
-  const { replicas = 1, image = "one", labels = {}, volumes = ["data"], task, ...more } = wish;
+  const { replicas = 1, image = "one", labels = {}, volumes = ["data"], task, owner, ...more } = wish;
+  const ofContainer = owner === undefined ? {} : { [NETWORK_OF_LABEL]: owner };
   const mounts = volumes.map((one, at) =>
     Mount.fromPartial({
       type: MountType.VOLUME,
@@ -71,7 +76,7 @@ export function specOf(name: string, wish: Wish = {}): ServiceSpec {
   );
   return ServiceSpec.fromPartial({
     annotations: { name, labels },
-    task: { ...task, runtime: { $case: "container", value: { image, mounts } } },
+    task: { ...task, runtime: { $case: "container", value: { image, mounts, labels: ofContainer } } },
     mode: { $case: "replicated", value: { replicas } },
     ...more,
   });
@@ -153,6 +158,7 @@ export class VolumeWorld {
     const scheduler = new Scheduler(store, clock, { features: FEATURES, awaitsSurveys: true });
     this.rebalancer = new Rebalancer({ features: FEATURES, store, clock, random, scheduler });
     const reconcilers = [
+      new SidecarReconciler({ features: FEATURES, store, random }),
       new ConstraintEnforcer(store),
       new ServiceOrchestrator({ features: FEATURES, store, clock, random }),
       new Allocator({ store, clock, subnetSources: [], log }),
@@ -295,12 +301,14 @@ export class VolumeWorld {
     if (!task || stateOf(task) < TaskState.ASSIGNED || hasEnded(task) || this.silent.has(task.nodeId)) return;
     if (this.stalls(task)) return;
     const disk = this.disks.get(task.nodeId)!;
-    if (!isWanted(task)) {
+    const owner = this.store.view((read) => read.get("task", ownerTaskId(task) ?? ""));
+    if (!isWanted(task) || (owner && !isWanted(owner))) {
       if (!this.slow.has(id)) await this.report(task, TaskState.SHUTDOWN);
     } else if (stateOf(task) < TaskState.READY) {
       const missing = task.annotations?.labels[EXISTING_VOLUMES_LABEL]?.split(",").find((name) => !disk.has(name));
       await this.report(task, missing ? TaskState.REJECTED : TaskState.READY, missing && `${missing} is missing`);
     } else if (task.desiredState > TaskState.READY && stateOf(task) < TaskState.RUNNING) {
+      if (owner && stateOf(owner) !== TaskState.RUNNING) return;
       for (const { name, driver, options, labels } of volumeUses(task)) {
         const copy = disk.get(name) ?? { driver, options, labels, rows: [] };
         disk.set(name, { ...copy, rows: [...copy.rows, id] });
