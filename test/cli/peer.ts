@@ -22,6 +22,8 @@ import {
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { TaskAccessService } from "../../src/api/generated/tswarm/v1/access.js";
 import { BackupsService } from "../../src/api/generated/tswarm/v1/backups.js";
+import { NodeDepartureService } from "../../src/api/generated/tswarm/v1/departure.js";
+import { DrainsService } from "../../src/api/generated/tswarm/v1/drains.js";
 import { ImageAccessService, NodeImage } from "../../src/api/generated/tswarm/v1/images.js";
 import { IngressService } from "../../src/api/generated/tswarm/v1/ingress.js";
 import { InspectorService, type NodeObservation } from "../../src/api/generated/tswarm/v1/link.js";
@@ -99,6 +101,8 @@ export class Peer {
       ImageAccessService,
       VolumeAccessService,
       VolumePinsService,
+      DrainsService,
+      NodeDepartureService,
       NodeMembersService,
       IngressService,
       BackupsService,

@@ -8,8 +8,10 @@ import {
   RaftMemberStatus_Reachability as Reachability,
   TaskState,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { DrainPlan } from "../../src/api/generated/tswarm/v1/drains.js";
 import { withoutNode } from "../../src/cli/context/forget-node.js";
 import { type RetirementFacts, retirementRefusal } from "../../src/cli/node/retire-plan.js";
+import { siblingRefusal } from "../../src/model/sibling-refusal.js";
 
 /** @param text a name, and any of "manager", "down" and "drained" */
 function node(text: string): Node {
@@ -52,6 +54,16 @@ const CASES: readonly (readonly [nodes: string, more: Partial<RetirementFacts>, 
   ["a, b manager drained", running("replicated"), /no other active node can run db/],
   ["a, b manager", running("replicated", "node.hostname==a"), /no other active node can run db/],
   ["a, b manager", running("global", "node.hostname==a"), undefined],
+  ["a, b manager", { plan: DrainPlan.fromPartial({ moves: [{ volumes: ["x"], toNodeName: "b" }] }) }, undefined],
+  [
+    "a, b manager",
+    {
+      plan: DrainPlan.fromPartial({
+        moves: ["x", "y"].map((name) => ({ volumes: [name], refusal: siblingRefusal(name, []) })),
+      }),
+    },
+    /add a node, or run "tsctl volume move x --to NODE"; volume y cannot leave the node either$/,
+  ],
 ];
 
 for (const [at, [text, more, refusal]] of CASES.entries()) {

@@ -3,6 +3,7 @@ import { status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
 import { NodeSpec_Availability as Availability } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
+import { DrainPlan } from "../../src/api/generated/tswarm/v1/drains.js";
 import {
   ListPinsResponse,
   VolumeMove_Phase as Phase,
@@ -175,6 +176,31 @@ test("--move-volumes leaves a member that could only join a sibling, says so, an
       'tsctl: warning: volume rows would share a node with another member of its service (node host2 has db.2), so it stays on node host1, and its task waits until that node is active again; to move it anyway, run "tsctl volume move rows --to NODE"\n',
   });
   t.is(availability(t), Availability.DRAIN);
+});
+
+test("--move-volumes moves nothing when a later move would be refused", async (t) => {
+  const { peer } = t.context;
+  script(t, { phase: Phase.DONE });
+  const moves = [
+    { volumes: ["rows"], toNodeName: "host2" },
+    { volumes: ["x"], refusal: "volume x cannot move" },
+  ];
+  peer.overrides.set("planDrain", () => DrainPlan.fromPartial({ moves }));
+  t.like(await drain(t), { status: 1, stderr: "tsctl: volume x cannot move; node host1 was not drained\n" });
+  t.deepEqual([...peer.requests("startMove"), ...peer.requests("updateNode")], []);
+});
+
+test("under a leader that cannot plan, retire says so, and does not drain a member that has no node", async (t) => {
+  const { peer } = t.context;
+  script(t)[0]!.nodeId = HOST2.id;
+  peer.overrides.set("leave", () => ({}));
+  peer.overrides.set("startMove", () => {
+    throw new Refusal(status.FAILED_PRECONDITION, siblingRefusal("rows", ["node host1 has db.2"]));
+  });
+  const outcome = await tsctl(peer, "node", "retire", "host2");
+  t.is(outcome.status, 1);
+  t.regex(outcome.stderr, /warning: the leader is too old.*\n.*has db.2\); node host2 was not drained\n$/);
+  t.deepEqual(peer.requests("updateNode"), []);
 });
 
 test("a move that fails leaves the node undrained, also one after the drain", async (t) => {

@@ -18,7 +18,7 @@ test("one command moves a manager's volume, demotes it, lets it leave and drops 
     await cluster.until("the row is written", () => control("exec db ls /mnt") === "rows\n");
     const rows = control("exec db cat /mnt/rows", "host2");
 
-    t.throws(() => control("node retire host3"), { message: /no other active node can run db: .*nothing was changed/ });
+    t.throws(() => control("node retire host3"), { message: /cannot run service db .*nothing was changed/ });
     control("service update --constraint-rm node.hostname==host3 db");
     t.throws(() => control("node retire host3", "host3"), { message: /only through host3: run it against another/ });
     control("node retire --dry-run host3");
@@ -37,6 +37,8 @@ test("one command moves a manager's volume, demotes it, lets it leave and drops 
     const words = [TSCTL, "-s", cluster.socketOf("host1"), "node", "retire", "host3"];
     const { stdout, stderr } = await promisify(execFile)(process.execPath, words, { env: { TSWARM_CONFIG: folder } });
     t.is(stdout, "host3\n");
+    t.log(stderr);
+    t.regex(stderr, /volume data moves to (host\d);.*volume data is now on node \1/s);
     t.regex(stderr, /2 managers survive no more failures than 1/);
     t.notRegex(control("node ls"), /host3/);
     t.deepEqual(JSON.parse(readFileSync(file, "utf8")).contexts.shop, {

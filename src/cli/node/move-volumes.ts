@@ -5,9 +5,10 @@ import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js"
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { changeNode } from "../../client/nodes/change-node.js";
+import { askDrainPlan, drainWarnings } from "../../client/nodes/drain-plan.js";
 import { findNode, nodeName } from "../../client/objects.js";
 import { findVolumes } from "../../client/volumes/find-volumes.js";
-import { type Pins, requireSupport } from "../../client/volumes/pins.js";
+import { listPins, type Pins, requireSupport } from "../../client/volumes/pins.js";
 import { leftByDrain } from "../../client/volumes/unpinned-warnings.js";
 import { heldBy } from "../../client/volumes/volume-states.js";
 import { isSiblingRefusal } from "../../model/sibling-refusal.js";
@@ -21,6 +22,7 @@ import { waitForMove } from "../volume/wait-for-move.js";
 /**
  * Moves a node's volumes away, and then applies a change that drains it. Until then the node takes tasks, so that a move that fails can restart its
  * service; volumes that were pinned to it in that time are moved last. A volume that could only go to a sibling's node stays, with a warning.
+ * @param isForGood whether the node will not come back, so that no volume may stay. The caller has checked the plan
  * @throws CommandError when a move fails, after which the node is as available as it was
  */
 export async function drainWithVolumes(
@@ -28,6 +30,7 @@ export async function drainWithVolumes(
   connection: Connection,
   node: Node,
   drain: (spec: NodeSpec) => NodeSpec,
+  isForGood = false,
 ): Promise<void> {
   const name = nodeName(node) || node.id;
   const before = node.spec?.availability ?? Availability.ACTIVE;
@@ -35,12 +38,19 @@ export async function drainWithVolumes(
     before === Availability.DRAIN ? `node ${name} was already drained` : `node ${name} was not drained`;
   // A change that cannot be made is refused before anything moves.
   const spec = node.spec && drain(node.spec);
+  if (!isForGood) {
+    await checkPlan(invocation, connection, node).catch((error: unknown) => {
+      throw withOutcome(error, notDrained);
+    });
+  }
   if (spec) await warnOfNodeChange(invocation, connection, node, spec, 1);
   printWarnings(invocation.terminal, await leftByDrain(connection, node, true));
   const staying = new Map<string, string>();
   await moveAll(invocation, connection, node, staying).catch((error: unknown) => {
     throw withOutcome(error, notDrained);
   });
+  const [refusal] = staying.values();
+  if (isForGood && refusal !== undefined) throw new CommandError(`${refusal}; ${notDrained}`);
   if (spec && staying.size > 1) await warnOfNodeChange(invocation, connection, node, spec);
   await changeNode(connection, node, drain);
   await moveAll(invocation, connection, node, staying).catch(async (error: unknown) => {
@@ -53,6 +63,15 @@ export async function drainWithVolumes(
       `${refusal}, so it stays on node ${name}, and its task waits until that node is active again; to move it anyway, run "tsctl volume move ${volume} --to NODE"`,
   );
   printWarnings(invocation.terminal, warnings);
+}
+
+/** Warns of the tasks that get no other node. @throws ClientError when one of the moves would be refused */
+async function checkPlan({ terminal, settings }: Invocation, connection: Connection, node: Node): Promise<void> {
+  const volumes = heldBy(node.id, await listPins(connection)).map(({ name }) => name);
+  const plan = await askDrainPlan(connection, node.id, volumes, settings.longTimeoutMs);
+  const refused = plan?.moves.find(({ refusal }) => refusal !== "" && !isSiblingRefusal(refusal));
+  if (refused) throw new ClientError(refused.refusal);
+  printWarnings(terminal, drainWarnings(plan));
 }
 
 /**

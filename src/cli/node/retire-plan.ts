@@ -6,11 +6,13 @@ import {
   NodeStatus_State as NodeState,
   RaftMemberStatus_Reachability as Reachability,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import type { DrainPlan } from "../../api/generated/tswarm/v1/drains.js";
 import { attempt } from "../../async/attempt.js";
 import { isDown } from "../../client/diagnosis/facts.js";
 import { nameList } from "../../client/name-list.js";
 import { nodeName, serviceName } from "../../client/objects.js";
 import { nodeMatches, parseConstraints } from "../../model/constraint.js";
+import { isSiblingRefusal } from "../../model/sibling-refusal.js";
 import { hasEnded } from "../../model/task-states.js";
 import { counted } from "../../model/text/format.js";
 
@@ -24,6 +26,8 @@ export interface RetirementFacts {
   readonly volumes: readonly string[];
   /** Whether this command can reach the cluster only through the node's own manager. */
   readonly isOnlyWayIn: boolean;
+  /** What the leader expects of the drain; undefined when the leader is too old to say. */
+  readonly plan?: DrainPlan | undefined;
 }
 
 export const isManager = ({ spec, managerStatus }: Node): boolean =>
@@ -31,7 +35,7 @@ export const isManager = ({ spec, managerStatus }: Node): boolean =>
 
 /** Returns why the node cannot be retired; undefined if it can. */
 export function retirementRefusal(facts: RetirementFacts): string | undefined {
-  const { node, nodes, services, tasks, volumes, isOnlyWayIn } = facts;
+  const { node, nodes, volumes, isOnlyWayIn, plan } = facts;
   const name = nodeName(node) || node.id;
   const others = nodes.filter(({ id }) => id !== node.id);
   if (others.length === 0) return `${name} is the only node: to end the cluster, run "tsctl leave --force" on it`;
@@ -49,8 +53,34 @@ export function retirementRefusal(facts: RetirementFacts): string | undefined {
     return `the other managers would have no majority without ${name}: first bring back or remove ${nameList(absent.map(nodeName))}`;
   }
   if (isOnlyWayIn) return `this command reaches the cluster only through ${name}: run it against another manager`;
-  const takers = others.filter(
-    ({ spec, status }) => status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE,
+  return plan ? planRefusal(plan) : constraintRefusal(facts);
+}
+
+/** Explains the first volume or service that has no other node, and names the others; undefined if all have one. */
+export function planRefusal({ moves, unplaced }: DrainPlan): string | undefined {
+  const [first, ...others] = [
+    ...moves
+      .filter(({ refusal }) => refusal !== "")
+      .map(({ volumes: [name], refusal }) => ({
+        name: `volume ${name}`,
+        text: isSiblingRefusal(refusal)
+          ? `${refusal}: add a node, or run "tsctl volume move ${name} --to NODE"`
+          : refusal,
+      })),
+    ...unplaced.map(({ serviceName: name, reason }) => ({
+      name,
+      text: `no other active node can run ${name}: ${reason}; add a node, or change, scale down or remove the service`,
+    })),
+  ];
+  if (others.length === 0) return first?.text;
+  return `${first!.text}; ${nameList(others.map(({ name }) => name))} cannot leave the node either`;
+}
+
+/** Checks what can be known without the leader's plan. */
+function constraintRefusal({ node, nodes, services, tasks }: RetirementFacts): string | undefined {
+  const takers = nodes.filter(
+    ({ id, spec, status }) =>
+      id !== node.id && status?.state === NodeState.READY && spec?.availability === Availability.ACTIVE,
   );
   const running = new Set(tasks.filter((task) => !hasEnded(task)).map(({ serviceId }) => serviceId));
   const stuck = services.filter(
@@ -69,18 +99,25 @@ export function lostNodeCommands(name: string, isManager: boolean): string {
 }
 
 /** Returns the steps, and what the operator has to do around them. */
-export function retirementText({ node, nodes, tasks, volumes }: RetirementFacts): readonly string[] {
+export function retirementText({ node, nodes, tasks, volumes, plan }: RetirementFacts): readonly string[] {
   const name = nodeName(node) || node.id;
   if (isDown(node)) return [`${name} is drained and down, and will be removed from the cluster.`];
   const alive = tasks.filter((task) => !hasEnded(task));
   const attached = alive.filter(({ serviceId }) => serviceId === "").length;
   const managers = nodes.filter(isManager).length - 1;
+  const moves =
+    plan?.moves ?? volumes.map((volume) => ({ volumes: [volume], toNodeName: "another node, if one takes it" }));
   return [
     `${name} will be retired:`,
-    ...volumes.map(
-      (volume) => `- volume ${volume} moves to another node; its service stops for the last part of the copy`,
+    ...moves.flatMap(({ volumes, toNodeName }) =>
+      volumes.map(
+        (volume) => `- volume ${volume} moves to ${toNodeName}; its service stops for the last part of the copy`,
+      ),
     ),
     `- it is drained of ${counted(alive.length - attached, "task")}`,
+    ...(plan?.waiting ?? []).map(
+      (one) => `- ${one.serviceName} cannot stop yet without --ignore-budget: ${one.reason}`,
+    ),
     ...(attached > 0 ? [`- ${counted(attached, "container")} of "docker run" will lose the cluster's networks`] : []),
     ...(isManager(node) ? [`- it is demoted, which leaves ${counted(managers, "manager")}`] : []),
     "- it leaves the cluster, and no longer answers on published ports: take it out of your DNS records first",

@@ -1,6 +1,6 @@
 /** Implements `tsctl node retire NODE`. Each step begins from the cluster as it is, so the same command continues a run that has stopped. */
 import { ControlService } from "../../api/generated/docker/swarmkit/v1/control.js";
-import type { Node } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { NodeSpec_Availability as Availability } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { NodeDepartureService } from "../../api/generated/tswarm/v1/departure.js";
@@ -9,6 +9,7 @@ import { isDown } from "../../client/diagnosis/facts.js";
 import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
 import { changeNode } from "../../client/nodes/change-node.js";
+import { askDrainPlan, drainWarnings, stopDelay } from "../../client/nodes/drain-plan.js";
 import {
   findNode,
   listNodes,
@@ -36,7 +37,7 @@ import { printWarnings } from "../render/warnings.js";
 import { wrap } from "../render/wrap.js";
 import { followOperation, tell } from "../volume/follow-operation.js";
 import { drainWithVolumes } from "./move-volumes.js";
-import { isManager, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
+import { isManager, planRefusal, type RetirementFacts, retirementRefusal, retirementText } from "./retire-plan.js";
 import { waitForMembers } from "./wait-for-members.js";
 
 /** The time limit of a demotion and of leaving, which take seconds. Tasks stop as slowly as their services allow. */
@@ -44,6 +45,9 @@ const STEP_TIMEOUT_MS = 120_000;
 
 /** The leader would wait longer for a node that has left already. The leaving goes on without the call. */
 const ASK_TIMEOUT_MS = 3000;
+
+const UNPLANNED =
+  'the leader is too old to say whether other nodes can take all tasks and volumes, so only constraints were checked: run "tsctl upgrade" first to be sure';
 
 const retireNode: Action = async (invocation) => {
   const { terminal } = invocation;
@@ -57,6 +61,7 @@ const retireNode: Action = async (invocation) => {
   for (const line of retirementText(facts)) {
     terminal.writeError(`${wrap(visible(line), terminal.columns()).join("\n")}\n`);
   }
+  printWarnings(terminal, facts.plan || isDown(node) ? drainWarnings(facts.plan) : [UNPLANNED]);
   // The drain repeats these, but the operator has to see them before the question.
   const isDryRun = invocation.flags.dryRun === true;
   if (isDryRun || (terminal.input.isTerminal && invocation.flags.yes !== true)) {
@@ -65,14 +70,23 @@ const retireNode: Action = async (invocation) => {
   if (isDryRun) return;
   await confirmOnTerminal(invocation);
   if (!isDown(node)) {
-    await drainWithVolumes(invocation, connection, node, (spec) => ({ ...spec, availability: Availability.DRAIN }));
+    await drainWithVolumes(
+      invocation,
+      connection,
+      node,
+      (spec) => ({ ...spec, availability: Availability.DRAIN }),
+      true,
+    );
     await waitForMembers(invocation, connection, node);
   }
   const outcome = () => `${name} is drained, and the same command continues`;
   await followOperation(invocation, connection, outcome, async (reader, options) => {
     const step = { ...options, waitTimeoutMs: options.waitTimeoutMs ?? STEP_TIMEOUT_MS };
     await checkNoVolumes(reader, node);
-    if (!isDown(node)) await waitForTasks(invocation, reader, node, options);
+    if (!isDown(node)) {
+      await waitForTasks(invocation, reader, node, options);
+      if (facts.plan) await checkNotNeeded(reader, node);
+    }
     if (isManager(node)) await demote(invocation, connection, reader, node, step);
     await leave(invocation, connection, reader, node, step);
     await connection.call(ControlService.removeNode, { nodeId: node.id, force: false });
@@ -113,7 +127,9 @@ async function observe({ settings }: Invocation, connection: Connection, node: N
   const { socket } = settings;
   const isAnswering = socket.kind === "tcp" ? socket.host === node.status?.addr : answering?.nodeId === node.id;
   const isOnlyWayIn = isAnswering && !(socket.kind === "ssh" && socket.hosts.length > 1);
-  return { node, nodes, services, tasks, volumes: heldBy(node.id, pins).map(({ name }) => name), isOnlyWayIn };
+  const volumes = heldBy(node.id, pins).map(({ name }) => name);
+  const plan = await askDrainPlan(connection, node.id, isDown(node) ? [] : volumes, settings.longTimeoutMs);
+  return { node, nodes, services, tasks, volumes, isOnlyWayIn, plan };
 }
 
 /** @throws CommandError when the node could be drained, but not told to leave */
@@ -135,19 +151,36 @@ async function checkNoVolumes(connection: Connection, node: Node): Promise<void>
   throw new ClientError(`${nameList(held.map(({ name }) => name))} must move first: add a node, or move it by hand`);
 }
 
+/** The cluster may have changed since the plan was made, and the next steps cannot be undone. */
+async function checkNotNeeded(connection: Connection, node: Node): Promise<void> {
+  const plan = await askDrainPlan(connection, node.id);
+  const refusal = plan && planRefusal(plan);
+  if (refusal) throw new ClientError(refusal);
+}
+
 async function waitForTasks(invocation: Invocation, connection: Connection, node: Node, options: PollOptions) {
-  let told = "";
+  const told = new Set<string>();
+  let left: readonly Task[] = [];
   const attempt = async () => {
-    const tasks = await listTasks(connection, { nodeIds: [node.id] });
-    const left = nameList(tasks.filter((task) => task.serviceId !== "" && !hasEnded(task)).map(taskName));
-    if (left === "") return true;
+    left = (await listTasks(connection, { nodeIds: [node.id] })).filter(
+      (task) => task.serviceId !== "" && !hasEnded(task),
+    );
+    if (left.length === 0) return true;
     if (isDown(await findNode(connection, node.id)))
       throw new ClientError("the node went down before its tasks stopped");
-    if (left !== told) tell(invocation, `waiting for ${left} to stop`);
-    told = left;
+    // One task is explained at a time, so that a node with many does not fill the screen.
+    const first = left.reduce((one, other) => (one.id < other.id ? one : other));
+    const tasks = await listTasks(connection, { serviceIds: [first.serviceId] });
+    const line = `waiting for ${taskName(first)} to stop${stopDelay(first, tasks)}`;
+    if (!told.has(line)) tell(invocation, line);
+    told.add(line);
     return undefined;
   };
-  await pollOrFail(options, attempt, (time) => `${told} did not stop within ${time} (--timeout)`);
+  await pollOrFail(
+    options,
+    attempt,
+    (time) => `${nameList(left.map(taskName))} did not stop within ${time} (--timeout)`,
+  );
 }
 
 /** @param reader outlasts the end of the manager that answers, which may be the node's own */

@@ -7,6 +7,7 @@ import { snapshotOf } from "../../client/cluster-snapshot.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
 import { nameList } from "../../client/name-list.js";
+import { stopDelay } from "../../client/nodes/drain-plan.js";
 import { listNodes, listServices, listTasks, nodeName } from "../../client/objects.js";
 import { pollOrFail } from "../../client/poll.js";
 import { hasBudget } from "../../model/members.js";
@@ -30,7 +31,7 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
         const isExplained = member.wait !== undefined && invocation.flags.ignoreBudget !== true;
         const line = isExplained
           ? `${nameOf(member)} cannot stop yet: ${member.wait}`
-          : `waiting for ${nameOf(member)} to stop`;
+          : `waiting for ${nameOf(member)} to stop${member.delay}`;
         if (!told.has(line)) tell(invocation, line);
         told.add(line);
       }
@@ -41,7 +42,10 @@ export async function waitForMembers(invocation: Invocation, manager: Connection
 }
 
 /** @throws ClientError when the node is no longer drained */
-async function readMembers(connection: Connection, nodeId: string): Promise<readonly LeavingMember[]> {
+async function readMembers(
+  connection: Connection,
+  nodeId: string,
+): Promise<readonly (LeavingMember & { readonly delay: string })[]> {
   const services = (await listServices(connection)).filter(({ spec }) => hasBudget(spec));
   if (services.length === 0) return [];
   const serviceIds = services.map(({ id }) => id);
@@ -49,7 +53,10 @@ async function readMembers(connection: Connection, nodeId: string): Promise<read
   const node = nodes.find(({ id }) => id === nodeId);
   // A node that is down never reports that its tasks have stopped.
   if (!node || node.status?.state === NodeState.DOWN) return [];
-  const members = membersOn(nodeId, snapshotOf({ services, tasks, nodes }));
+  const members = membersOn(nodeId, snapshotOf({ services, tasks, nodes })).map((member) => ({
+    ...member,
+    delay: stopDelay(member.task, tasks),
+  }));
   if (members.length === 0 || node.spec?.availability === Availability.DRAIN) return members;
   throw new ClientError(`node ${nodeName(node)} is no longer drained`);
 }

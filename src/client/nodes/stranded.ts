@@ -6,10 +6,12 @@ import type { RestorableVolume } from "../../api/generated/tswarm/v1/restores.js
 import { AT_MOST_ONE_LABEL, atMostOneSetting } from "../../model/volume-use.js";
 import { findBackups } from "../backups/calls.js";
 import type { Connection } from "../connection.js";
+import { unlessFailed } from "../failure.js";
 import { listServices, listTasks, nodeName, serviceName } from "../objects.js";
 import { listPins } from "../volumes/pins.js";
 import { leftByDrain } from "../volumes/unpinned-warnings.js";
 import { heldBy, type PinnedVolume } from "../volumes/volume-states.js";
+import { askDrainPlan, drainWarnings } from "./drain-plan.js";
 
 /** How many volumes get a line, so that the commands below them stay on the screen. */
 const MAX_LINES = 10;
@@ -22,7 +24,8 @@ export async function strandedByUpdate(
 ): Promise<readonly string[]> {
   const drains = after.availability === Availability.DRAIN && node.spec?.availability !== Availability.DRAIN;
   const left = drains ? await leftByDrain(connection, node, false) : [];
-  return [...left, ...(await strandedVolumes(connection, node, after))];
+  const plan = drains ? await unlessFailed(askDrainPlan(connection, node.id)) : undefined;
+  return [...left, ...drainWarnings(plan), ...(await strandedVolumes(connection, node, after))];
 }
 
 async function strandedVolumes(connection: Connection, node: Node, after: NodeSpec): Promise<readonly string[]> {

@@ -32,7 +32,13 @@ import type { TaskHooks } from "../orchestrator/task-hooks.js";
 import { existing } from "../refusals.js";
 import { withKnownCredentials } from "../registry-credentials.js";
 import { hasEnded, isWanted } from "../task-life.js";
-import { MAX_PLANNED_TASKS, type PlacementOptions, placementView, planPlacement } from "./plan-placement.js";
+import {
+  MAX_PLANNED_TASKS,
+  type PlacementOptions,
+  placementView,
+  plannedNetworks,
+  planPlacement,
+} from "./plan-placement.js";
 import type { Rebalancer } from "./rebalancer.js";
 import type { Scheduler } from "./scheduler.js";
 import type { PlacementView, VolumeBinding } from "./volume-binding.js";
@@ -106,6 +112,7 @@ export class Planner {
       return planPlacement(view, spec, Math.max(0, count - unaddressed), {
         serviceId,
         without,
+        networks: plannedNetworks(read, spec),
         startFirst: overlaps ? parallelism : undefined,
         placeBound:
           namesVolumes(spec.task, spec.annotations) || bindsData(spec.task)

@@ -1,5 +1,6 @@
 /** Tasks stay with their volumes, and volumes move between nodes. */
 
+import { DrainsService } from "../../api/generated/tswarm/v1/drains.js";
 import { VolumeNeedsService } from "../../api/generated/tswarm/v1/volume_needs.js";
 import { VolumePinsService } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { harmful } from "../../model/docker-limits.js";
@@ -10,6 +11,8 @@ import { RESTORES } from "../backups/restore-records.js";
 import { CHOSEN } from "../control/hooks.js";
 import type { Feature, FeatureContext } from "../feature.js";
 import type { VolumeBinding } from "../scheduler/volume-binding.js";
+import { unaryService } from "../unary-service.js";
+import { planDrain } from "./drain-plan.js";
 import { LeaderVolumes } from "./leader-volumes.js";
 import { doubtPins } from "./leftovers.js";
 import { tasksAfter } from "./move-run.js";
@@ -77,6 +80,13 @@ export const VOLUMES: Feature<LeaderVolumes> = {
         const { listPins, getMove } = storedPins(context).service();
         return { listPins: listPins!, getMove: getMove!, checkService: checkUnderDockerLeader(context.control) };
       },
+    },
+    {
+      definition: DrainsService,
+      callers: "users",
+      reads: ["planDrain"],
+      onLeader: ({ surveyor }, context) =>
+        unaryService(DrainsService, context, { planDrain: (request) => planDrain(context, surveyor, request) }),
     },
     {
       definition: VolumeNeedsService,

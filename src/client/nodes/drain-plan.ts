@@ -1,0 +1,47 @@
+/** Asks the leader what a drain would do, and says why a task is still on a drained node. */
+import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { type DrainPlan, DrainsService } from "../../api/generated/tswarm/v1/drains.js";
+import { stopGraceMs } from "../../model/task-limits.js";
+import { isWanted, stateOf } from "../../model/task-states.js";
+import type { Connection } from "../connection.js";
+import { unlessOutdated } from "../volumes/pins.js";
+
+/**
+ * @param volumes those that move first, in their order
+ * @returns undefined when the leader is too old to plan
+ */
+export function askDrainPlan(
+  connection: Connection,
+  nodeId: string,
+  volumes: readonly string[] = [],
+  timeoutMs?: number,
+): Promise<DrainPlan | undefined> {
+  return unlessOutdated(connection.call(DrainsService.planDrain, { nodeId, volumes }, timeoutMs));
+}
+
+/** Returns a line for each service that loses a task for as long as the node is away. */
+export function drainWarnings(plan: DrainPlan | undefined): readonly string[] {
+  const { unplaced = [], ending = [] } = plan ?? {};
+  return [
+    ...unplaced.map(({ serviceName, reason }) => `a task of ${serviceName} will wait for a node: ${reason}`),
+    ...ending.map(({ serviceName, reason }) => `a task of ${serviceName} will stop and not be replaced: ${reason}`),
+  ];
+}
+
+/**
+ * Says what a task on a drained node waits for, other than its budget.
+ * @param tasks those of its service, among others
+ * @returns the end of a sentence, which is empty while the leader has yet to act
+ */
+export function stopDelay(task: Task, tasks: readonly Task[]): string {
+  if (!isWanted(task)) {
+    return `: ${task.status?.err || `its connections may finish, and then it has ${stopGraceMs(task.spec) / 1000}s to exit`}`;
+  }
+  const next = tasks.find(
+    (one) => one.serviceId === task.serviceId && one.slot === task.slot && one.nodeId !== task.nodeId && isWanted(one),
+  );
+  if (!next || task.slot === 0) return "";
+  const problem = next.status?.err ? ` (${next.status.err})` : "";
+  return `: it serves until its replacement takes over, which is ${TaskState[stateOf(next)]?.toLowerCase()}${problem}`;
+}
