@@ -9,6 +9,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { VolumeMove_Phase as Phase, VolumeMove, VolumePin } from "../../../src/api/generated/tswarm/v1/volume_pins.js";
 import { timestampOf } from "../../../src/api/time.js";
 import { MOVES, PINS } from "../../../src/manager/volumes/records.js";
+import { says } from "../../../src/model/sentences.js";
 import { rounds } from "../../soak.js";
 import type { ClusterAction } from "../cluster-actions.js";
 import { simulateClusterAndReport } from "../cluster-report.js";
@@ -65,8 +66,11 @@ const PLANTED: Readonly<Record<string, { readonly planted: PlantedInCluster; rea
   },
   "an orchestrator that begins a replacement at once": {
     planted: {
+      // Before its predecessor is told to stop, the ledger's rule of one wanted task would end the run first.
       write: (kind, object) =>
-        kind === "task" && (object as Task).desiredState === TaskState.READY
+        kind === "task" &&
+        (object as Task).desiredState === TaskState.READY &&
+        says((object as Task).status?.message, "waitsForTask")
           ? { ...object, desiredState: TaskState.RUNNING }
           : object,
     },
