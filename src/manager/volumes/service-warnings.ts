@@ -1,11 +1,10 @@
 /** Says beforehand what a specification means for volumes. It tries the specification out on an overlay of the store, which it leaves as it is. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { Mount_Type as MountType, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { VolumePin } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { isDockerNode } from "../../model/labels/node-labels.js";
-import { STACK_LABEL } from "../../model/labels/stack-labels.js";
 import { hostnamesText } from "../../model/load-balancing.js";
 import { directoryOf, PIN_LABEL } from "../../model/volume-directories.js";
 import {
@@ -173,11 +172,8 @@ function waitReasons(slots: readonly SlotUses[], { service, nowMs }: Proposal, t
   const bound = demands.filter(({ demand }) => demand.waits !== undefined || demand.only || demand.released);
   if (bound.length === 0) return [];
   const { placement } = trialPlacement(trial, nowMs);
-  // Only a stack's deployment knows which of its services stay.
-  const stack = service.spec?.annotations?.labels[STACK_LABEL];
-  const mayLeave = (task: Task) => !isWanted(task) || (stack && task.serviceAnnotations?.labels[STACK_LABEL] === stack);
   return bound.flatMap(({ task, demand }) => {
-    if (demand.rivals?.every((rival) => mayLeave(rival.task))) return [];
+    if (demand.rivals?.every((rival) => !isWanted(rival.task))) return [];
     const outcome = placement.place(task, demand);
     return outcome.kind === "waits" && outcome.reason !== "" ? [`a new task would wait: ${outcome.reason}`] : [];
   });

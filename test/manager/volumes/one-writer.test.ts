@@ -109,8 +109,9 @@ test("the same path on two hosts has a server on each", async (t) => {
 
 test("a service that waits does not take the volume in a crash or an update of the one that has it", async (t) => {
   const world = await VolumeWorld.of(t);
-  await world.deploy("db", DB);
-  t.regex((await world.check("", specOf("second", DB))).join(), /^a new task would wait: volume data takes one/);
+  const inStack = { ...DB, labels: { "com.docker.stack.namespace": "shop" } };
+  await world.deploy("db", inStack);
+  t.regex((await world.check("", specOf("second", inStack))).join(), /^a new task would wait: volume data takes one/);
   await world.deploy("second", DB);
   await world.report(world.running("db")[0]!, TaskState.FAILED);
   await world.pass(10_000);
