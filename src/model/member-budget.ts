@@ -8,7 +8,7 @@ import { groupOf, hasBudget, statedBudget } from "./members.js";
 import { nodeName } from "./node-name.js";
 import { isReadinessError, readinessOf } from "./readiness.js";
 import { isJob, wantedTasks } from "./service-spec.js";
-import { ownerTaskId } from "./sidecars.js";
+import { ownerName, ownerTaskId } from "./sidecars.js";
 import { hasEnded, isWanted, stateOf } from "./task-states.js";
 
 export interface MemberView {
@@ -51,19 +51,28 @@ export function budgetWait(tasks: readonly Task[], view: MemberView): string | u
   const serviceIds = new Set(tasks.filter((task) => isServing(task, view)).map(({ serviceId }) => serviceId));
   for (const id of serviceIds) {
     const services = budgetServices(view.service(id), view);
-    const members = services.flatMap((service) => membersOf(service, view));
+    const members = services.flatMap((service) =>
+      membersOf(service, view).map((member) => ({ ...member, sandbox: sandboxName(member, service) })),
+    );
+    const count = (some: typeof members): number => new Set(some.map(({ sandbox }) => sandbox)).size;
     const leaving = members.filter(({ serving }) => serving.length > 0 && serving.every((one) => stopped.has(one.id)));
     const away = members.filter((member) => member.absence !== undefined && !leaving.includes(member));
     const stated = services.flatMap(({ spec }) => statedBudget(spec) ?? []);
     const limit = stated.length > 0 ? Math.min(...stated) : 1;
-    if (leaving.length === 0 || away.length + leaving.length <= limit) continue;
+    if (leaving.length === 0 || count([...away, ...leaving]) <= limit) continue;
     const reason =
-      leaving.length > limit
+      count(leaving) > limit
         ? `${listed(leaving.map(({ name }) => name))} would stop together`
         : listed(away.map(({ name, absence }) => `${name} ${absence}`));
     return `${reason}, and only ${limit} ${limit === 1 ? "member" : "members"} ${MAY_BE_AWAY}`;
   }
   return undefined;
+}
+
+/** An owner cannot stop without its sidecars, so those of one group count as one member. */
+function sandboxName({ name }: Member, { spec }: Service): string {
+  const owner = ownerName(spec?.task);
+  return owner === undefined ? name : owner + name.slice(spec?.annotations?.name.length);
 }
 
 export function membersOf(service: Service, view: MemberView): readonly Member[] {

@@ -124,6 +124,14 @@ test("the owner of a member that is away is updated first, and the override lets
   t.is(imagesOf(world), "two,two,two");
 });
 
+test("an owner in the group of its sidecar can be updated", async (t) => {
+  const labels = { "tswarm.group": "pair" };
+  const world = await withPair(t, { volumes: [], labels }, { labels });
+  await world.deploy("vpn", { volumes: [], labels, image: "two" });
+  await world.pass(20_000);
+  t.is(imagesOf(world), "two");
+});
+
 const STOPS: Readonly<Record<string, (world: VolumeWorld) => Promise<unknown>>> = {
   drain: (world) => world.setNode(member(world, 1).nodeId, "drained"),
   move: (world) => move(world, "db-1"),
