@@ -5,8 +5,6 @@ import { replicates, type ServerMount, serverMounts } from "./server-mounts.js";
 import { cleanPath, overlaps } from "./volume-directories.js";
 import { unpinnedUse, type VolumeUse, type VolumeUser, volumeUses } from "./volume-use.js";
 
-export { databaseAt } from "./database-programs.js";
-
 /** A volume with a server's data. A bind mount has the name that it would have if it were pinned. */
 export interface ServerVolume extends VolumeUse, ServerMount {}
 

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { Annotations, Mount_Type as MountType } from "../../api/generated/docker/swarmkit/v1/types.js";
 import type { StandaloneContainer, StandaloneContainer_Mount } from "../../api/generated/tswarm/v1/volumes.js";
-import { databaseAt } from "../../model/database-servers.js";
+import { databaseAt } from "../../model/database-programs.js";
 import { serverMounts } from "../../model/server-mounts.js";
 import { programDigest } from "../../model/standalone-containers.js";
 import { directoryVolumeName } from "../../model/volume-directories.js";
