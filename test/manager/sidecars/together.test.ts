@@ -129,7 +129,7 @@ test("an owner in the group of its sidecar can be updated", async (t) => {
   const world = await withPair(t, { volumes: [], labels }, { labels });
   await world.deploy("vpn", { volumes: [], labels, image: "two" });
   await world.pass(20_000);
-  t.is(imagesOf(world), "two");
+  t.deepEqual(world.running("vpn").map(imageOf), ["two"]);
 });
 
 const STOPS: Readonly<Record<string, (world: VolumeWorld) => Promise<unknown>>> = {
