@@ -69,10 +69,16 @@ export async function makeRehearsal(
   await managerCertificates.save(firstCertificate(cluster, nodeId, NodeRole.MANAGER, nowMs));
   await CertificateStore.at(ofAgent).save(firstCertificate(cluster, nodeId, NodeRole.WORKER, nowMs));
   writeMembership(folder, { ...membership, nodeId, managers: [{ nodeId, address }] });
+  const fitted = store.view((read) => objects.service.filter((one) => one !== read.get("service", one.id)));
+  const names = fitted
+    .map(({ spec }) => spec?.annotations?.name)
+    .sort()
+    .join(", ");
   return [
     `This is a rehearsal: a cluster of its own at ${address}, without the nodes, client certificates and join tokens of production. It only reads the backup targets, runs no schedules, sends no notifications and orders no certificates.`,
     "Its tasks cannot connect to the outside, and those that cannot be confined wait. To lift that for a service, which has production's secrets, give it this label:",
     `    ${ALLOW_LABEL}=${cluster.id}`,
+    ...(names ? [`To fit on this host, these services run without some of their placement rules: ${names}.`] : []),
   ];
 }
 

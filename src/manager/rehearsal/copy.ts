@@ -1,5 +1,5 @@
 /** Turns a cluster's objects into those of its rehearsal, which shares no identity, key or node with it, and knows no node's address. */
-import type { Cluster, Node, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Cluster, Node, Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { CAConfig, NodeRole, TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { clientCertificates, type Labels, withoutClient } from "../../model/labels/client-labels.js";
 import { dashboardTokens, withoutToken } from "../../model/labels/dashboard-tokens.js";
@@ -10,11 +10,13 @@ import type { StoreReader } from "../../store/tables.js";
 import { freshRoot } from "../ca/cluster-root.js";
 import { newNode } from "../new-node.js";
 import { hasEnded, statusAt } from "../task-life.js";
+import { fitOnOneHost } from "./one-host.js";
 
 /** The objects that replace all of their kinds. The rehearsal has one node, its first manager. */
 export interface RehearsalObjects {
   readonly cluster: readonly [Cluster];
   readonly node: readonly [Node];
+  readonly service: readonly Service[];
   readonly task: readonly Task[];
 }
 
@@ -28,10 +30,13 @@ export function rehearsalObjects(
   const cluster = ownCluster(read.all("cluster")[0]!, random, nowMs);
   const node = newNode(newObjectId(random), NodeRole.MANAGER, cluster);
   const annotations = read.get("node", formerNodeId)?.spec?.annotations ?? node.spec!.annotations;
+  const own = { ...node, meta: cluster.meta, spec: { ...node.spec!, annotations } };
+  const fitted = fitOnOneHost(read, own);
   return {
     cluster: [cluster],
-    node: [{ ...node, meta: cluster.meta, spec: { ...node.spec!, annotations } }],
-    task: read.all("task").map((task) => inRehearsal(withoutNode(task, nowMs), cluster.id)),
+    node: [own],
+    service: fitted.service,
+    task: fitted.task.map((task) => inRehearsal(withoutNode(task, nowMs), cluster.id)),
   };
 }
 

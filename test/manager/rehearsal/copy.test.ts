@@ -38,6 +38,7 @@ const OBJECTS = {
       status: { addr: THEIRS },
     }),
   ),
+  service: [],
   task: [
     Task.fromPartial({ serviceId: "a", nodeId: "maker", status: { state: TaskState.RUNNING } }),
     Task.fromPartial({ serviceId: "b", nodeId: "other", status: { state: TaskState.COMPLETE } }),
