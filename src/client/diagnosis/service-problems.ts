@@ -114,7 +114,7 @@ function slotProblems(serviceCase: ServiceCase, slots: readonly Slot[], summary:
     const { text, output, command, blames, isTotal = true } = causeOf(serviceCase, slot);
     const isCovered = group.every(hasOlderTaskServing);
     const isServed = kind === "unhealthy" ? slots.some(takesTraffic) : kind === "silent" && !isTotal;
-    const isOutage = !isCovered && !isServed;
+    const isOutage = !isCovered && !isServed && !group.every(({ symptom }) => symptom!.isInStartPeriod);
     const failing = isCovered
       ? ", but new tasks fail"
       : group.every(({ state }) => state === "running")

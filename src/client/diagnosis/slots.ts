@@ -7,6 +7,7 @@ import { getOrAdd } from "../../async/get-or-add.js";
 import { COLD_START_REASON } from "../../model/cold-start.js";
 import { earlierFailure, namedFailure } from "../../model/failure-series.js";
 import { NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
+import { hasBudget } from "../../model/members.js";
 import { endedFromOutside } from "../../model/outside-ends.js";
 import { readinessOf, runsWithTraffic } from "../../model/readiness.js";
 import { isScheduled } from "../../model/schedules/labels.js";
@@ -38,6 +39,7 @@ export interface Symptom {
   /** The task that shows it. */
   readonly task: Task;
   readonly sinceMs: number;
+  readonly isInStartPeriod?: boolean;
 }
 
 export interface Slot {
@@ -137,7 +139,9 @@ function symptomOf(
   if (failures.length > 0) return failing(failures);
   if (says(err, "notHealthyYet")) {
     const startMs = durationMs(readWorkload(current.spec).settings.healthcheck?.startPeriod, 0);
-    return waiting("stuck", startMs + HEALTH_GRACE_MS);
+    // A member that is away holds up every drain and update, however long it may take to start.
+    const early = hasBudget(serviceCase.service.spec) ? waiting("stuck", STUCK_MS) : undefined;
+    return waiting("stuck", startMs + HEALTH_GRACE_MS) ?? (early && { ...early, isInStartPeriod: true });
   }
   if (err) return waiting("stuck", WAIT_GRACE_MS);
   const isDue = state < TaskState.RUNNING && !(state === TaskState.READY && current.desiredState === TaskState.READY);

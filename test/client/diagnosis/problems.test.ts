@@ -392,3 +392,20 @@ test("errors come before warnings", (t) => {
     ["web", "h2"],
   );
 });
+
+test("a long start period hides a member that is not healthy for only five minutes", (t) => {
+  const value = { healthcheck: { startPeriod: { seconds: 3600 } } };
+  const severities = (labels: Record<string, string>) => {
+    const db = service(
+      "db",
+      { runtime: { $case: "container", value } },
+      { spec: { annotations: { name: "db", labels } } },
+    );
+    return [290, 310, 3700].map((created) => {
+      const starting = { state: State.STARTING, err: "task: not healthy yet: it took long", created };
+      return lines(having(db, (of) => task(of, starting)))[0]?.split(" ")[0];
+    });
+  };
+  t.deepEqual(severities({ "tswarm.max-unavailable": "1" }), [undefined, "warning", "error"]);
+  t.deepEqual(severities({}), [undefined, undefined, "error"]);
+});
