@@ -16,7 +16,7 @@ import { INGRESS } from "./ingress/feature.js";
 import { ROUTE_RULES } from "./ingress/rules-feature.js";
 import { IPV6_EGRESS } from "./ipv6-egress/feature.js";
 import { LAN_NETWORKS } from "./lan-networks/feature.js";
-import { LIFECYCLE_HOOKS } from "./lifecycle-hooks/feature.js";
+import { EARLY_PRE_STOP, LIFECYCLE_HOOKS } from "./lifecycle-hooks/feature.js";
 import { LOAD_BALANCING } from "./load-balancing/feature.js";
 import { LOCAL_VIEW } from "./local-view/feature.js";
 import { NATIVE_IPV6 } from "./native-ipv6/feature.js";
@@ -64,6 +64,7 @@ export const FEATURES: Features = combineFeatures([
   DNS_CHALLENGES,
   PRE_START,
   LIFECYCLE_HOOKS,
+  EARLY_PRE_STOP,
   READINESS,
   SINGLE_PRIMARY,
   SIDECARS,

@@ -8,13 +8,15 @@ import {
   Mount_Type as MountType,
   PortConfig_PublishMode as PublishMode,
 } from "../api/generated/docker/swarmkit/v1/types.js";
+import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "./early-pre-stop.js";
 import { isLanNetwork } from "./lan-networks.js";
+import { hooksOf } from "./lifecycle-hooks.js";
 import { algorithmOf } from "./load-balancing.js";
 import { asksForNativeIpv6, hasNativeIpv6, NATIVE_IPV6_LABEL } from "./native-ipv6.js";
 import { PREDEFINED_NETWORKS, predefinedNetwork } from "./node-local-networks.js";
 import { readinessWithoutEffect } from "./readiness-checks.js";
 import { SANDBOX_SYSCTLS, sysctlPath } from "./sandbox-sysctls.js";
-import { serviceNetworks } from "./service-spec.js";
+import { isJob, serviceNetworks } from "./service-spec.js";
 import { containerOf } from "./workload.js";
 
 /** A preference that spreads tasks: over the values of a label, or over the nodes themselves, as happens in any case. */
@@ -30,6 +32,7 @@ export function settingsWithoutEffect(spec: ServiceSpec, networks: readonly Netw
     ...ofAlgorithm(spec),
     ...ofNativePorts(spec),
     ...ofTask(spec),
+    ...ofPreStop(spec),
     ...readinessWithoutEffect(spec),
   ];
 }
@@ -112,4 +115,11 @@ function* ofTask({ task }: ServiceSpec): Iterable<string> {
     if (isSet && type !== MountType.TMPFS)
       yield `the tmpfs options of mount ${target} have no effect: it is not a tmpfs`;
   }
+}
+
+function* ofPreStop(spec: ServiceSpec): Iterable<string> {
+  if (!pausesOnPreStop(spec.annotations)) return;
+  const noEffect = `label ${PRE_STOP_FAILURE_LABEL} has no effect`;
+  if (isJob(spec)) yield `${noEffect} on a job`;
+  else if (hooksOf(spec.task, "pre_stop").length === 0) yield `${noEffect} without a pre_stop hook`;
 }

@@ -1,5 +1,5 @@
 /** Hooks of containers, from a Compose file to what tsctl shows. */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { Cluster } from "../../scripts/fabric/cluster.js";
@@ -17,7 +17,7 @@ function deploy(keys: object, ...flags: readonly string[]) {
   const file = join(cluster.directory, "compose.json");
   const command = inShell("trap 'echo signal >>/out/log; exit 0' TERM; while :; do sleep 0.1; done");
   const db = { image: "db:1", pull_policy: "never", command, volumes: [`${folder}:/out`], ...keys };
-  writeFileSync(file, JSON.stringify({ services: { db: { ...db, deploy: { update_config: { monitor: "100ms" } } } } }));
+  writeFileSync(file, JSON.stringify({ services: { db: { deploy: { update_config: { monitor: "100ms" } }, ...db } } }));
   return cluster.outcomeMeanwhile(["stack", "deploy", "-c", file, ...flags, "shop"]);
 }
 
@@ -83,3 +83,29 @@ test.serial(
     t.regex((await cluster.outcomeMeanwhile(update)).stderr, /label com.tswarm.pre-stop: it is not a JSON list/);
   },
 );
+
+test.serial("a failed handover fails the deployment and keeps the task, and the same file then succeeds", async (t) => {
+  const keys = (VERSION: string) => ({
+    environment: { VERSION },
+    pre_stop: [{ command: inShell("test -e /out/standby || sleep 611") }],
+    stop_grace_period: "5s",
+    deploy: { update_config: { monitor: "100ms" }, labels: { "tswarm.update.on-pre-stop-failure": "pause" } },
+  });
+  tsctl("service rm shop_db");
+  t.like(await deploy(keys("1")), { status: 0 });
+  const ids = () => running(cluster, "shop_db").map(({ id }) => id);
+  const before = ids();
+  const { status, stderr } = await deploy(keys("2"));
+  t.not(status, 0);
+  const cause = /shop_db.1 has not handed over, and keeps running: pre_stop hook 1 took longer than 5s/;
+  t.regex(stderr.replace(/\s+/g, " "), cause);
+  t.regex(flat("why"), cause);
+  t.deepEqual(ids(), before);
+  await cluster.until("the hook was killed", () => !tsctl("exec shop_db.1 -- ps").includes("sleep 611"));
+  writeFileSync(join(folder, "standby"), "");
+  t.like(await deploy(keys("2")), { status: 0 });
+  t.notDeepEqual(ids(), before);
+  rmSync(join(folder, "standby"));
+  tsctl("service rollback shop_db");
+  t.regex(tsctl("exec shop_db.1 -- env"), /^VERSION=1$/m);
+});

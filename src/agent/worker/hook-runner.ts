@@ -6,6 +6,7 @@
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { aborted } from "../../async/timeout.js";
+import { answeredFailure, preStopAnswer, preStopRequest } from "../../model/early-pre-stop.js";
 import { withoutValues } from "../../model/hidden-values.js";
 import { taskLabel } from "../../model/labels/task-label.js";
 import { type Hook, type HookKey, hookLimitMs, hooksOf } from "../../model/lifecycle-hooks.js";
@@ -21,6 +22,8 @@ const MAX_OUTPUT = 380;
 const END_NOTICE_MS = 1000;
 /** A shell's exit status for a command that cannot be executed. */
 const CANNOT_RUN = 126;
+/** A task that is stopped later than this after a requested `pre_stop` may have become a primary again. */
+const HANDED_OVER_MS = 10_000;
 
 export class HookRunner {
   readonly #deps: Pick<TaskDependencies, "clock" | "log" | "refusal">;
@@ -30,6 +33,9 @@ export class HookRunner {
   readonly #results = new Map<HookKey, string>();
   #running: AbortController | undefined;
   #isDetached = false;
+  /** The `pre_stop` that is running at the leader's request. It resolves to its failure. */
+  #requested: Promise<string> | undefined;
+  #handedOverAtMs = Number.NEGATIVE_INFINITY;
 
   /** @param amend changes the task's status */
   constructor(dependencies: TaskDependencies, task: () => Task, amend: (change: Partial<StepStatus>) => void) {
@@ -58,12 +64,39 @@ export class HookRunner {
   async run(key: HookKey, controller: TaskController, cancellation?: AbortSignal): Promise<string> {
     const known = this.#results.get(key);
     if (known !== undefined) return known;
+    if (this.#task().status?.message.startsWith(succeeded(key))) return "";
+    const hasHandedOver = this.#deps.clock.steady() - this.#handedOverAtMs < HANDED_OVER_MS;
+    const failure = await (this.#requested ?? (hasHandedOver ? "" : this.#attempt(key, controller, cancellation)));
+    if (failure === undefined) return "";
+    this.#results.set(key, failure);
+    this.#say(failure === "" ? succeeded(key) : `${key} has failed`);
+    return failure;
+  }
+
+  /** Begins the `pre_stop` of a running task if the leader waits for it: see src/model/early-pre-stop.ts. */
+  answerRequest(controller: TaskController): void {
+    const request = preStopRequest(this.#task());
+    if (request === undefined || this.#requested || answeredFailure(this.#task(), request) !== undefined) return;
+    this.#requested = this.#attempt("pre_stop", controller)
+      .catch(() => undefined)
+      .then((failure = "task: pre_stop could not be run") => {
+        this.#requested = undefined;
+        this.#handedOverAtMs = failure === "" ? this.#deps.clock.steady() : Number.NEGATIVE_INFINITY;
+        const task = this.#task();
+        if (task.status?.state === TaskState.RUNNING)
+          this.#say(preStopAnswer(preStopRequest(task) ?? request, failure));
+        return failure;
+      });
+  }
+
+  /** @returns why the hooks have failed; empty when they have not, and undefined when nothing may run in the task */
+  async #attempt(key: HookKey, controller: TaskController, cancellation?: AbortSignal): Promise<string | undefined> {
     const task = this.#task();
-    if (task.status?.message.startsWith(succeeded(key)) || !(await controller.isRunning())) return "";
+    if (!(await controller.isRunning())) return undefined;
     const refusal = await this.#deps.refusal?.(task).catch((error: Error) => error);
     // A task that the node's policy refuses is still stopped, but nothing more is run in it.
-    if (typeof refusal === "string" || this.#isDetached) return "";
-    if (refusal) return this.#conclude(key, `task: ${key} was not run: cannot check host access: ${refusal.message}`);
+    if (typeof refusal === "string" || this.#isDetached) return undefined;
+    if (refusal) return this.#logged(`task: ${key} was not run: cannot check host access: ${refusal.message}`);
     this.#say(`${key} is running`);
     const over = new AbortController();
     this.#running = over;
@@ -73,13 +106,11 @@ export class HookRunner {
     const signal = cancellation ? AbortSignal.any([over.signal, cancellation]) : over.signal;
     const failure = await this.#runAll(key, controller, signal).finally(end);
     if (this.#isDetached) throw new Error("the agent is stopping");
-    return this.#conclude(key, failure);
+    return this.#logged(failure);
   }
 
-  #conclude(key: HookKey, failure: string): string {
+  #logged(failure: string): string {
     const task = this.#task();
-    this.#results.set(key, failure);
-    this.#say(failure === "" ? succeeded(key) : `${key} has failed`);
     if (failure !== "") {
       this.#deps.log(`${taskLabel(task)}: ${withoutValues(withoutOutput(failure), task.spec)}`, "warning");
     }

@@ -365,6 +365,7 @@ export class TaskManager {
       // The runtime has answered, so an error that said why it could not does not apply any more.
       this.#amend({ err: "" });
     }
+    if (this.#isAssigned) this.#hooks.answerRequest(controller);
     return (await this.#awaitExit(controller, this.#checks.watch(controller, "healthy"), change)) ?? INTERRUPTED;
   }
 

@@ -14,8 +14,10 @@ import {
 import { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec, TaskSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import type { ServiceWriteResponse } from "../../api/generated/tswarm/v1/service_images.js";
+import { isPausedByPreStop } from "../../model/early-pre-stop.js";
 import { DEFAULT_RESTART, DEFAULT_STOP_GRACE, DEFAULT_UPDATE } from "../../model/policy-defaults.js";
 import { asWritten } from "../../model/service-images.js";
+import { specChanges } from "../../model/spec-changes.js";
 import { containerOf, runtimeName } from "../../model/workload.js";
 import { failedPrecondition, StatusError, unimplemented } from "../../rpc/status-error.js";
 import { newObjectId } from "../../store/object-id.js";
@@ -91,7 +93,9 @@ export async function updateService(
     { ...options, context, path, serviceId, serviceVersion, spec: asked, stored },
     (write, nowMs) => {
       const isRefresh = hasCredentials && differInCredentialsOnly(write.spec, write.stored!.spec!);
-      return (isRollback ? rolledBack : isRefresh ? refreshed : updated)(write.stored!, write.spec, nowMs);
+      // Another attempt at a handover must not cost the version to which a rollback returns.
+      const isRetry = isPausedByPreStop(write.stored!) && specChanges(write.stored!.spec!, write.spec).length === 0;
+      return (isRollback ? rolledBack : isRefresh || isRetry ? refreshed : updated)(write.stored!, write.spec, nowMs);
     },
   );
   return written.catch((error: unknown) => {

@@ -1,5 +1,7 @@
 /** Commands that run inside of each task after its start and before its stop. The manager checks them, and the agents run them. */
-import { LIFECYCLE_HOOK } from "../../model/docker-limits.js";
+import { harmful, LIFECYCLE_HOOK } from "../../model/docker-limits.js";
+import { PRE_STOP_FAILURE_LABEL, pausesOnPreStop } from "../../model/early-pre-stop.js";
+import { oneOf, serviceLabel } from "../../model/labels/label.js";
 import {
   HOOK_KEYS,
   HOOK_LABEL,
@@ -19,6 +21,24 @@ export const LIFECYCLE_HOOKS: Feature = {
   labels: HOOK_LABELS,
   use: { capability: "lifecycle-hooks", byService: ({ spec }) => hasHooks(spec?.task) && LIFECYCLE_HOOK },
   admission: [{ paths: CHOSEN, check: checkHooks }],
+};
+
+const PAUSE = harmful(
+  "manager",
+  `the label ${PRE_STOP_FAILURE_LABEL}`,
+  "Docker's managers stop a task that has not handed over",
+);
+
+/** src/manager/orchestrator/pre-stop-gate.ts applies the label. */
+export const EARLY_PRE_STOP: Feature = {
+  labels: [
+    serviceLabel(
+      PRE_STOP_FAILURE_LABEL,
+      "whether an update stops a task whose pre_stop has failed, which is the default, or pauses",
+      oneOf("continue", "pause"),
+    ),
+  ],
+  use: { capability: "early-pre-stop", byService: ({ spec }) => pausesOnPreStop(spec?.annotations) && PAUSE },
 };
 
 /** @throws StatusError (INVALID_ARGUMENT) */

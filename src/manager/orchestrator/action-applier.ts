@@ -7,6 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { PRE_STOP_FOR_LABEL } from "../../model/early-pre-stop.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";
@@ -97,7 +98,8 @@ function exceedsBudget(read: StoreReader, serviceId: string, step: Step, nowMs: 
   const service = read.get("service", serviceId);
   if (!obeysBudget(read, service)) return false;
   const stopped = step.flatMap((action) =>
-    action.kind === "desire" && action.desiredState === TaskState.SHUTDOWN
+    (action.kind === "desire" && action.desiredState === TaskState.SHUTDOWN) ||
+    (action.kind === "label" && action.name === PRE_STOP_FOR_LABEL && action.value !== undefined)
       ? (read.get("task", action.taskId) ?? [])
       : [],
   );

@@ -1,7 +1,8 @@
 /** Keeps one slot occupied: replaces tasks that ended, starts tasks that wait, and stops surplus ones. The functions are pure. */
 
-import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { preStopRequest } from "../../model/early-pre-stop.js";
 import { seriesLabels } from "../../model/failure-series.js";
 import { EVICTED_LABEL, NOT_RESTARTED_LABEL } from "../../model/labels/task-label.js";
 import { PHRASE } from "../../model/sentences.js";
@@ -19,6 +20,7 @@ import {
 import { type Action, desire, type Labels, NOTHING, type Outcome } from "./action.js";
 import { isPrepared, isServing, isUnprepared, lostPredecessor, patienceEndsMs, stopsFirst } from "./handover.js";
 import { isUp, nodeCondition, silentPortCount } from "./node-condition.js";
+import { awaitPreStop, requestPreStop } from "./pre-stop-gate.js";
 import { mayRestart, startDueMs, startWhenDue, wasInterrupted, whyNoAttempts, whyNoRestart } from "./restart.js";
 import { type ClusterContext, createdMs, isExclusive, isSerial, newestTask, type Slot, wantedTasks } from "./slot.js";
 import { failedIn, isMadeBy, madeBy } from "./task-marks.js";
@@ -26,6 +28,7 @@ import type { UpdateSettings } from "./update-settings.js";
 
 /** What must be known of a service to keep its slots occupied. */
 export interface SlotRules {
+  readonly service?: Service;
   /** Whether a task is what the service asks for now. */
   isClean(task: Task): boolean;
   /** The update that is in progress, if there is one. */
@@ -47,10 +50,13 @@ export function reconcileSlot(slot: Slot, rules: SlotRules, context: ClusterCont
     wanted.find(isJobDone) ?? slot.tasks.find((task) => isJobDone(task) && task.desiredState < TaskState.REMOVE);
   if (done) return oneStep(wanted.filter((task) => task !== done).map(stop));
   if (!current) return revive(slot, rules, context);
-  const outcome =
+  // A node that was away must not make its task hand over to a successor that has been given up since.
+  const asked = wanted.find((task) => (preStopRequest(task) ?? current.id) !== current.id);
+  const own =
     wanted.length === 1
       ? reconcileCurrentTask(slot, current, rules, context)
       : reconcileSeveral(slot, wanted.slice(0, -1), current, rules, context);
+  const outcome = asked ? after([requestPreStop(asked, undefined)], own) : own;
   const staying = wanted.find((task) => leavingSinceMs(task) !== undefined && isUp(task, context));
   return staying ? after([markLeaving(staying, undefined)], outcome) : outcome;
 }
@@ -74,7 +80,7 @@ function reconcileSeveral(
     );
   });
   const shutdowns = older.filter((task) => !alive.includes(task)).map(stop);
-  const handOver = () => oneStep([...shutdowns, ...alive.map((task) => stopFor(task, current))]);
+  const handOver = () => oneStep([...shutdowns, ...alive.flatMap((task) => stopFor(task, current, rules, context))]);
   const silentPorts = (task: Task) => silentPortCount(task, context);
   const isBehind = alive.some((task) => serves(task) && silentPorts(task) < silentPorts(current));
   if (isUp(current, context) && !isBehind) return handOver();
@@ -122,7 +128,9 @@ function advanceSuccessor(slot: Slot, old: Task, next: Task, rules: SlotRules, c
   if (!isAlive || !waitsForOld) return reconcileCurrentTask(slot, next, rules, context, old);
   if (context.nowMs < startDueMs(slot, next, context)) return startWhenDue(slot, next, context);
   // A task without the label cannot count on the old one's resources, and may get no node before that has stopped.
-  return isPrepared(next, context) || startsAfter(next) === undefined ? oneStep([stopFor(old, next)]) : NOTHING;
+  return isPrepared(next, context) || startsAfter(next) === undefined
+    ? oneStep(stopFor(old, next, rules, context))
+    : NOTHING;
 }
 
 /** Handles a slot without a task that is meant to run: the task was taken away, or the restart policy has given the slot up. */
@@ -261,11 +269,13 @@ function markLeaving({ id }: Task, sinceMs: number | undefined): Action {
   };
 }
 
-/** Stops a task whose successor takes over. */
-function stopFor(old: Task, next: Task): Action {
-  if (!isRebalanced(next) || predecessorId(next) !== old.id) return stop(old);
+/** Stops a task whose successor takes over, unless it has to hand over first. */
+function stopFor(old: Task, next: Task, rules: SlotRules, context: ClusterContext): readonly Action[] {
+  const instead = rules.service && !rules.isClean(old) && awaitPreStop(rules.service, old, next, context);
+  if (instead) return instead;
+  if (!isRebalanced(next) || predecessorId(next) !== old.id) return [stop(old)];
   const reason = movedReason(next.nodeId);
-  return { ...desire(old.id, TaskState.SHUTDOWN, { [EVICTED_LABEL]: reason }), message: reason } as Action;
+  return [{ ...desire(old.id, TaskState.SHUTDOWN, { [EVICTED_LABEL]: reason }), message: reason } as Action];
 }
 
 function after(step: readonly Action[], outcome: Outcome): Outcome {

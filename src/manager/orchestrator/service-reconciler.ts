@@ -14,7 +14,7 @@ import { atMostOneSetting } from "../../model/volume-use.js";
 import type { StoreEvent } from "../../store/change.js";
 import { evictionReason } from "../eviction.js";
 import { hasEnded, stateOf } from "../task-life.js";
-import { predecessorId } from "../task-succession.js";
+import { leavingSinceMs, predecessorId } from "../task-succession.js";
 import type { Action, Outcome, Step } from "./action.js";
 import { sameTasks } from "./dirty.js";
 import { isEligibleNode, reconcileGlobalNode } from "./global.js";
@@ -351,6 +351,8 @@ export class ServiceReconciler {
     if (!previous) return task.desiredState === TaskState.READY || isCounted || hasOthers;
     if (task.desiredState !== previous.desiredState) return true;
     if (evictionReason(task) !== evictionReason(previous)) return true;
+    // Its successor may be ready already, so that nothing else would change.
+    if (leavingSinceMs(task) !== leavingSinceMs(previous)) return true;
     const state = stateOf(task);
     // A task that is to leave its node waits less long for a successor that has no node.
     if (hasOthers && state <= TaskState.ASSIGNED && predecessorId(task) !== undefined) return true;

@@ -1,11 +1,21 @@
 /** Determines how far one slot is in an update. The functions are pure: the result follows from the slot's tasks and their marks. */
 import type { Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import { pausesOnPreStop } from "../../model/early-pre-stop.js";
 import { readinessOf } from "../../model/readiness.js";
 import { hasEnded, isWanted, stateOf } from "../task-life.js";
 import { isAnswering, isAvailable, isUp } from "./node-condition.js";
 import { mayRestart, wasInterrupted } from "./restart.js";
-import { type ClusterContext, changedMs, createdMs, currentTask, newestTask, type Slot, upSinceMs } from "./slot.js";
+import {
+  type ClusterContext,
+  changedMs,
+  createdMs,
+  currentTask,
+  newestTask,
+  type Slot,
+  upSinceMs,
+  wantedTasks,
+} from "./slot.js";
 import { hasFailedIn, isMadeBy, isMadeByUpdate } from "./task-marks.js";
 import type { UpdateSettings } from "./update-settings.js";
 
@@ -117,6 +127,10 @@ function progressOfUpdated(
   }
   const changed = changedMs(made);
   if (stateOf(made) === TaskState.RUNNING && isWanted(made) && isAnswering(made, context)) {
+    // With start-first, the old task may yet fail to hand over.
+    if (pausesOnPreStop(made.serviceAnnotations) && wantedTasks(slot)[0] !== made) {
+      return { ...CURRENT, phase: "under way", awaited: made, progressMs: changed };
+    }
     return settled({ watchedFromMs: changed, busyUntilMs: changed + delayMs, progressMs: changed }, context);
   }
   const current = currentTask(slot);

@@ -8,6 +8,7 @@ import {
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { clusterImagesOfTask } from "../../model/cluster-images.js";
 import { needsTswarmSocket, SOCKET_PLUGIN } from "../../model/docker-socket.js";
+import { pausesOnPreStop } from "../../model/early-pre-stop.js";
 import { namesGateway } from "../../model/extra-hosts.js";
 import { readHostPrivileges, wantedPrivileges } from "../../model/host-privileges.js";
 import { routeCapability } from "../../model/http-routes.js";
@@ -101,6 +102,9 @@ export function neededPlugins(task: Task): readonly NeededPlugin[] {
   if (ownerName(task.spec) !== undefined) needed.push({ type: "Feature", name: "sidecars" satisfies Feature });
   // It would run no hook.
   if (hasHooks(task.spec)) needed.push({ type: "Feature", name: "lifecycle-hooks" satisfies Feature });
+  // It would run pre_stop only when the task can no longer be kept.
+  if (pausesOnPreStop(task.serviceAnnotations))
+    needed.push({ type: "Feature", name: "early-pre-stop" satisfies Feature });
   // It would kill an unhealthy task, and give a standby traffic.
   if (usesReadiness(task.spec)) needed.push({ type: "Feature", name: "readiness" satisfies Feature });
   // It would give a superseded primary traffic again.

@@ -86,6 +86,7 @@ export const FEATURES = [
   "sidecars",
   "budgets",
   "lifecycle-hooks",
+  "early-pre-stop",
   "native-ipv6",
   "readiness",
   "single-primary",

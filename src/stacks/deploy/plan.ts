@@ -4,6 +4,7 @@ import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js"
 import type { NetworkSpec, ServiceSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
 import { ClientError } from "../../client/failure.js";
 import type { ImageOptions } from "../../client/image/service-writes.js";
+import { isPausedByPreStop } from "../../model/early-pre-stop.js";
 import { secretsOfRouting, serviceRouting } from "../../model/http-routes.js";
 import { isPausedByStep } from "../../model/pre-start.js";
 import { hasSchedule } from "../../model/schedules/labels.js";
@@ -91,7 +92,11 @@ export function planDeployment(stack: Stack, live: LiveObjects, specs: ReadonlyM
     if (!present?.spec) return { wanted, name, live: undefined, action: "create", changes: [] };
     const after = mergedSpec(present.spec, withIds(wanted.spec, references), naming, !wanted.hasReplicas);
     const changes = changesBetween(present.spec, after, naming);
-    const isChanged = changes.length > 0 || hasNewCredentials(present.spec, wanted.spec) || isPausedByStep(present);
+    const isChanged =
+      changes.length > 0 ||
+      hasNewCredentials(present.spec, wanted.spec) ||
+      isPausedByStep(present) ||
+      isPausedByPreStop(present);
     return { wanted, name, live: present, action: isChanged ? "update" : "keep", changes };
   });
   const networks = stack.networks.map((spec) => ({

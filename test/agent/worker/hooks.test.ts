@@ -4,6 +4,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { PRE_STOP_FOR_LABEL } from "../../../src/model/early-pre-stop.js";
 import { HOOK_LABEL, type HookKey, writeHooks } from "../../../src/model/lifecycle-hooks.js";
 import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
@@ -33,6 +34,10 @@ async function begin(
   return {
     ...agent,
     bed,
+    asking: (request: string) => {
+      const annotations = { name: "", indices: [], labels: { [PRE_STOP_FOR_LABEL]: request } };
+      return complete([{ ...task, annotations }], request);
+    },
     stopping: complete([{ ...task, desiredState: TaskState.SHUTDOWN }], "2"),
     log: () => (existsSync(path) ? readFileSync(path, "utf8").trim().split("\n").join() : ""),
     go: () => writeFileSync(join(bed.stateDir, "go"), ""),
@@ -126,4 +131,35 @@ test("the next agent repeats a hook that was interrupted, and none that has run"
   first.go();
   await second.journal.seen("SHUTDOWN one");
   t.is(first.log(), "post_start,pre_stop,pre_stop,signal");
+});
+
+test("a requested pre_stop leaves the task running, runs once for each request, and not again at the stop", async (t) => {
+  const first = await begin(t, { post_start: [UP], pre_stop: ["echo $KEY | tee -a log; test -e go"] });
+  await first.journal.seen("RUNNING one");
+  first.worker.apply(first.asking("a"));
+  await until(() => first.statuses.get("one")!.message === "pre_stop hook 1 exited with status 1 (for task a)");
+  t.like(first.statuses.get("one"), { state: TaskState.RUNNING, err: "" });
+  t.false(first.journal.of("one").includes("drain"));
+  first.worker.apply(first.asking("a"));
+  await first.stop();
+  const { worker, statuses, journal } = await startWorker(t, first.bed);
+  first.go();
+  worker.apply(first.asking("b"));
+  await until(() => statuses.get("one")?.message === "ready to stop (for task b)");
+  worker.apply(first.stopping);
+  await journal.seen("SHUTDOWN one");
+  t.is(first.log(), "pre_stop,pre_stop,signal");
+});
+
+test("a stop waits for the requested pre_stop that is running", async (t) => {
+  const hooks = { post_start: [UP], pre_stop: [`echo $KEY >>log; ${GO}; exit 3`] };
+  const { worker, journal, statuses, asking, stopping, log, go } = await begin(t, hooks);
+  await journal.seen("RUNNING one");
+  worker.apply(asking("a"));
+  await until(() => log() === "pre_stop");
+  worker.apply(stopping);
+  go();
+  await journal.seen("SHUTDOWN one");
+  t.is(log(), "pre_stop,signal");
+  t.is(statuses.get("one")!.err, "task: pre_stop hook 1 exited with status 3");
 });

@@ -1,0 +1,52 @@
+/** Keeps an update from stopping a task until its `pre_stop` has succeeded, if the service asks for that. Pure. */
+import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
+import {
+  answeredFailure,
+  PRE_STOP_FOR_LABEL,
+  pauseMessage,
+  pausesOnPreStop,
+  preStopRequest,
+} from "../../model/early-pre-stop.js";
+import { hasFeature } from "../../model/labels/node-labels.js";
+import { hooksOf, hookText } from "../../model/lifecycle-hooks.js";
+import { readinessOf } from "../../model/readiness.js";
+import { type Action, desire, type Step } from "./action.js";
+import { isUp } from "./node-condition.js";
+import type { ClusterContext } from "./slot.js";
+
+const ROLLBACKS: readonly (UpdateState | undefined)[] = [UpdateState.ROLLBACK_STARTED, UpdateState.ROLLBACK_PAUSED];
+
+/**
+ * Returns what is done instead of stopping a task of an earlier version; undefined when it may stop.
+ * @param next its successor, which is ready
+ */
+export function awaitPreStop(service: Service, old: Task, next: Task, context: ClusterContext): Step | undefined {
+  if (!isGuarded(service, old, context)) return undefined;
+  const failure = hasFeature(context.node(old.nodeId)?.description, "early-pre-stop")
+    ? answeredFailure(old, next.id)
+    : "its node is too old to report on pre_stop, so upgrade it";
+  if (failure === "") return undefined;
+  if (failure === undefined) return preStopRequest(old) === next.id ? [] : [requestPreStop(old, next.id)];
+  // Without a successor, the slot gets its turn again in the next update.
+  if (service.updateStatus?.state !== UpdateState.UPDATING) return [desire(next.id, TaskState.SHUTDOWN)];
+  const status = { ...service.updateStatus, state: UpdateState.PAUSED, message: pauseMessage(old, failure) };
+  return [{ kind: "update-status", of: service, status }];
+}
+
+/** @param successorId undefined withdraws the request */
+export function requestPreStop({ id }: Task, successorId: string | undefined): Action {
+  return { kind: "label", taskId: id, name: PRE_STOP_FOR_LABEL, value: successorId };
+}
+
+/** Nothing that may be the repair is held up: a rollback, a new hook, or the replacement of an unhealthy task. */
+function isGuarded({ spec, updateStatus }: Service, old: Task, context: ClusterContext): boolean {
+  return (
+    pausesOnPreStop(spec?.annotations) &&
+    !ROLLBACKS.includes(updateStatus?.state) &&
+    hooksOf(old.spec, "pre_stop").length > 0 &&
+    hookText(old.spec, "pre_stop") === hookText(spec?.task, "pre_stop") &&
+    isUp(old, context) &&
+    readinessOf(old) !== "unhealthy"
+  );
+}
