@@ -13,15 +13,15 @@ services:
       PATRONICTL_CONFIG_FILE: /etc/patroni.yaml
     configs:
       - { source: patroni, target: /etc/patroni.yaml }
+      - { source: healthy, target: /healthy.sh }
     secrets: [postgres-password, replication-password, patroni-password]
     networks: [members, clients]
     volumes: ["db:/data"]
     shm_size: 256m
     healthcheck:
-      # The primary, or a standby that has caught up.
-      test: curl -fsS localhost:8008/read-only?lag=16MB
+      test: [CMD, sh, /healthy.sh]
       interval: 2s
-      start_period: 1h
+      start_period: 1m
     labels:
       com.tswarm.secret-env.PATRONI_SUPERUSER_PASSWORD: postgres-password
       com.tswarm.secret-env.PATRONI_REPLICATION_PASSWORD: replication-password
@@ -41,6 +41,7 @@ services:
       placement: { max_replicas_per_node: 1 }
       labels:
         tswarm.max-unavailable: "1"
+        tswarm.update.on-pre-stop-failure: pause
         tswarm.backup.dump: PGPASSWORD=$$PATRONI_SUPERUSER_PASSWORD pg_dumpall --host db
         # A member cannot start without etcd, so a dump is loaded by hand.
         tswarm.backup.load: "off"
@@ -48,13 +49,12 @@ services:
 
   etcd:
     build: .
-    command: etcd
+    command: sh /start-etcd.sh
     hostname: etcd{{.Task.Slot}}
     environment:
       ETCD_NAME: etcd{{.Task.Slot}}
       ETCD_DATA_DIR: /data
       ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
-      ETCD_INITIAL_CLUSTER_STATE: ${ETCD_STATE:-new}
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd{{.Task.Slot}}:2380
       # The virtual IP, because Patroni remembers addresses, and a task that is replaced gets a new one.
       ETCD_ADVERTISE_CLIENT_URLS: http://etcd:2379
@@ -62,6 +62,8 @@ services:
       ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
       ETCD_AUTO_COMPACTION_RETENTION: 1h
       ETCD_PRE_VOTE: "true"
+    configs:
+      - { source: start-etcd, target: /start-etcd.sh }
     networks: [members]
     volumes: ["etcd:/data"]
     healthcheck:
@@ -94,6 +96,8 @@ volumes:
 
 configs:
   patroni: { file: patroni.yaml }
+  healthy: { file: healthy.sh }
+  start-etcd: { file: start-etcd.sh }
 
 secrets:
   postgres-password: { file: postgres-password.txt }

@@ -31,7 +31,9 @@ bootstrap:
     postgresql:
       use_pg_rewind: true
       parameters:
-        # A member that stays away does not fill the primary's disk.
+        # Patroni drops the replication slot of a member that is away. It can catch up while less than this was written.
+        wal_keep_size: 4GB
+        # A member that hangs does not fill the primary's disk.
         max_slot_wal_keep_size: 4GB
         # A new primary takes no commit until a standby follows it.
         wal_retrieve_retry_interval: 200ms

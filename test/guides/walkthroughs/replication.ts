@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 import { PROJECT } from "../../sources.js";
+import { examplesOf } from "../examples.js";
 import { plugIn, unplug, type Walkthrough } from "../walkthrough.js";
 
 /** The scheduler decides which slot a host gets, so these stand for the numbers in the guide. */
@@ -11,7 +12,6 @@ const NOTE_SLOTS = `for service in db etcd; do
     while read host name; do echo "\${name##*.}" >$service-$host; done
 done`;
 const memberOn = (host: string, service = "db") => `pg_${service}.${slotOn(host, service)}`;
-const LOST_ETCD = `etcd${slotOn("host3", "etcd")}`;
 
 /** Patroni hands over only to the synchronous standby. */
 const MAKE_HOST2_PRIMARY = `for turn in $(seq 30); do
@@ -24,10 +24,39 @@ const MAKE_HOST2_PRIMARY = `for turn in $(seq 30); do
   fi
 done`;
 const sql = (query: string) =>
-  `tsctl exec --env PGPASSWORD="$(cat postgres-password.txt)" ${memberOn("host1")} -- psql -v ON_ERROR_STOP=1 -h pg_db ${query}`;
+  `tsctl exec --env PGPASSWORD="$(cat postgres-password.txt)" ${memberOn("host1")} -- psql -P pager=off -v ON_ERROR_STOP=1 -h pg_db ${query}`;
 const HAS_ROW = `${sql("-d shop -Atc 'TABLE orders'")} | grep 42`;
 const IS_WHOLE = `[ $(tsctl service ls | grep -c 'pg_.* 3/3') = 2 ] && ${HAS_ROW}`;
-const ON_HOST1 = { "pg_etcd.1": memberOn("host1", "etcd") };
+const ON_HOST1 = { "pg_db.1": memberOn("host1") };
+const DB_OF_HOST3 = { db3: `db${slotOn("host3", "db")}` };
+const COMMITS = `timeout --foreground 60 ${sql("-d shop -c 'INSERT INTO orders VALUES (1)'")}`;
+const waitFor = (script: string) => `until ${script}; do sleep 5; done`;
+
+/** Lets 240 MB of WAL pass, once the replication slot of the member that is away is gone. */
+const PASS_WAL = `${waitFor(`${sql("-Atc 'SELECT count(*) FROM pg_replication_slots'")} | grep -x 1`)}
+  ${sql(`${"-c 'SELECT txid_current(), pg_switch_wal()' ".repeat(15)} -c CHECKPOINT`)}`;
+const keepWal = (size: string) =>
+  `tsctl exec ${memberOn("host1")} -- patronictl edit-config --force --quiet --pg wal_keep_size=${size}`;
+const whySays = (text: string) => waitFor(`tsctl why | tr -s '[:space:]' ' ' | grep '${text}'`);
+const WHY_NAMES_STANDBY = whySays("has not passed yet");
+const LEAVE_HOST3_BEHIND = `${keepWal("16MB")}; tsctl node update --availability drain host3
+  ${PASS_WAL}
+  ${keepWal("4GB")}; tsctl node update --availability active host3
+  ${WHY_NAMES_STANDBY}
+  tsctl service logs --tail 50 pg_db 2>&1 | grep 'has already been removed'`;
+
+const PRIMARY = "tsctl service ps --format '{{.ID}} {{.Role}}' pg_db | grep primary";
+/** Two mistakes: the database does not know the new password, and no new member may become the primary. */
+const DEPLOY_MISTAKES = `${PRIMARY} >primary.txt
+  echo 'tags: { nofailover: true }' >>patroni.yaml; tsctl stack deploy --detach -c compose.yaml pg
+  ${WHY_NAMES_STANDBY}
+  tsctl service ls | grep 'pg_db .* 2/3'; ${COMMITS}`;
+const PRIMARY_STAYS = `${whySays("has not handed over")}
+  ${PRIMARY} | diff - primary.txt; ${COMMITS}; sed -i /nofailover/d patroni.yaml`;
+
+const WIPE = `systemctl stop tswarmd; tswarmd leave --force -d /var/lib/swarmd
+  docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm`;
+const LOAD = examplesOf("replication").find(({ text }) => text.includes("--name load"))!.text;
 
 export const REPLICATION: Walkthrough = {
   managers: 3,
@@ -57,39 +86,57 @@ export const REPLICATION: Walkthrough = {
     {
       at: "patronictl list",
       before: unplug("host2"),
-      fill: { "pg_db.1": memberOn("host1") },
+      fill: ON_HOST1,
       repeat: true,
       check: `! tsctl exec ${memberOn("host1")} -- patronictl list | grep db${slotOn("host2", "db")} && ${HAS_ROW}`,
     },
     { at: "drain host3", before: plugIn("host2"), check: HAS_ROW },
-    { at: "active host3", check: IS_WHOLE },
+    { at: "active host3", before: PASS_WAL, check: IS_WHOLE },
+    { at: "reinit", before: LEAVE_HOST3_BEHIND, fill: { ...ON_HOST1, ...DB_OF_HOST3 }, check: IS_WHOLE },
+    { at: "openssl", after: DEPLOY_MISTAKES },
+    {
+      at: "ALTER ROLE",
+      fill: { "pg_db.1": "$(cut -d' ' -f1 primary.txt)" },
+      after: PRIMARY_STAYS,
+    },
+    { at: "stack deploy", check: `${IS_WHOLE} && ${COMMITS}` },
     {
       at: "BACKUP_SCHEDULE",
-      before: `rm -rf /mnt/backup; mkdir /mnt/backup; openssl rand -hex 32 | tsctl secret create key -
+      before: `rm -rf /mnt/backup; mkdir /mnt/backup; openssl rand -hex 32 | tee recovery.key | tsctl secret create key -
         tsctl backup-target create main --repository /mnt/backup --password-secret key`,
     },
     { at: "backup restore", before: sql("-c 'DROP DATABASE shop'") },
-    { at: "--name load", check: HAS_ROW },
-    {
-      at: "member list",
-      before: { ...unplug("host3"), host1: "until tsctl node update --availability active host4; do sleep 1; done" },
-      fill: ON_HOST1,
-      repeat: true,
-      check: "tsctl node ls | grep 'host3 *Down'",
-    },
-    {
-      at: "member remove",
-      fill: {
-        "ID-OF-ETCD3": `$(tsctl exec ${memberOn("host1", "etcd")} -- etcdctl member list | grep ${LOST_ETCD} | cut -d, -f1)`,
-        ...ON_HOST1,
-      },
-    },
-    { at: "member add", fill: { etcd3: LOST_ETCD, ...ON_HOST1 } },
-    { at: "release", fill: { etcd3: LOST_ETCD } },
+    { at: "--name load", after: `tsctl service rm load; ${waitFor("tsctl volume rm pg-dump")}`, check: HAS_ROW },
     {
       at: "release",
-      fill: { db3: `db${slotOn("host3", "db")}` },
+      before: {
+        ...unplug("host3"),
+        host3: WIPE,
+        host1: waitFor("tsctl node update --availability active host4 && tsctl node ls | grep 'host3 *Down'"),
+      },
+      fill: { etcd3: `etcd${slotOn("host3", "etcd")}` },
+    },
+    {
+      at: "release",
+      fill: DB_OF_HOST3,
       check: `${IS_WHOLE} && tsctl exec ${memberOn("host3")} -- psql -d shop -Atc 'TABLE orders' | grep 42`,
+    },
+    {
+      at: "backup restore",
+      on: "host3",
+      before: {
+        // Six more members would only slow the test down.
+        host1: "tsctl backup create --cluster; tsctl service rm pg_db pg_etcd",
+        ...plugIn("host3"),
+        host3: `tswarmd restore --rehearsal --repository /mnt/backup --key-file recovery.key | grep 'pg_db, pg_etcd'
+          systemctl start tswarmd; ${waitFor("tsctl node ls | grep 'Ready.*docker'")}`,
+      },
+    },
+    {
+      at: "volume release",
+      on: "host3",
+      after: { host3: `${waitFor("tsctl service ls | grep 'pg_db .* 3/3'")}\n${LOAD}` },
+      check: { host3: `${IS_WHOLE} && ${COMMITS}` },
     },
   ],
 };
