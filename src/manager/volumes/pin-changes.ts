@@ -19,6 +19,7 @@ import { restorable } from "../backups/restorable.js";
 import { hostnameOf, nodeNameOf } from "../names.js";
 import { existing } from "../refusals.js";
 import type { RecordWriter } from "../resource-records.js";
+import { isRehearsal } from "../state-restore.js";
 import { isWanted, statusAt } from "../task-life.js";
 import { copyKind } from "./pin-plan.js";
 import { copiesText } from "./reasons.js";
@@ -94,7 +95,8 @@ export function release(tx: Transaction, change: PinChange): readonly string[] {
   // A task whose node lacks the volume so far would create it there, beside the copy that the next task gets.
   for (const { id } of wanted) restartElsewhere(tx, id, `its volume ${name} was released`, change.random, change.nowMs);
   const removed = known.find(({ nodeId }) => !tx.get("node", nodeId));
-  if (removed) warnings.push(mayBeWriting(removed.nodeName, name));
+  // The nodes that a rehearsal lacks are production's, which must stay on.
+  if (removed && !isRehearsal(tx)) warnings.push(mayBeWriting(removed.nodeName, name));
   const removing = directoryOf(name) ? "on the host" : 'with "tsctl volume rm"';
   if (copies.length > 0) warnings.push(`the data stays on ${copiesText(copies)}, until you remove it ${removing}`);
   const backup = restorable(tx, name);
