@@ -16,6 +16,7 @@ export const NAMED: Readonly<Record<Exclude<Series, "test">, readonly string[]>>
     "cluster/native-ports",
     "cluster/network-faults",
     "cluster/packaged-node",
+    "cluster/renamed-database",
     "cluster/vpn-clients",
     "cluster/work-counts",
     "daemon/recorded-import",
