@@ -2,7 +2,7 @@
 import type { Service } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { ServiceSpec } from "../api/generated/docker/swarmkit/v1/specs.js";
 import { replicates, type ServerMount, serverMounts } from "./server-mounts.js";
-import { cleanPath, overlaps } from "./volume-directories.js";
+import { cleanPath, directoryOf, overlaps } from "./volume-directories.js";
 import { unpinnedUse, type VolumeUse, type VolumeUser, volumeUses } from "./volume-use.js";
 
 /** A volume with a server's data. A bind mount has the name that it would have if it were pinned. */
@@ -35,8 +35,10 @@ export function sharedServerVolume(one: VolumeUser, other: VolumeUser): string |
 }
 
 /** Volumes of different names, as in two stacks, can show the same export or directory. */
-function deviceOf({ options: { device, o = "" }, isPerSlot }: ServerVolume): string | undefined {
-  return device?.includes("/") && !isPerSlot ? `${/\baddr=[^,]*/.exec(o) ?? ""} ${cleanPath(device)}` : undefined;
+function deviceOf({ options: { device, o = "" }, isPerSlot, name }: ServerVolume): string | undefined {
+  const directory = directoryOf(name);
+  if (directory !== undefined) return directory;
+  return device?.includes("/") && !isPerSlot ? `${/\baddr=[^,]*/.exec(o) ?? ""}${cleanPath(device)}` : undefined;
 }
 
 function subpathOf({ mount }: ServerVolume): string {

@@ -175,3 +175,13 @@ test.serial("docker renames it with --prune and without, and tsctl finishes that
   await expectIntact(t, 8);
   t.log(`${record.commits.length} commits`);
 });
+
+test.serial("its volume moves while a second replica waits", async (t) => {
+  await tsctl(t, deploy("db", { deploy: {} }));
+  await record.untilCommits();
+  const starts = database.witness.starts.length;
+  await tsctl(t, "service scale --detach shop_db=2");
+  await untilWaits("shop_db");
+  t.regex(await tsctl(t, "volume move shop_data --to host1"), /waiting for one task of shop_db.*is now on node host1/s);
+  await expectIntact(t, starts + 1);
+});

@@ -50,6 +50,7 @@ const CLASHING: Readonly<Record<string, readonly Writer[]>> = {
   "a start script, twice": twice({ args: ["/start.sh"] }),
   "a fork": [REDIS, { ...REDIS, image: "valkey/valkey", args: ["/etc/valkey.conf"] }],
   "a bind mount": [{ source: "/srv/db" }, { source: "/srv/db/" }],
+  "a bind mount and a volume that shows it": [{ source: "/srv/db" }, { options: { o: "bind", device: "/srv/db" } }],
   "a volume named after its node": twice({ source: "db-{{.Node.Hostname}}" }),
   "one export under two names": [nfs("a", "10.0.0.1"), nfs("b", "10.0.0.1")],
   "labelled versions of one program": [APP, { ...APP, image: "app:2" }],

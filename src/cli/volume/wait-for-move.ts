@@ -1,11 +1,15 @@
 /** Follows a move until its services run again, and tells the user. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { TaskState } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { VolumeMove_Phase as Phase, type VolumeMove } from "../../api/generated/tswarm/v1/volume_pins.js";
 import type { Connection } from "../../client/connection.js";
 import { ClientError } from "../../client/failure.js";
-import { listServices, serviceName } from "../../client/objects.js";
-import type { PollOptions } from "../../client/poll.js";
+import { listServices, listTasks, serviceName } from "../../client/objects.js";
+import { type PollOptions, pollOrFail } from "../../client/poll.js";
 import { hasFailed, movedText, untilCleanedUp, untilDecided } from "../../client/volumes/follow-move.js";
+import { sharedServerVolume } from "../../model/database-servers.js";
 import { isJob } from "../../model/service-spec.js";
+import { slotUser, tasksAtOnce } from "../../model/volume-use.js";
 import { ExitCode } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { readWaitFlags, waitForService } from "../service/progress/wait.js";
@@ -41,7 +45,7 @@ export function waitForMove(invocation: Invocation, manager: Connection, started
       throw new ClientError(`the move to node ${move.toNodeName} failed: ${move.error}`);
     }
     outcome = `${movedText(move)} ${is} now on node ${move.toNodeName}`;
-    await waitForServices(invocation, connection, move);
+    await waitForServices(invocation, connection, move, options);
     options.signal.throwIfAborted();
     const ended = await untilCleanedUp(connection, move, options);
     for (const line of [outcome, ...oldCopyLines(ended)]) tell(invocation, line);
@@ -51,15 +55,37 @@ export function waitForMove(invocation: Invocation, manager: Connection, started
 }
 
 /** Waits for the services that the move has stopped, until Ctrl-C. A job is not waited for, because it may run for any time. */
-async function waitForServices(invocation: Invocation, connection: Connection, move: VolumeMove): Promise<void> {
+async function waitForServices(
+  invocation: Invocation,
+  connection: Connection,
+  move: VolumeMove,
+  options: PollOptions,
+): Promise<void> {
   if (move.serviceIds.length === 0) return;
   const flags = readWaitFlags(invocation.flags);
-  for (const service of await listServices(connection, { idPrefixes: move.serviceIds })) {
-    if (isJob(service.spec)) continue;
+  const services = (await listServices(connection, { idPrefixes: move.serviceIds })).filter(({ spec }) => !isJob(spec));
+  const rivals = services.filter((one) => services.some((other) => areRivals(one, other)));
+  if (rivals.length > 0) {
+    const names = rivals.map(serviceName).join(", ");
+    tell(invocation, `waiting for one task of ${names}: the volume takes one server at a time`);
+    const running = async () =>
+      (await listTasks(connection, { serviceIds: rivals.map(({ id }) => id) })).find(
+        ({ nodeId, status }) => nodeId === move.toNodeId && status?.state === TaskState.RUNNING,
+      );
+    await pollOrFail(options, running, (time) => `no task of ${names} started within ${time}`);
+  }
+  for (const service of services.filter((one) => !rivals.includes(one))) {
     // An update that was rolled back long ago is no failure of the move.
     const awaited = { id: service.id, name: serviceName(service), rollbackWanted: true };
     if ((await waitForService(invocation, connection, awaited, flags)) !== ExitCode.success) return;
   }
+}
+
+/** Whether two services, or two replicas of one, are servers of one volume, so that they never converge together. */
+function areRivals(one: Service, other: Service): boolean {
+  const slot = one === other ? 2 : 1;
+  if (!tasksAtOnce(one.spec) || (tasksAtOnce(other.spec) ?? 0) < slot) return false;
+  return sharedServerVolume(slotUser(one.id, one.spec, 1), slotUser(other.id, other.spec, slot)) !== undefined;
 }
 
 function oldCopyLines({ phase, volumes, fromNodeName }: VolumeMove): readonly string[] {

@@ -6,6 +6,7 @@ import { budgetProblems } from "./budget-problems.js";
 import { clientProblems } from "./client-problems.js";
 import { emptyVolumeProblems } from "./empty-volume-problems.js";
 import { memoryKillProblems, rollbackProblems } from "./event-problems.js";
+import { handoverProblems } from "./handover-problems.js";
 import { imageProblems } from "./image-problems.js";
 import { allIngressProblems } from "./ingress-problems.js";
 import type { KindRules } from "./kind-rules.js";
@@ -78,6 +79,7 @@ export const KINDS = table({
   rehearsal: { inCluster: rehearsalProblems },
   "ignored-label": { inCluster: objectLabelProblems, inService: serviceLabelProblems },
   "anonymous-data": { inService: anonymousProblems },
+  "handover-unfinished": { inService: handoverProblems },
   "two-writers": { inService: writerProblems },
   "replicas-together": { inService: spreadProblems },
   "task-unstopped": { inCluster: unstoppedProblems },

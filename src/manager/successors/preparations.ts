@@ -1,4 +1,5 @@
 /** Asks the scheduler where a successor would run, and has those nodes fetch its images. */
+
 import { status } from "@grpc/grpc-js";
 import { type Node, Service, type Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { ImageLookUpService } from "../../api/generated/tswarm/v1/image_look_up.js";
@@ -20,6 +21,7 @@ import { withStoredCredentials } from "../registry-credentials.js";
 import { MAX_PLANNED_TASKS, placementView, plannedTask, planPlacement } from "../scheduler/plan-placement.js";
 import { boundPlacement } from "../scheduler/planner-service.js";
 import { withoutTasksOf } from "../without-tasks.js";
+import { unpinnedRefusal } from "./unpinned-directories.js";
 
 type Stream = ResponseStream<SuccessorProgress>;
 
@@ -53,6 +55,10 @@ export class Preparations {
   /** @throws StatusError */
   async serve({ successor, withoutServiceIds }: PrepareSuccessorRequest, stream: Stream): Promise<void> {
     const service = await this.#serviceOf(successor);
+    const refusal = this.#context.store.view((read) => unpinnedRefusal(read, service, withoutServiceIds));
+    // A rollback cannot change the specification that it restores.
+    if (refusal && successor?.$case === "write") throw failedPrecondition(refusal);
+    if (refusal) stream.send({ note: refusal });
     const nodes = this.#context.store.view((read) =>
       this.#nodesFor(service, withoutTasksOf(read, [service.id, ...withoutServiceIds])),
     );

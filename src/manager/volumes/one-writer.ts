@@ -8,7 +8,7 @@ import { EVICTED_LABEL, EXCLUSIVE_LABEL, OWN_COPY_LABEL } from "../../model/labe
 import { runsOneServer, tasksAtOnce, type VolumeUse, volumeUses } from "../../model/volume-use.js";
 import { type StoreReader, taskSlotKey } from "../../store/tables.js";
 import { createdMs } from "../orchestrator/slot.js";
-import { isOnNode, isWanted, stateOf } from "../task-life.js";
+import { hasEnded, isOnNode, isWanted, stateOf } from "../task-life.js";
 import { PINS } from "./records.js";
 
 /** Another server's task that has one of a task's volumes. */
@@ -37,7 +37,7 @@ export function rivalsOf(
     const candidates = nodeId === "" ? read.all("task") : read.find("task", "node", nodeId);
     const servers = candidates.filter((other) => stateOf(other) >= TaskState.ASSIGNED && serves(read, other, volume));
     const live = servers.filter(isOnNode).map((other) => ({ task: other, nodeId: other.nodeId }));
-    return (live.length > 0 || pin?.isReleased || task.slot === 0 ? live : returning(read, servers, volume))
+    return (live.length > 0 || pin?.isReleased || task.slot === 0 ? live : returning(read, servers, volume, pin))
       .filter((user) => !isOrchestrated(read, task, user.task, isRemote))
       .map((user) => ({
         ...user,
@@ -68,13 +68,21 @@ function serves(read: StoreReader, task: Task, volume: ServerVolume): boolean {
   return serverVolumes(task, read.get("service", task.serviceId)).some((own) => clashes(volume, own));
 }
 
-/** Finds the next task of the server that last had the volume, which keeps it through a crash or a backup. */
-function returning(read: StoreReader, ended: readonly Task[], volume: ServerVolume): readonly User[] {
-  const [last] = [...ended].sort((a, b) => compareTimes(b.meta?.updatedAt, a.meta?.updatedAt));
+/** Finds the next task of the server that last had the volume, which keeps it through a crash, a backup or a move. */
+function returning(
+  read: StoreReader,
+  ended: readonly Task[],
+  volume: ServerVolume,
+  pin: VolumePin | undefined,
+): readonly User[] {
+  // After a move, the last task is on the former holder.
+  const pinned = pin?.nodeId ? pin.serviceIds.flatMap((id) => read.find("task", "service", id)) : [];
+  const moved = pinned.filter((task) => task.nodeId !== "" && hasEnded(task) && serves(read, task, volume));
+  const [last] = [...ended, ...moved].sort((a, b) => compareTimes(b.meta?.updatedAt, a.meta?.updatedAt));
   if (!last || last.jobIteration || last.slot === 0) return [];
   const slot = read.find("task", "slot", taskSlotKey(last));
   const next = slot.filter((task) => isWanted(task) && !isOnNode(task) && serves(read, task, volume));
-  return next.map((task) => ({ task, nodeId: last.nodeId }));
+  return next.map((task) => ({ task, nodeId: pin?.nodeId || last.nodeId }));
 }
 
 /** Whether the orchestrator decides when a task follows another, so that it can be given its node and image already. */

@@ -9,6 +9,7 @@ import {
   type VolumePin,
 } from "../../api/generated/tswarm/v1/volume_pins.js";
 import { timestampMs, utcText } from "../../api/time.js";
+import { PRE_START_OF_LABEL } from "../../model/pre-start.js";
 import { PHRASE } from "../../model/sentences.js";
 import { formatBytes } from "../../model/text/format.js";
 import { directoryOf } from "../../model/volume-directories.js";
@@ -124,6 +125,9 @@ export function rivalReason(read: StoreReader, waiting: Task, { task, volume, no
     return `${waits}; if that host is permanently down, run "tsctl node rm --force ${node}"`;
   }
   if (!isWanted(task)) return waits;
+  if (waiting.serviceAnnotations?.labels[PRE_START_OF_LABEL] === task.serviceId) {
+    return `${waits}; a pre-start step runs beside the old task, so it must not start the server`;
+  }
   return task.serviceId === waiting.serviceId
     ? `${waits}; run fewer replicas, or give each its own volume with {{.Task.Slot}} in the name`
     : `${waits}; remove one of the two services, or label one that is no server ${AT_MOST_ONE_LABEL}=false`;

@@ -6,7 +6,7 @@ import {
   PortConfig_PublishMode as PublishMode,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
 import { ClientError } from "../../client/failure.js";
-import { sharedServerVolume } from "../../model/database-servers.js";
+import { clashes as opensSameFiles, serverVolumes, sharedServerVolume } from "../../model/database-servers.js";
 import { portKey } from "../../model/publish-label.js";
 import { isJob } from "../../model/service-spec.js";
 import { isStopped, modeBeforeStop, stoppedSpec } from "../../model/stopped-service.js";
@@ -54,13 +54,11 @@ export function withHandovers(
   isPruned: boolean,
 ): { readonly plan: Plan; readonly warnings: readonly string[] } {
   const orphans = new Set(plan.orphans.map(({ id }) => id));
-  const handovers = planHandovers(
-    plan.services,
-    live.services.filter(({ id }) => orphans.has(id)),
-  );
-  if (isPruned) return { plan: { ...plan, handovers }, warnings: [] };
+  const leaving = live.services.filter(({ id }) => orphans.has(id));
+  const handovers = planHandovers(plan.services, leaving);
+  const warnings = leaving.flatMap((service) => leftDataWarnings(service, plan.services));
+  if (isPruned) return { plan: { ...plan, handovers }, warnings };
   const refusals: string[] = [];
-  const warnings: string[] = [];
   for (const { predecessor, successors } of handovers.filter((one) => !isStopped(one.predecessor.spec))) {
     const old = nameOf(predecessor);
     const inMesh = portsOf(predecessor.spec).filter(({ publishMode }) => publishMode !== PublishMode.HOST);
@@ -75,6 +73,17 @@ export function withHandovers(
   }
   if (refusals.length > 0) throw new ClientError(`nothing was changed: ${refusals.join("; ")}`);
   return { plan, warnings };
+}
+
+/** Warns when a database seems to be renamed together with its volume, and would start without its data. */
+function leftDataWarnings(old: Service, services: readonly ServicePlan[]): readonly string[] {
+  const served = ({ name, wanted }: ServicePlan) => serverVolumes(slotUser(name, wanted.spec, 1));
+  return serverVolumes(slotUser(old.id, old.spec, 1)).flatMap((volume) => {
+    if (!volume.database || services.flatMap(served).some((one) => opensSameFiles(volume, one))) return [];
+    const heir = services.find((one) => !one.live && served(one).some(({ database }) => database === volume.database));
+    if (!heir) return [];
+    return `service ${heir.name} does not get the data of ${nameOf(old)}, which stays in ${volumeText(volume.name)}: to rename a database, keep that mount`;
+  });
 }
 
 /** Returns the predecessors as they are while their successors are written, for a dry run. */

@@ -1,8 +1,10 @@
 /** Tests that `why` names database servers that already run on one copy of a volume. */
+
 import test from "ava";
 import { Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { snapshotOf } from "../../../src/client/cluster-snapshot.js";
 import { findProblems } from "../../../src/client/diagnosis/problems.js";
+import { stoppedSpec } from "../../../src/model/stopped-service.js";
 import { NOW_MS, node, service, type TaskSpecFields, task } from "./sample-cluster.js";
 
 const mounts = [{ type: MountType.VOLUME, source: "data", target: "/var/lib/mysql" }];
@@ -29,3 +31,8 @@ for (const [name, other, on, commands] of [
     );
   });
 }
+
+test("a service that was stopped for its successor is a problem until it is removed", (t) => {
+  const snapshot = snapshotOf({ nodes: [node("h1")], services: [{ ...db, spec: stoppedSpec(db.spec!) }], tasks: [] });
+  t.true(findProblems(snapshot, NOW_MS).some(({ kind }) => kind === "handover-unfinished"));
+});

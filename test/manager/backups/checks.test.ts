@@ -49,7 +49,7 @@ test("labels that would not take effect are refused", async (t) => {
     { labels: labelled({ dump: "x", load: "y" }), volumes: ["data", mount("files", { live: "true" })] },
   ];
   for (const wish of fine) t.deepEqual(await check(world, wish), []);
-  t.deepEqual(await check(world, { labels: NIGHTLY, volumes: ["data", NFS] }), [
+  t.deepEqual(await check(world, { labels: { ...NIGHTLY, "tswarm.at-most-one": "true" }, volumes: ["data", NFS] }), [
     "the backups do not cover the writable mount at /1 (far)",
   ]);
   await world.deploy("db", { labels: labelled({ dump: "x" }) });

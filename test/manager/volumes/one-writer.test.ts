@@ -1,10 +1,13 @@
 /** Tests that two database servers never write one copy of a volume, whichever services and slots they have. */
+
 import test from "ava";
+import { Service } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import {
   Mount_Type as MountType,
   UpdateConfig_UpdateOrder as Order,
   TaskState,
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { unpinnedRefusal } from "../../../src/manager/successors/unpinned-directories.js";
 import { on, specOf, VolumeWorld, type Wish } from "./volume-world.js";
 
 const DATA = { source: "data", target: "/var/lib/postgresql/data" };
@@ -107,7 +110,7 @@ test("the same path on two hosts has a server on each", async (t) => {
   t.deepEqual(world.nodesOf("other"), ["b"]);
 });
 
-test("a service that waits does not take the volume in a crash or an update of the one that has it", async (t) => {
+test("a service that waits does not take the volume in a crash, an update or a move of the one that has it", async (t) => {
   const world = await VolumeWorld.of(t);
   const inStack = { ...DB, labels: { "com.docker.stack.namespace": "shop" } };
   await world.deploy("db", inStack);
@@ -118,6 +121,9 @@ test("a service that waits does not take the volume in a crash or an update of t
   await world.deploy("db", { ...DB, image: "postgres:18" });
   t.like(world.running("db"), [{ spec: { runtime: { value: { image: "postgres:18" } } } }]);
   t.deepEqual(world.nodesOf("second"), []);
+  const { move } = await world.volumes.pins.startMove({ name: "data", toNodeId: "" });
+  await world.pass(8000);
+  t.deepEqual([world.nodesOf("db"), world.nodesOf("second")], [[move!.toNodeId], []]);
 });
 
 test("a tool runs beside its server, and a label frees a task that waits", async (t) => {
@@ -157,4 +163,16 @@ test("a server on a remote volume is replaced while its node is down, and a warn
   t.regex(await warnings(ON_NFS), /is remote/);
   await world.setNode(world.nodesOf("db")[0]!, "down");
   t.is(world.running("db").length, 2);
+});
+
+test("the successor of a server on a bind mount has to be tied to that node", async (t) => {
+  const world = await VolumeWorld.of(t);
+  await world.deploy("db", { ...BOUND, task: on("b") });
+  const refusal = (wish: Wish) => {
+    const successor = { ...Service.fromPartial({}), spec: specOf("renamed", { ...BOUND, ...wish }) };
+    return world.store.view((read) => unpinnedRefusal(read, successor, [world.idOf("db")]));
+  };
+  t.regex(refusal({})!, /^its data is in \/srv\/db on node b, but it could start on another node/);
+  t.is(refusal({ task: on("b") }), undefined);
+  t.is(refusal({ labels: { "tswarm.volume.pin": DATA.target } }), undefined);
 });

@@ -56,3 +56,9 @@ for (const [title, before, after, takes, unpruned] of ROWS) {
     else t.is(planned(false).warnings.length, unpruned ? 1 : 0);
   });
 }
+
+test("a database that is renamed together with its volume gets a warning", (t) => {
+  const live = deployed(stackOf({ a: DB }));
+  const { warnings } = withHandovers(plan(stackOf({ b: BOUND }), live), live, true);
+  t.regex(warnings.join(), /^service shop_b does not get the data of shop_a, which stays in volume shop_data/);
+});

@@ -1,0 +1,32 @@
+/** Keeps a renamed database from starting on another node than that of its bind mount, which has no pin to follow. */
+import type { Service } from "../../api/generated/docker/swarmkit/v1/objects.js";
+import { nodeMatches } from "../../model/constraint.js";
+import { clashes, serverVolumes } from "../../model/database-servers.js";
+import { unpinnedBinds } from "../../model/unpinned-data.js";
+import { PIN_LABEL } from "../../model/volume-directories.js";
+import { PER_NODE, runsOneServer, slotUser, VOLUME_SCOPE_LABEL } from "../../model/volume-use.js";
+import type { StoreReader } from "../../store/tables.js";
+import { nodeNameOf } from "../names.js";
+import { acceptsTasks } from "../scheduler/node-entry.js";
+import { readConstraints } from "../scheduler/requirements.js";
+import { isOnNode } from "../task-life.js";
+
+/** Says why a successor might not find its predecessor's data; undefined when it will. */
+export function unpinnedRefusal(
+  read: StoreReader,
+  { id, spec }: Service,
+  predecessorIds: readonly string[],
+): string | undefined {
+  const constraints = readConstraints(spec?.task?.placement?.constraints ?? []) ?? [];
+  const suitable = read.all("node").filter((node) => acceptsTasks(node) && nodeMatches(constraints, node));
+  const tasks = predecessorIds.flatMap((one) => read.find("task", "service", one)).filter(isOnNode);
+  for (const volume of serverVolumes(slotUser(id, spec, 1))) {
+    if (!unpinnedBinds(spec).includes(volume.mount) || !runsOneServer(volume, spec)) continue;
+    const holders = tasks
+      .filter((task) => serverVolumes(task).some((one) => clashes(volume, one)))
+      .map(({ nodeId }) => nodeId);
+    if (holders.length === 0 || suitable.every((node) => holders.includes(node.id))) continue;
+    return `its data is in ${volume.mount.source} on node ${nodeNameOf(read, holders[0]!)}, but it could start on another node: add the label ${PIN_LABEL}=${volume.target}, or ${VOLUME_SCOPE_LABEL}=${PER_NODE} if the hosts share that directory`;
+  }
+  return undefined;
+}
