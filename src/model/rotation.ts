@@ -31,7 +31,7 @@ export function rotatedRow(row: Endpoint, standing: Standing | undefined): Endpo
   const isStopping = row.state === EndpointState.ENDPOINT_DRAINING;
   const outOfRotation = hasPrimaryCheck ? EndpointState.ENDPOINT_CONNECTED : EndpointState.ENDPOINT_DRAINING;
   const state = getsTraffic(readiness) ? row.state : outOfRotation;
-  return { ...row, state, rotation: { role: ROLES[readiness], term, isStopping, ...(claim && { claim }) } };
+  return { ...row, state, rotation: { role: ROLES[readiness], term, isStopping, claim } };
 }
 
 export function highestTerm(rows: Iterable<Endpoint>): number {
