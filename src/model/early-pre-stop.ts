@@ -5,12 +5,10 @@
  */
 import type { Service, Task } from "../api/generated/docker/swarmkit/v1/objects.js";
 import type { Annotations } from "../api/generated/docker/swarmkit/v1/types.js";
-import { taskLabel } from "./labels/task-label.js";
+import { PRE_STOP_FOR_LABEL, taskLabel } from "./labels/task-label.js";
 import { withoutOutput } from "./program-output.js";
 
 export const PRE_STOP_FAILURE_LABEL = "tswarm.update.on-pre-stop-failure";
-/** The label of a task that is to run its `pre_stop` now. Its value is the id of the task that waits to replace it. */
-export const PRE_STOP_FOR_LABEL = "tswarm.pre-stop-for";
 
 const SUCCESS = "ready to stop";
 const NOT_HANDED_OVER = " has not handed over, and keeps running: ";

@@ -7,7 +7,7 @@ import {
   UpdateStatus_UpdateState as UpdateState,
   type UpdateStatus,
 } from "../../api/generated/docker/swarmkit/v1/types.js";
-import { PRE_STOP_FOR_LABEL } from "../../model/early-pre-stop.js";
+import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
 import { predefinedNetwork } from "../../model/node-local-networks.js";
 import { hasRunWell, withRanWell } from "../../model/ran-well.js";
 import { type SafeRollback, safeRollback } from "../../model/safe-rollback.js";

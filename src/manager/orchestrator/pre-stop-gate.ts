@@ -1,14 +1,10 @@
 /** Keeps an update from stopping a task until its `pre_stop` has succeeded, if the service asks for that. Pure. */
+
 import type { Service, Task } from "../../api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState, UpdateStatus_UpdateState as UpdateState } from "../../api/generated/docker/swarmkit/v1/types.js";
-import {
-  answeredFailure,
-  PRE_STOP_FOR_LABEL,
-  pauseMessage,
-  pausesOnPreStop,
-  preStopRequest,
-} from "../../model/early-pre-stop.js";
+import { answeredFailure, pauseMessage, pausesOnPreStop, preStopRequest } from "../../model/early-pre-stop.js";
 import { hasFeature } from "../../model/labels/node-labels.js";
+import { PRE_STOP_FOR_LABEL } from "../../model/labels/task-label.js";
 import { hooksOf, hookText } from "../../model/lifecycle-hooks.js";
 import { readinessOf } from "../../model/readiness.js";
 import { type Action, desire, type Step } from "./action.js";

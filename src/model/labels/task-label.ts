@@ -19,6 +19,8 @@ export const OWN_COPY_LABEL = "tswarm.own-copy";
 export const VOLUMES_FROM_LABEL = "tswarm.volumes-from";
 /** The label of a task that may be stopped beyond its budget. Its value names the one operation that may. */
 export const OVERRIDE_LABEL = "tswarm.ignores-budget";
+/** The label of a task that is to run its `pre_stop` now. Its value is the id of the task that waits to replace it. */
+export const PRE_STOP_FOR_LABEL = "tswarm.pre-stop-for";
 /** A sidecar's task gets this label with its node. Its value is the id of the task in whose sandbox it runs. */
 export const SANDBOX_OF_LABEL = "tswarm.sandbox-of";
 /** The label of a task that its node runs for itself, with no interface but the loopback. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { PRE_STOP_FOR_LABEL } from "../../../src/model/early-pre-stop.js";
+import { PRE_STOP_FOR_LABEL } from "../../../src/model/labels/task-label.js";
 import { HOOK_LABEL, type HookKey, writeHooks } from "../../../src/model/lifecycle-hooks.js";
 import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
