@@ -8,6 +8,7 @@ import { makeCsr } from "../../src/security/pki/csr.js";
 import { issueCertificate } from "../../src/security/pki/issue.js";
 import { TlsIdentity } from "../../src/security/tls/tls-identity.js";
 import type { Store } from "../../src/store/store.js";
+import { START_MS } from "./manual-clock.js";
 
 const YEAR_MS = 365 * 86_400_000;
 
@@ -24,8 +25,12 @@ export async function admit(store: Store, nodeId: string, role: NodeRole): Promi
   });
 }
 
-/** Signs a node certificate with the cluster's root CA. @param store any manager's store */
-export function sign(store: Store, nodeId: string, role: NodeRole, csr: string, ageMs = YEAR_MS): CertificateAnswer {
+/**
+ * Signs a node certificate with the cluster's root CA.
+ * @param store any manager's store
+ * @param ageMs by default, the certificate is valid both by the real clock and by a manual one
+ */
+export function sign(store: Store, nodeId: string, role: NodeRole, csr: string, ageMs?: number): CertificateAnswer {
   const cluster = store.view((read) => read.all("cluster"))[0]!;
   const { caCert, caKey } = cluster.rootCa!;
   const rootCa = caCert.toString();
@@ -35,7 +40,7 @@ export function sign(store: Store, nodeId: string, role: NodeRole, csr: string, 
     nodeId,
     role,
     clusterId: cluster.id,
-    notBeforeMs: Date.now() - ageMs,
+    notBeforeMs: ageMs === undefined ? START_MS : Date.now() - ageMs,
     notAfterMs: Date.now() + YEAR_MS,
   });
   return { certificate, rootCa };

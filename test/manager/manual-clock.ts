@@ -6,11 +6,14 @@ interface ServiceTimer {
   readonly action: () => void;
 }
 
+/** The time at which a manual clock starts. */
+export const START_MS: number = Date.UTC(2026, 0, 1);
+
 export class ManualClock implements Clock {
   #now: number;
   readonly #alarms = new Set<ServiceTimer>();
 
-  constructor(startMs = Date.UTC(2026, 0, 1)) {
+  constructor(startMs = START_MS) {
     this.#now = startMs;
   }
 
