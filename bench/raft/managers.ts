@@ -6,6 +6,7 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { ManagerLaunch } from "../../scripts/fabric/manager-launch.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { LocalManagerService, type ManagerStatusResponse } from "../../src/api/generated/tswarm/v1/manager.js";
 import { MANAGER_NODE_OPTIONS } from "../../src/daemon/manager/manager-process.js";
 import { callUnary, openChannel } from "../../src/rpc/client-call.js";
@@ -156,11 +157,7 @@ export class Managers {
   }
 
   async #until(what: string, condition: () => Promise<boolean>): Promise<void> {
-    const end = Date.now() + START_TIMEOUT_MS;
-    while (!(await condition())) {
-      if (Date.now() > end) throw new Error(`${what}: not within ${START_TIMEOUT_MS / 1000} s`);
-      await new Promise((wake) => setTimeout(wake, 50));
-    }
+    await until(what, condition, { limitMs: START_TIMEOUT_MS, intervalMs: 50 });
   }
 }
 

@@ -34,7 +34,7 @@ import { HostEngines } from "./host-engines.js";
 import { type Block, type FabricHost, HostFabric, type Undo } from "./host-fabric.js";
 import { childRunning, killIfThere, taskProcesses } from "./host-processes.js";
 import { NodeClient } from "./node-client.js";
-import { until } from "./poll.js";
+import { type PollOptions, until } from "./poll.js";
 import { BUILD, DAEMON, programsOf } from "./programs.js";
 import { type Outcome, type Request, tsctlMeanwhile, tsctlNow } from "./tsctl.js";
 
@@ -394,16 +394,16 @@ export class Cluster {
 
   /** Polls until the condition holds, also while the cluster has no leader. @throws Error after the time limit, which names what was waited for */
   async until(what: string, condition: () => boolean | Promise<boolean>, timeoutMs?: number): Promise<void> {
-    const limitMs = timeoutMs ?? this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-    const holds = async () => {
-      try {
-        return await condition();
-      } catch (error) {
-        if (LEADERLESS.test(String((error as { stderr?: unknown }).stderr))) return false;
-        throw error;
-      }
+    await until(what, condition, { ...this.polling, ...(timeoutMs === undefined ? {} : { limitMs: timeoutMs }) });
+  }
+
+  /** The options for a wait on this cluster. */
+  get polling(): PollOptions {
+    return {
+      limitMs: this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+      intervalMs: 50,
+      tolerates: (error) => LEADERLESS.test(String((error as { stderr?: unknown }).stderr)),
     };
-    await until(what, holds, { limitMs, intervalMs: 50 });
   }
 
   /** Returns the last lines of all daemons' logs. */

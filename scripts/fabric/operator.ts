@@ -19,6 +19,7 @@ import { ProcessSpec } from "../../src/api/generated/tswarm/v1/process.js";
 import { callUnary, openChannel, type UnaryMethod } from "../../src/rpc/client-call.js";
 import { grpcTarget, skipVerifyCredentials } from "../../src/security/transport.js";
 import type { Cluster } from "./cluster.js";
+import { until } from "./poll.js";
 
 const CALL_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 100;
@@ -168,11 +169,7 @@ export class Operator {
 
   /** @param what what is waited for, for the error message */
   async until(holds: () => boolean | Promise<boolean>, what: () => string | Promise<string>): Promise<void> {
-    const end = Date.now() + PATIENCE_MS;
-    while (!(await holds())) {
-      if (Date.now() > end) throw new Error(`not within ${PATIENCE_MS / 1000} s: ${await what()}`);
-      await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS));
-    }
+    await until(holds, { intervalMs: POLL_INTERVAL_MS, explain: what });
   }
 
   async #write(id: string, change: (service: Service) => { spec: ServiceSpec; rollback: Rollback }): Promise<void> {

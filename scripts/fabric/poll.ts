@@ -1,6 +1,7 @@
 /** Polling with a time limit for tests. The limit is counted so that a busy machine does not exceed it. */
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { inspect } from "node:util";
 
 const PROCESSORS = availableParallelism();
 const LIMIT_MS = 60_000;
@@ -43,7 +44,15 @@ export interface PollOptions {
   readonly limitMs?: number;
   /** The interval between polls in the first second: see {@link nextPoll}. */
   readonly intervalMs?: number;
+  /** Called before each poll. */
+  readonly meanwhile?: () => void;
+  /** Whether an error of the condition only means "not yet". Any other error ends the wait. */
+  readonly tolerates?: (error: unknown) => boolean;
+  /** Returns what helps to understand a wait that ran out of time, such as logs. */
+  readonly explain?: () => string | Promise<string>;
 }
+
+type Condition = () => boolean | Promise<boolean>;
 
 const SOON_MS = 1000;
 const MAX_PAUSE_MS = 100;
@@ -57,16 +66,51 @@ export function nextPoll(begunMs: number, intervalMs = POLL_INTERVAL_MS): Promis
   return new Promise((wake) => setTimeout(wake, Math.max(intervalMs, Math.min(later, MAX_PAUSE_MS))));
 }
 
-/** Polls until the condition holds. @throws Error after the time limit, which names what was waited for */
-export async function until(
+/**
+ * Polls until the condition holds.
+ * @throws Error after the time limit, which names what was waited for, or else quotes the condition
+ */
+export function until(holds: Condition, options?: PollOptions): Promise<void>;
+export function until(what: string, holds: Condition, options?: PollOptions): Promise<void>;
+export function until(first: string | Condition, second?: Condition | PollOptions, third?: PollOptions): Promise<void> {
+  if (typeof first === "string") return poll(first, second as Condition, third);
+  return poll(String(first), first, second as PollOptions | undefined);
+}
+
+/** Polls until a value is as wanted, and returns it. @throws Error after the time limit, which shows the last value */
+export async function untilSeen<T>(
   what: string,
-  holds: () => boolean | Promise<boolean>,
-  { limitMs = LIMIT_MS, intervalMs = POLL_INTERVAL_MS }: PollOptions = {},
-): Promise<void> {
+  look: () => T | Promise<T>,
+  isWanted: (seen: T) => boolean,
+  options: Omit<PollOptions, "explain"> = {},
+): Promise<T> {
+  let seen: T | undefined;
+  const holds = async () => {
+    seen = await look();
+    return isWanted(seen);
+  };
+  const explain = () => `last seen: ${typeof seen === "string" ? seen : inspect(seen, { depth: 5 })}`;
+  await poll(what, holds, { ...options, explain });
+  return seen as T;
+}
+
+async function poll(what: string, holds: Condition, options: PollOptions = {}): Promise<void> {
+  const { limitMs = LIMIT_MS, intervalMs, meanwhile, tolerates, explain } = options;
   const deadline = new LoadAwareDeadline(limitMs);
   const begunMs = performance.now();
-  while (!(await holds())) {
-    if (deadline.isOver) throw new Error(`${what}: not within ${limitMs / 1000} s`);
+  let lastError = "";
+  for (;;) {
+    meanwhile?.();
+    try {
+      if (await holds()) return;
+    } catch (error) {
+      if (!tolerates?.(error)) throw error;
+      lastError = String(error);
+    }
+    if (deadline.isOver) {
+      const lines = [`${what}: not within ${limitMs / 1000} s`, await explain?.(), lastError];
+      throw new Error(lines.filter(Boolean).join("\n"));
+    }
     await nextPoll(begunMs, intervalMs);
   }
 }

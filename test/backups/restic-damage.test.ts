@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import type { Snapshot } from "../../src/api/generated/tswarm/v1/restic.js";
-import { pause } from "../../src/async/timeout.js";
 import { COPY, CREATE, END, LIST, NEVER, PREPARE, PRUNE, ResticBed, type Step } from "../agent/backups/restic-bed.js";
 import { describeTree, shell } from "../agent/volumes/transfer-bed.js";
 import { seededContent } from "../chance.js";
@@ -198,7 +198,7 @@ test.serial("what a killed restic leaves is no damage, and a check neither minds
   const other = spawn("restic", ["--no-cache", "backup", "--stdin"], { env: bed.environment });
   t.teardown(() => other.kill("SIGKILL"));
   other.stdin.on("error", () => undefined).write(nextContent(60 << 20));
-  while (packs() === before) await pause(50);
+  await until(() => packs() !== before);
   other.kill("SIGKILL");
   await once(other, "exit");
   const locks = readdirSync(join(bed.repository.location, "locks"));

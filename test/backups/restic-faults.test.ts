@@ -8,6 +8,7 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { backupsFolder } from "../../src/agent/backups/backup-run.js";
 import { DUMP_FILE } from "../../src/agent/backups/snapshots.js";
 import type { ExecSession, ExecSpec, TaskController } from "../../src/agent/runtime/contract.js";
@@ -35,11 +36,6 @@ const ENDLESS = "truncate -s 1T endless";
 
 const locksOf = (bed: ResticBed) =>
   readdirSync(join(bed.repository.location, "locks")).filter((name) => /^\w{64}$/.test(name));
-
-/** The test's own timeout ends the wait. */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await pause(50);
-}
 
 /** Runs a loop in the volume. @returns a function that ends it */
 function churn(t: ExecutionContext, bed: ResticBed, body: string): () => Promise<void> {

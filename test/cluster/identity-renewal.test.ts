@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
-import { LoadAwareDeadline } from "../../scripts/fabric/poll.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { InitClusterRequest } from "../../src/api/generated/tswarm/v1/node.js";
 import { AgentIdentity } from "../../src/daemon/identity/agent-identity.js";
@@ -226,15 +226,7 @@ class Bed {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    const deadline = new LoadAwareDeadline(TIMEOUT_MS);
-    while (!holds()) {
-      if (deadline.isOver) {
-        throw new Error(
-          `it never came to this: ${what}\n${this.nodes.map(({ logged }) => logged.join("\n")).join("\n\n")}`,
-        );
-      }
-      await pause(10);
-    }
+    await until(what, holds, { explain: () => this.nodes.map(({ logged }) => logged.join("\n")).join("\n\n") });
   }
 
   async #end(): Promise<void> {

@@ -3,8 +3,9 @@ import { execFileSync } from "node:child_process";
 import test from "ava";
 import { childRunning } from "../../scripts/fabric/host-processes.js";
 import { PACKAGED_NODE_VERSION } from "../../scripts/fabric/packaged-node.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { MANAGER } from "../../scripts/fabric/programs.js";
-import { DaemonHosts, until } from "../daemon/daemon-host.js";
+import { DaemonHosts } from "../daemon/daemon-host.js";
 import { withCluster } from "./with-cluster.js";
 
 /** Asks the program that a process runs. */

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { connectTcp, openNamespace } from "../../netns/index.js";
 import { sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { resolveIn } from "../../src/agent/probe/dns-probe.js";
 import { BUILD } from "../../src/host/installation.js";
 import { virtualIp } from "../deployments/request-load.js";
@@ -85,16 +86,10 @@ export class Rotation {
    */
   async until(entries: readonly string[], hosts: readonly string[], addresses = hosts.length): Promise<void> {
     const wanted = { port: this.#isPublished ? hosts : [], virtualIp: hosts, addresses };
-    let seen: unknown;
-    try {
-      for (const entry of entries) {
-        await this.#cluster.until(`${entry} uses the tasks of ${hosts.join(", ")}`, async () => {
-          seen = await this.#look(entry);
-          return isDeepStrictEqual(seen, wanted);
-        });
-      }
-    } catch (error) {
-      throw new Error(`${(error as Error).message}; it has ${JSON.stringify(seen)}`);
+    const isWanted = (seen: unknown) => isDeepStrictEqual(seen, wanted);
+    for (const entry of entries) {
+      const what = `${entry} uses the tasks of ${hosts.join(", ")}`;
+      await untilSeen(what, () => this.#look(entry), isWanted, this.#cluster.polling);
     }
   }
 

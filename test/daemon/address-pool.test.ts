@@ -3,7 +3,8 @@ import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_pr
 import { once } from "node:events";
 import test, { type ExecutionContext } from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const SERVER = 'require("http").createServer((q, r) => r.end("hello\\n")).listen(80)';
 

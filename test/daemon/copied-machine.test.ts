@@ -3,8 +3,9 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
 /** Starts the clone with its own /run/netns, because on a shared kernel it would otherwise find the original's namespaces by name. */

@@ -18,11 +18,9 @@ import { join } from "node:path";
 import type { ExecutionContext } from "ava";
 import { type FabricHost, HostFabric, inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
-import { until as untilSo } from "../../scripts/fabric/poll.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { localSockets } from "../../src/model/local-sockets.js";
-
-const POLL_INTERVAL_MS = 20;
 
 export class DaemonHost {
   readonly stateDir: string;
@@ -145,15 +143,6 @@ export class DaemonHosts {
       rmSync(this.directory, { recursive: true, force: true });
     });
   }
-}
-
-/** Polls until the condition holds. @throws after a minute, naming the condition */
-export function until(
-  what: string,
-  holds: () => boolean | Promise<boolean>,
-  intervalMs = POLL_INTERVAL_MS,
-): Promise<void> {
-  return untilSo(what, holds, { intervalMs });
 }
 
 /** @returns whether the promise is fulfilled */

@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
 import { nodeStates, removeNode } from "../../scripts/fabric/control-client.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { ClusterSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
 import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { type InitClusterResponse, LocalNodeState } from "../../src/api/generated/tswarm/v1/node.js";
 import { refusedAs } from "../manager/control/refused-as.js";
 import { IS_SOAK } from "../soak.js";
-import { type DaemonHost, DaemonHosts, succeeds, until } from "./daemon-host.js";
+import { type DaemonHost, DaemonHosts, succeeds } from "./daemon-host.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;
 
@@ -215,7 +216,7 @@ asRoot("whenever an init is cut short, the next start finishes it or has forgott
   for (const [title, isThere] of chosen(STEPS)) {
     await host.start();
     const init = host.node.init().catch(() => undefined);
-    await until(title, () => isThere(host), MOMENT_MS);
+    await until(title, () => isThere(host), { intervalMs: MOMENT_MS });
     await host.stop("SIGKILL");
     await init;
     await host.start();
@@ -249,7 +250,7 @@ asRoot("whenever a join is cut short, the next start finishes it or has forgotte
   for (const [title, isThere] of chosen(JOIN_STEPS)) {
     await two.start();
     const join = two.node.join({ remoteAddrs: [one.host.address], joinToken: managerJoinToken }).catch(() => undefined);
-    await until(title, () => isThere(two), MOMENT_MS);
+    await until(title, () => isThere(two), { intervalMs: MOMENT_MS });
     await two.stop("SIGKILL");
     await join;
     await two.start();

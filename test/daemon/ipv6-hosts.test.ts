@@ -2,7 +2,8 @@
 import { execFileSync } from "node:child_process";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 function run({ host }: DaemonHost, ...command: readonly string[]): string {
   const [program, ...args] = inNamespaceCommand(host.namespace, command);

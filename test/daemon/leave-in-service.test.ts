@@ -2,7 +2,8 @@ import { execFile, execFileSync } from "node:child_process";
 import { promisify } from "node:util";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { DaemonHosts, until } from "./daemon-host.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { DaemonHosts } from "./daemon-host.js";
 
 const run = promisify(execFile);
 /** A server that responds with its task's name and closes each connection. */

@@ -4,7 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 const CONTROL = new URL("../../src/cli/main.js", import.meta.url).pathname;
 const RULE = "this certificate may only push images, and change the images of stack shop";

@@ -5,11 +5,12 @@ import { join } from "node:path";
 import test from "ava";
 import { managerAnswers, managerRuns } from "../../scripts/fabric/control-client.js";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import { runTsctl } from "../../scripts/fabric/tsctl.js";
 import { runImport } from "../../src/daemon/state/import-command.js";
 import { fingerprint, recordedKey, recordedPath, unpack } from "../migrate/docker-state/recorded-folders.js";
-import { DaemonHosts, until } from "./daemon-host.js";
+import { DaemonHosts } from "./daemon-host.js";
 
 test.serial("a locked backup of one of three managers becomes a cluster that opens with the same key", async (t) => {
   t.timeout(300_000);

@@ -4,10 +4,11 @@ import { mkdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { tsctlNow } from "../../scripts/fabric/tsctl.js";
 import { PROJECT } from "../sources.js";
-import { type DaemonHost, DaemonHosts, until } from "./daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -33,7 +34,7 @@ async function open(t: ExecutionContext, release: string, service: string, port:
   await node.start("--engine-socket", "off");
   const request = ["curl", "--silent", "--max-time", "2", `http://${node.host.address}:${port}`];
   const [curl, ...args] = inNamespaceCommand(client.host.namespace, request);
-  await until("the published port answers", () => spawnSync(curl!, args).status === 0, 200);
+  await until("the published port answers", () => spawnSync(curl!, args).status === 0, { intervalMs: 200 });
   await until("both replicas run", () =>
     shown("service", "ls").some(({ name, running }) => name === service && running === 2),
   );

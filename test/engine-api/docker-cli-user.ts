@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import type { ExecutionContext } from "ava";
-import { LoadAwareDeadline } from "../../scripts/fabric/poll.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 
 interface Outcome {
   readonly status: number;
@@ -67,13 +67,10 @@ export class DockerCliUser {
 
   /** Repeats a command until its output matches. */
   async until(command: string, wanted: RegExp): Promise<void> {
-    const deadline = new LoadAwareDeadline(LIMIT_MS);
-    for (;;) {
-      const { stdout, stderr } = await this.#run(command);
-      if (wanted.test(stdout)) return;
-      if (deadline.isOver) throw new Error(`docker ${command} does not print ${wanted}: ${stdout}${stderr}`);
-      await new Promise((wake) => setTimeout(wake, POLL_INTERVAL_MS));
-    }
+    const run = () => this.#run(command);
+    await untilSeen(`docker ${command} prints ${wanted}`, run, ({ stdout }) => wanted.test(stdout), {
+      intervalMs: POLL_INTERVAL_MS,
+    });
   }
 
   #run(command: string, { rest = [], input = "" }: More = {}): Promise<Outcome> {

@@ -4,6 +4,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import test from "ava";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { LOCK_FILE } from "../../src/agent/dns/keeper/protocol.js";
 import { accessLogPath } from "../../src/agent/ingress/access-log/log-file.js";
 import { openConnection } from "../../src/client/connection.js";
@@ -33,14 +34,7 @@ async function linesOf(...flags: readonly string[]): Promise<readonly RequestLin
 }
 
 async function untilSays(ask: () => Promise<string>, words: RegExp): Promise<void> {
-  let said = "";
-  const says = async () => {
-    said = await ask();
-    return words.test(said.replace(/\s+/g, " "));
-  };
-  await bed()
-    .cluster.until(`${words} is said`, says)
-    .catch((error: Error) => Promise.reject(new Error(`${error.message}, but:\n${said}`)));
+  await untilSeen(`${words} is said`, ask, (said) => words.test(said.replace(/\s+/g, " ")), bed().cluster.polling);
 }
 
 const untilWhySays = (words: RegExp, ...args: readonly string[]) => untilSays(() => bed().tsctl("why", ...args), words);

@@ -1,6 +1,7 @@
 /** Tests what `why`, the dashboard and Debian's Prometheus with the shipped rules say of a real ingress, through its faults. Needs root. */
 import { join } from "node:path";
 import test from "ava";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { openConnection } from "../../src/client/connection.js";
 import { serveOnLoopback } from "../../src/dashboard/server/loopback.js";
 import { BUILD } from "../../src/host/installation.js";
@@ -21,16 +22,13 @@ const bed = useHttpsBed(test, "hm", {
 
 /** Waits until `tsctl why`, put on one line, says something. */
 async function untilWhySays(words: RegExp, ...args: readonly string[]): Promise<void> {
-  let said = "";
-  const says = async () => {
-    said = await bed().tsctl("why", ...args);
-    return words.test(said.replace(/\s+/g, " "));
-  };
-  await bed()
-    .cluster.until(`why ${args.join(" ")} says ${words}`, says)
-    .catch((error: Error) => {
-      throw new Error(`${error.message}, but:\n${said}`);
-    });
+  const says = (said: string) => words.test(said.replace(/\s+/g, " "));
+  await untilSeen(
+    `why ${args.join(" ")} says ${words}`,
+    () => bed().tsctl("why", ...args),
+    says,
+    bed().cluster.polling,
+  );
 }
 
 test("a route that is off, a closed port, server errors and a wrong port are explained", async (t) => {

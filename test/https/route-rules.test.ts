@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import test, { type ExecutionContext } from "ava";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { selfSignedCertificate } from "../../src/security/pki/self-signed.js";
 import { CLIENT } from "./bed.js";
 import { useHttpsBed } from "./use-bed.js";
@@ -21,16 +22,8 @@ test.serial.before(() => bed().enable());
 /** Waits until each node gives a matching answer, with its status and location behind the body. */
 async function untilAnswer(url: string, expected: RegExp, format = " %{http_code} %{redirect_url}"): Promise<void> {
   for (const node of bed().nodes) {
-    let last = "";
-    const matches = async (): Promise<boolean> => {
-      last = await bed().curl(...bed().via(node), "--write-out", format, url);
-      return expected.test(last.trim());
-    };
-    await bed()
-      .cluster.until(`${node} answers ${url}`, matches)
-      .catch((error: Error) => {
-        throw new Error(`${error.message}: ${last}`);
-      });
+    const ask = () => bed().curl(...bed().via(node), "--write-out", format, url);
+    await untilSeen(`${node} answers ${url}`, ask, (answer) => expected.test(answer.trim()), bed().cluster.polling);
   }
 }
 

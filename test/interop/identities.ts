@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { checkChain } from "../../src/security/pki/chain.js";
 import { parseCertificatePem } from "../../src/security/pki/parse-certificate.js";
 
@@ -28,18 +29,7 @@ export class Identities {
 
   /** Waits for a condition; one that fails, as commands do while a manager starts or the leader changes, counts as false. */
   async until(what: string, condition: () => unknown): Promise<void> {
-    let last = "";
-    const holds = async () => {
-      try {
-        return Boolean(await condition());
-      } catch (error) {
-        last = (error as Error).message;
-        return false;
-      }
-    };
-    await this.cluster.until(what, holds, LIMIT_MS).catch((error: Error) => {
-      throw new Error(`${error.message}\n${last}`);
-    });
+    await untilSeen(what, condition, Boolean, { ...this.cluster.polling, limitMs: LIMIT_MS, tolerates: () => true });
   }
 
   /** Waits until `docker node inspect` shows a text. */

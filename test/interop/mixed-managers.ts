@@ -2,7 +2,7 @@
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
-import { until } from "../../scripts/fabric/poll.js";
+import { until, untilSeen } from "../../scripts/fabric/poll.js";
 
 /** The hosts whose names begin with "d" are Docker's, and the others tswarm's. */
 export class MixedManagers {
@@ -29,19 +29,8 @@ export class MixedManagers {
 
   /** Repeats a command that can safely be repeated until it succeeds, and its output is accepted. Any call may meet a change of the leader. */
   async until(host: string, args: readonly string[], accepts: (output: string) => boolean = () => true): Promise<void> {
-    let last = "";
-    const holds = async () => {
-      try {
-        last = await this.run(host, ...args);
-        return accepts(last);
-      } catch (error) {
-        last = (error as Error).message;
-        return false;
-      }
-    };
-    await this.cluster.until(`${args.join(" ")} on ${host}`, holds).catch((error: Error) => {
-      throw new Error(`${error.message}; at last: ${last}`);
-    });
+    const options = { ...this.cluster.polling, tolerates: () => true };
+    await untilSeen(`${args.join(" ")} on ${host}`, () => this.run(host, ...args), accepts, options);
   }
 
   /** Waits until `node ls` on each of the hosts shows all nodes as ready, with these manager statuses. */

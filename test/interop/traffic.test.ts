@@ -4,6 +4,7 @@ import type { Cluster } from "../../scripts/fabric/cluster.js";
 import type { DockerSwarm } from "../../scripts/fabric/docker-swarm.js";
 import { makeImage } from "../../scripts/fabric/image.js";
 import { NodeClient } from "../../scripts/fabric/node-client.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { MixedManagers } from "./mixed-managers.js";
 import { withHosts } from "./with-hosts.js";
 
@@ -40,14 +41,9 @@ class Traffic extends MixedManagers {
 
   /** Waits until the lines that a script prints are these, in any order and number. */
   async untilLines(host: string, script: string, wanted: readonly string[]): Promise<void> {
-    let last = "";
-    const holds = async () => {
-      last = await this.shell(host, `(${script}) 2>&1 | sort -u`);
-      return last === wanted.join("\n");
-    };
-    await this.#cluster.until(`on ${host}, ${script} prints ${wanted}`, holds).catch((error: Error) => {
-      throw new Error(`${error.message}; at last: ${last}`);
-    });
+    const look = () => this.shell(host, `(${script}) 2>&1 | sort -u`);
+    const isWanted = (output: string) => output === wanted.join("\n");
+    await untilSeen(`on ${host}, ${script} prints ${wanted}`, look, isWanted, this.#cluster.polling);
   }
 
   /** Waits until the web tasks of these hosts, and no others, answer at every name and address. */

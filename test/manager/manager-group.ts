@@ -272,10 +272,8 @@ export class ManagerGroup {
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
-    await until(what, holds).catch((error: Error) => {
-      const logs = this.hosts.flatMap(({ number, logged }) => logged.map((line) => `${number}: ${line}`));
-      throw new Error([error.message, ...logs].join("\n"), { cause: error });
-    });
+    const logs = () => this.hosts.flatMap(({ number, logged }) => logged.map((line) => `${number}: ${line}`));
+    await until(what, holds, { explain: () => logs().join("\n") });
   }
 
   async #end(): Promise<void> {

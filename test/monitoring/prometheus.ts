@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { until } from "../../scripts/fabric/poll.js";
+import { until, untilSeen } from "../../scripts/fabric/poll.js";
 import { PROMETHEUS_PROGRAMS, RULES } from "../daemon/metrics/shipped-files.js";
 import { sourceText } from "../sources.js";
 
@@ -69,17 +69,14 @@ export class Prometheus {
 
   /** Waits until exactly these alerts fire, each given as "NAME: COMMAND". */
   async untilFiring(...expected: readonly string[]): Promise<void> {
-    let firing: readonly string[] = [];
-    const holds = () => {
-      firing = this.#ask<{ alerts: readonly Alert[] }>("alerts", {})
+    const firing = () =>
+      this.#ask<{ alerts: readonly Alert[] }>("alerts", {})
         .alerts.filter(({ state }) => state === "firing")
         .map(({ labels, annotations }) => `${labels.alertname}: ${annotations.command}`)
-        .sort();
-      return firing.join() === [...expected].sort().join();
-    };
-    await until(`[${expected.join(", ")}] fire`, holds, { limitMs: 120_000, intervalMs: 500 }).catch((error: Error) => {
-      throw new Error(`${error.message}, but [${firing.join(", ")}] do`);
-    });
+        .sort()
+        .join(", ");
+    const wanted = [...expected].sort().join(", ");
+    await untilSeen(`[${wanted}] fire`, firing, (seen) => seen === wanted, { limitMs: 120_000, intervalMs: 500 });
   }
 
   #ask<Data>(route: string, parameters: Readonly<Record<string, string>>): Data {

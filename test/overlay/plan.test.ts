@@ -22,7 +22,7 @@ const lastingConnections = (place: string) =>
   );
 
 test("bring-up: what is used comes before its users", (t) => {
-  t.deepEqual(descriptions(new World().plan(SAMPLE)), [
+  t.deepEqual(descriptions(new ModelNode().plan(SAMPLE)), [
     "set net/ipv4/ip_forward to 1 @host",
     ...lastingConnections("host"),
     "add bridge tsw_gw @host",
@@ -67,14 +67,16 @@ test("bring-up: what is used comes before its users", (t) => {
 
 test("the host's table of connections is made larger, never smaller", (t) => {
   const steps = (before: number, wanted: number) =>
-    descriptions(new World({ ...EMPTY, trackedConnections: before }).plan({ ...EMPTY, trackedConnections: wanted }));
+    descriptions(
+      new ModelNode({ ...EMPTY, trackedConnections: before }).plan({ ...EMPTY, trackedConnections: wanted }),
+    );
   t.deepEqual(steps(262_144, 500_000), ["set net/netfilter/nf_conntrack_max to 500000 @host"]);
   t.deepEqual(steps(1_000_000, 500_000), []);
 });
 
 test("bring-up with IPv6: a link gets IPv6 after autoconfiguration is off, and before its addresses and neighbours", (t) => {
-  const before = descriptions(new World().plan(SAMPLE));
-  const added = descriptions(new World().plan(DUAL_SAMPLE)).filter((step) => !before.includes(step));
+  const before = descriptions(new ModelNode().plan(SAMPLE));
+  const added = descriptions(new ModelNode().plan(DUAL_SAMPLE)).filter((step) => !before.includes(step));
   const on = (link: string, place: string) =>
     [
       ["addr_gen_mode", 1],
@@ -107,7 +109,7 @@ test("the host takes as many neighbours of IPv6 as of IPv4, once there is a netw
 });
 
 test("repair: IPv6 that somebody has turned on for all links of a network goes off and comes back where it belongs", (t) => {
-  const world = new World(DUAL_SAMPLE);
+  const world = new ModelNode(DUAL_SAMPLE);
   world.kernel.setSysctl(NET, "net/ipv6/conf/all/disable_ipv6", "0");
   const planned = world.plan(DUAL_SAMPLE);
   for (const step of planned) world.kernel.take(step);
@@ -125,13 +127,13 @@ test("an IPv6 address that moves here with another MAC address is no neighbour o
     tunnelAddress: "192.168.56.12",
   };
   const wanted = { ...DUAL_SAMPLE, networks: [{ ...network!, remotes: [...network!.remotes, stale] }] };
-  const steps = descriptions(new World().plan(wanted));
+  const steps = descriptions(new ModelNode().plan(wanted));
   t.true(steps.some((step) => step.startsWith("set neighbour 10.0.1.9 ")));
   t.false(steps.some((step) => step.startsWith("set neighbour fd00:1::4 ")));
 });
 
 test("removal runs in the reverse order of bring-up", (t) => {
-  t.deepEqual(descriptions(new World(SAMPLE).plan(EMPTY)), [
+  t.deepEqual(descriptions(new ModelNode(SAMPLE).plan(EMPTY)), [
     "remove link eth0 @box",
     "remove link eth1 @box",
     "remove the namespace @box",
@@ -142,12 +144,12 @@ test("removal runs in the reverse order of bring-up", (t) => {
 });
 
 test("what is there is left alone", (t) => {
-  t.deepEqual(new World(SAMPLE).plan(SAMPLE), []);
+  t.deepEqual(new ModelNode(SAMPLE).plan(SAMPLE), []);
 });
 
 test("a sandbox without a gateway has no default route", (t) => {
   const [sandbox] = SAMPLE.sandboxes;
-  const steps = new World().plan({ ...SAMPLE, sandboxes: [{ ...sandbox!, gateway: undefined, returnRoutes: [] }] });
+  const steps = new ModelNode().plan({ ...SAMPLE, sandboxes: [{ ...sandbox!, gateway: undefined, returnRoutes: [] }] });
   t.false(steps.some((step) => step.kind === "replace-route"));
   t.false(steps.some((step) => step.kind === "create-veth" && step.place === HOST));
 });
@@ -165,20 +167,20 @@ test("the remote entries of an endpoint that moves to this node are removed befo
     sandboxes: [],
   };
   const both: NodeWanted = { ...elsewhere, sandboxes: SAMPLE.sandboxes };
-  const steps = descriptions(new World(elsewhere).plan(both));
+  const steps = descriptions(new ModelNode(elsewhere).plan(both));
   t.deepEqual(steps.slice(0, 2), [
     "remove neighbour 10.0.1.4 dev vxlan0 @net",
     "remove FDB entry 02:42:0a:00:01:04 dev vxlan0 to 192.168.56.12 @net",
   ]);
   t.true(steps.includes("set FDB entry 02:42:0a:00:01:04 dev PORT master @net"));
-  t.deepEqual(descriptions(new World(elsewhere).plan(both, "extend")), steps, "they must not wait for the trim");
+  t.deepEqual(descriptions(new ModelNode(elsewhere).plan(both, "extend")), steps, "they must not wait for the trim");
 });
 
 test("an endpoint that moves to another node is replaced in place", (t) => {
   const [network] = SAMPLE.networks;
   const [first, second] = network!.remotes;
   const moved = [{ ...first!, tunnelAddress: "192.168.56.13" }, second!];
-  const steps = new World(SAMPLE).plan({ ...SAMPLE, networks: [{ ...network!, remotes: moved }] });
+  const steps = new ModelNode(SAMPLE).plan({ ...SAMPLE, networks: [{ ...network!, remotes: moved }] });
   t.deepEqual(descriptions(steps), ["set FDB entry 02:42:0a:00:01:05 dev vxlan0 to 192.168.56.13 @net"]);
 });
 
@@ -294,7 +296,7 @@ const repairs: readonly [what: string, tamper: (kernel: ModelKernel) => void, st
 
 for (const [what, tamper, steps] of repairs) {
   test(`repair: ${what}`, (t) => {
-    const world = new World(SAMPLE);
+    const world = new ModelNode(SAMPLE);
     tamper(world.kernel);
     const planned = world.plan(SAMPLE);
     t.deepEqual(descriptions(planned), steps);
@@ -304,7 +306,7 @@ for (const [what, tamper, steps] of repairs) {
 }
 
 test("somebody else's link with the gateway bridge's name is not removed", (t) => {
-  const world = new World();
+  const world = new ModelNode();
   world.kernel.take({ kind: "create-veth", place: HOST, link: "tsw_gw", mtu: 1500, peer: { place: HOST, link: "x" } });
   const steps = world.plan(EMPTY);
   t.false(steps.some(({ kind }) => kind === "remove-link"));
@@ -313,7 +315,7 @@ test("somebody else's link with the gateway bridge's name is not removed", (t) =
 
 test("a changed VNI makes only the VXLAN device anew", (t) => {
   const [network] = SAMPLE.networks;
-  const steps = new World(SAMPLE).plan({ ...SAMPLE, networks: [{ ...network!, vni: 5000 }] });
+  const steps = new ModelNode(SAMPLE).plan({ ...SAMPLE, networks: [{ ...network!, vni: 5000 }] });
   t.deepEqual(descriptions(steps).slice(0, 2), [
     "remove link vxlan0 (wrong vxlan.vni) @net",
     "add VXLAN device vxlan0 (VNI 5000, port 4789, MTU 1450) @net",
@@ -321,7 +323,7 @@ test("a changed VNI makes only the VXLAN device anew", (t) => {
   t.false(steps.some((step) => step.kind === "create-veth" || step.kind === "create-bridge"));
 });
 
-class World {
+class ModelNode {
   readonly kernel = new ModelKernel(SAMPLE_NODE, roleOf);
 
   constructor(wanted?: NodeWanted) {

@@ -4,7 +4,8 @@ import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
-import { DaemonHosts, until } from "../daemon/daemon-host.js";
+import { until } from "../../scripts/fabric/poll.js";
+import { DaemonHosts } from "../daemon/daemon-host.js";
 import { PROJECT } from "../sources.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 

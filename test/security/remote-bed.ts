@@ -1,6 +1,7 @@
 /** A test bed with a listener for nodes, services that report their caller, and the cluster's view of its nodes. */
 import { ChannelCredentials, type Client, Metadata, status } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { CAService } from "../../src/api/generated/docker/swarmkit/v1/ca.js";
 import {
   DispatcherService,
@@ -154,11 +155,7 @@ export class RemoteBed {
 
   /** Polls for a condition that the server reaches asynchronously. */
   async until(holds: () => boolean): Promise<void> {
-    const limit = Date.now() + TIMEOUT_MS;
-    while (!holds()) {
-      if (Date.now() > limit) throw new Error(`it never came to this: ${holds}; ${JSON.stringify(this.server.counts)}`);
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
+    await until(holds, { explain: () => JSON.stringify(this.server.counts) });
   }
 
   async stop(): Promise<void> {

@@ -4,8 +4,9 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { localSockets, taskSockets } from "../../src/model/local-sockets.js";
-import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { everythingIn } from "./secrets-search.js";
 
 const asRoot = process.getuid?.() === 0 ? test.serial : test.serial.skip;

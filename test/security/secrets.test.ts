@@ -8,6 +8,7 @@ import { rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../scripts/fabric/poll.js";
 import { MANAGER } from "../../scripts/fabric/programs.js";
 import { tsctlMeanwhile } from "../../scripts/fabric/tsctl.js";
 import { KeyFile } from "../../src/security/at-rest/key-file.js";
@@ -17,7 +18,7 @@ import { certificateFolderAt } from "../../src/security/node-certificate/certifi
 import { CertificateStore } from "../../src/security/node-certificate/certificate-store.js";
 import { makeRootCa } from "../../src/security/pki/root-ca.js";
 import { STEADY_LEADER } from "../cluster/with-cluster.js";
-import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { ProcessWatch } from "./secrets-processes.js";
 import {
   ANY_KEY,

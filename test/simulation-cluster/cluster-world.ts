@@ -10,7 +10,7 @@ import { NO_BUGS } from "../simulation/planted.js";
 import type { ProcessHost } from "../simulation/process-host.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { Manager } from "../simulation/simulated-host.js";
-import { World } from "../simulation/world.js";
+import { RaftWorld } from "../simulation/world.js";
 import type { ClusterPlan } from "./cluster-plan.js";
 import { SimulatedConnections } from "./connections.js";
 import { Ledger } from "./ledger.js";
@@ -26,7 +26,7 @@ export const EPOCH_MS = 1_700_000_000_000;
 /** A placeholder root certificate. Simulated certificates are plain text and unsigned. */
 const ROOT = Buffer.from("the root of a simulated cluster\n");
 
-export class ClusterWorld extends World {
+export class ClusterWorld extends RaftWorld {
   override readonly segmentBytes = 256 << 10;
   readonly lines: SimulatedConnections;
   readonly exchange: Exchange;

@@ -3,7 +3,7 @@ import { NodeRole } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { newNode } from "../../src/manager/new-node.js";
 import { FEATURES, FEATURES_LABEL } from "../../src/model/labels/node-labels.js";
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
-import { Cluster } from "../simulation/cluster.js";
+import { SimulatedRaftCluster } from "../simulation/cluster.js";
 import { SeededRandom } from "../simulation/random.js";
 import type { Manager, SimulatedHost } from "../simulation/simulated-host.js";
 import { AgentHost, describeNode } from "./agent-host.js";
@@ -13,7 +13,7 @@ import type { SimulatedManager } from "./simulated-manager.js";
 
 const OPERATOR_INTERVAL_MS = 500;
 
-export class Swarm extends Cluster {
+export class Swarm extends SimulatedRaftCluster {
   readonly nodes: AgentHost[] = [];
   /** Called when the faults end. */
   readonly beforeHealing = new Set<() => void>();

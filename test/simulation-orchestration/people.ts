@@ -10,7 +10,7 @@ import {
   UpdateConfig_UpdateOrder as Order,
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { SeededRandom } from "../simulation/random.js";
-import type { World } from "./world.js";
+import type { OrchestrationWorld } from "./world.js";
 
 const MAX_SERVICES = 5;
 const MAX_NODES = 8;
@@ -61,7 +61,7 @@ function newSpec(random: SeededRandom, number: number): ServiceSpec {
   });
 }
 
-export async function randomUserAction(world: World): Promise<void> {
+export async function randomUserAction(world: OrchestrationWorld): Promise<void> {
   const { random } = world;
   const services = world.services();
   if (services.length === 0 || (services.length < MAX_SERVICES && random.chance(0.3))) {
@@ -95,7 +95,7 @@ function scaled(spec: ServiceSpec, random: SeededRandom): ServiceSpec {
   }
 }
 
-export async function randomNodeFault(world: World): Promise<void> {
+export async function randomNodeFault(world: OrchestrationWorld): Promise<void> {
   const { random, nodes, clock } = world;
   const node = random.pick([...nodes.values()]);
   const now = clock.now();

@@ -19,10 +19,10 @@ import { NOT_RESTARTED_LABEL } from "../../src/model/labels/task-label.js";
 import { endedFromOutside } from "../../src/model/outside-ends.js";
 import type { StoreEvent } from "../../src/store/change.js";
 import type { EventRates } from "./event-rates.js";
-import type { World } from "./world.js";
+import type { OrchestrationWorld } from "./world.js";
 
 /** Starts checking the store's events. @returns a function that checks the invariants between steps */
-export function watchInvariants(world: World): (temper: EventRates) => void {
+export function watchInvariants(world: OrchestrationWorld): (temper: EventRates) => void {
   world.store.watch([{ kind: "task" }, { kind: "service" }], (events) => {
     for (const event of events) {
       if (event.kind === "task") seeTask(world, event);
@@ -39,13 +39,13 @@ export function watchInvariants(world: World): (temper: EventRates) => void {
   };
 }
 
-function breach(world: World, text: string): void {
+function breach(world: OrchestrationWorld, text: string): void {
   world.defects.push(text);
   world.tell(text);
 }
 
 /** Checks that a fresh reconciler, given the full state, finds no work that the incrementally updated leader has missed. */
-function anotherWouldWantNothing(world: World): void {
+function anotherWouldWantNothing(world: OrchestrationWorld): void {
   const view = serviceStoreView(world.store, world.clock.now(), FEATURES);
   const gone = world.tasks().map(({ serviceId }) => serviceId);
   for (const id of new Set([...world.services().map((service) => service.id), ...gone])) {
@@ -63,7 +63,10 @@ function anotherWouldWantNothing(world: World): void {
 }
 
 /** Checks that a rollback restores the previous spec. */
-function seeService(world: World, { object: service, previous }: StoreEvent & { readonly kind: "service" }): void {
+function seeService(
+  world: OrchestrationWorld,
+  { object: service, previous }: StoreEvent & { readonly kind: "service" },
+): void {
   const isBegin = service.updateStatus?.state === UpdateState.ROLLBACK_STARTED;
   if (!isBegin || !previous || previous.updateStatus?.state === UpdateState.ROLLBACK_STARTED) return;
   if (service.spec !== previous.previousSpec)
@@ -71,7 +74,7 @@ function seeService(world: World, { object: service, previous }: StoreEvent & { 
 }
 
 /** Checks that, in the absence of faults, an update does not exceed its parallelism. */
-function notTooManyAtOnce(world: World): void {
+function notTooManyAtOnce(world: OrchestrationWorld): void {
   for (const service of world.services()) {
     const update = updateInProgress(service);
     const { parallelism } = updateSettings(service);
@@ -85,7 +88,10 @@ function notTooManyAtOnce(world: World): void {
   }
 }
 
-function seeTask(world: World, { action, object: task, previous }: StoreEvent & { readonly kind: "task" }): void {
+function seeTask(
+  world: OrchestrationWorld,
+  { action, object: task, previous }: StoreEvent & { readonly kind: "task" },
+): void {
   const { id } = task;
   if (action !== "remove" && previous) {
     if (stateOf(task) < stateOf(previous)) breach(world, `task ${id} fell back to ${TaskState[stateOf(task)]}`);
@@ -99,7 +105,7 @@ function seeTask(world: World, { action, object: task, previous }: StoreEvent & 
 }
 
 /** Checks that no task stays on a drained node for longer than the longest progress deadline of this simulation. */
-function drainsEnd(world: World): void {
+function drainsEnd(world: OrchestrationWorld): void {
   const drained = new Set(
     world
       .storedNodes()
@@ -113,7 +119,7 @@ function drainsEnd(world: World): void {
 }
 
 /** Checks that a running task is stopped only when its replacement has its image, or with start-first, when that runs. */
-function noSlotIsEmptied(world: World, stopped: Task): void {
+function noSlotIsEmptied(world: OrchestrationWorld, stopped: Task): void {
   const service = world.services().find(({ id }) => id === stopped.serviceId);
   if (!service || stopped.jobIteration || stateOf(stopped) !== TaskState.RUNNING) return;
   const needed = isStartFirst(world, stopped.serviceId) ? TaskState.RUNNING : TaskState.READY;
@@ -131,7 +137,7 @@ function noSlotIsEmptied(world: World, stopped: Task): void {
 }
 
 /** Checks that at most one task per slot really runs, unless its node was declared down or the service updates start-first. */
-function noSlotRunsTwice(world: World): void {
+function noSlotRunsTwice(world: OrchestrationWorld): void {
   const seen = new Map<string, string>();
   for (const node of world.nodes.values()) {
     for (const task of node.running()) {
@@ -145,18 +151,18 @@ function noSlotRunsTwice(world: World): void {
   }
 }
 
-function runsSomewhere(world: World, taskId: string): boolean {
+function runsSomewhere(world: OrchestrationWorld, taskId: string): boolean {
   return [...world.nodes.values()].some((node) => node.running().some(({ id }) => id === taskId));
 }
 
 /** Whether a service updates start-first. The order never changes in this simulation, so the name tells it once the service is gone. */
-function isStartFirst(world: World, serviceId: string): boolean {
+function isStartFirst(world: OrchestrationWorld, serviceId: string): boolean {
   const service = world.services().find(({ id }) => id === serviceId);
   if (service) return service.spec?.update?.order === Order.START_FIRST;
   const [task] = world.tasks(serviceId);
   return task?.serviceAnnotations?.name.startsWith("first") ?? true;
 }
 
-function nameOf(world: World, serviceId: string): string {
+function nameOf(world: OrchestrationWorld, serviceId: string): string {
   return world.services().find(({ id }) => id === serviceId)?.spec?.annotations?.name ?? serviceId;
 }

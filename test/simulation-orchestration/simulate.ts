@@ -14,7 +14,7 @@ import { DEFAULT_RESTART } from "../../src/model/policy-defaults.js";
 import { CALM, type EventRates } from "./event-rates.js";
 import { GOOD, randomNodeFault, randomUserAction, taskSpecOf } from "./people.js";
 import { watchInvariants } from "./rules.js";
-import { World } from "./world.js";
+import { OrchestrationWorld } from "./world.js";
 
 const STEPS = 120;
 /** The virtual seconds allowed for convergence after the faults end. */
@@ -34,7 +34,7 @@ export interface Outcome {
 }
 
 export async function simulate(seed: number): Promise<Outcome> {
-  const world = new World(seed);
+  const world = new OrchestrationWorld(seed);
   const { random } = world;
   const seen = new Set<string>();
   world.store.watch([{ kind: "service" }], (events) => {
@@ -73,7 +73,7 @@ export async function simulate(seed: number): Promise<Outcome> {
   };
 }
 
-async function changeLeader(world: World, temper: EventRates): Promise<void> {
+async function changeLeader(world: OrchestrationWorld, temper: EventRates): Promise<void> {
   world.tell("the leader is gone");
   await world.unlead();
   for (let gap = world.random.int(4); gap > 0; gap--) await world.step(1000, temper);
@@ -81,7 +81,7 @@ async function changeLeader(world: World, temper: EventRates): Promise<void> {
   world.tell("another manager leads");
 }
 
-async function makePeace(world: World, check: (temper: EventRates) => void): Promise<void> {
+async function makePeace(world: OrchestrationWorld, check: (temper: EventRates) => void): Promise<void> {
   if (world.defects.length > 0) return;
   world.tell("peace");
   let alive = world.nodes.size;
@@ -108,7 +108,7 @@ function peaceful(spec: TaskSpec): TaskSpec {
   return { ...spec, placement: undefined, restart: { ...DEFAULT_RESTART, delay: { seconds: 1, nanos: 0 } } };
 }
 
-async function endAll(world: World, check: (temper: EventRates) => void): Promise<void> {
+async function endAll(world: OrchestrationWorld, check: (temper: EventRates) => void): Promise<void> {
   if (world.defects.length > 0) return;
   world.tell("all services are removed");
   for (const { id } of world.services()) await world.removeService(id);
@@ -119,7 +119,7 @@ async function endAll(world: World, check: (temper: EventRates) => void): Promis
 
 /** Steps the world until it has converged. @param missing lists what has not converged yet */
 async function until(
-  world: World,
+  world: OrchestrationWorld,
   check: (temper: EventRates) => void,
   missing: () => readonly string[],
 ): Promise<void> {
@@ -133,7 +133,7 @@ async function until(
   if (left.length > 0) world.defects.push(`after ${PATIENCE_S} s of peace: ${left.slice(0, 5).join("; ")}`);
 }
 
-function whatIsMissing(world: World, service: Service): readonly string[] {
+function whatIsMissing(world: OrchestrationWorld, service: Service): readonly string[] {
   const { spec, id, updateStatus } = service;
   const name = spec?.annotations?.name;
   const tasks = world.tasks(id);

@@ -10,7 +10,7 @@ import {
 } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { isWanted, stateOf } from "../../src/manager/task-life.js";
 import { CALM } from "./event-rates.js";
-import { World } from "./world.js";
+import { OrchestrationWorld } from "./world.js";
 
 type Fields = Parameters<typeof ServiceSpec.fromPartial>[0];
 
@@ -25,14 +25,14 @@ function spec(image: string, replicas: number, more: Fields = {}): ServiceSpec {
 
 const withImage = (old: ServiceSpec, image: string): ServiceSpec => ({ ...old, task: spec(image, 1).task });
 
-async function begin(nodes: number): Promise<World> {
-  const world = new World(7);
+async function begin(nodes: number): Promise<OrchestrationWorld> {
+  const world = new OrchestrationWorld(7);
   for (let i = 1; i <= nodes; i++) await world.addNode(`n${i}`);
   await world.lead();
   return world;
 }
 
-async function pass(world: World, seconds: number, isOver: () => boolean = () => false): Promise<boolean> {
+async function pass(world: OrchestrationWorld, seconds: number, isOver: () => boolean = () => false): Promise<boolean> {
   for (let i = 0; i < seconds * 2; i++) {
     if (isOver()) return true;
     await world.step(500, CALM);
@@ -40,9 +40,9 @@ async function pass(world: World, seconds: number, isOver: () => boolean = () =>
   return isOver();
 }
 
-const runs = (world: World, id: string) =>
+const runs = (world: OrchestrationWorld, id: string) =>
   world.tasks(id).filter((task) => stateOf(task) === TaskState.RUNNING && isWanted(task)).length;
-const statusOf = (world: World) => world.services()[0]?.updateStatus;
+const statusOf = (world: OrchestrationWorld) => world.services()[0]?.updateStatus;
 
 test("a task that always fails is restarted every five seconds, indefinitely", async (t) => {
   const world = await begin(3);

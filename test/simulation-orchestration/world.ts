@@ -28,7 +28,7 @@ import { placeAll } from "./placer.js";
 
 const SILENCE_MS = 15_000;
 
-export class World {
+export class OrchestrationWorld {
   readonly random: SeededRandom;
   readonly clock = new ManualClock();
   readonly store = new Store(new MemoryProposer(), this.clock);

@@ -2,21 +2,21 @@
 import type { JoinResult, Member } from "../../src/raft/node/raft.js";
 import type { ManagerStart } from "./manager.js";
 import { type Manager, SimulatedHost } from "./simulated-host.js";
-import type { World } from "./world.js";
+import type { RaftWorld } from "./world.js";
 
 const OPERATOR_INTERVAL_MS = 150;
 /** How long the operator waits for a response before retrying. */
 const PATIENCE_MS = 3000;
 
-export class Cluster {
+export class SimulatedRaftCluster {
   readonly hosts: SimulatedHost[] = [];
-  readonly world: World;
+  readonly world: RaftWorld;
   #count = 0;
   /** Whether a request of the operator is in progress. */
   #isBusy = false;
   #isQuiet = false;
 
-  constructor(world: World, members: number) {
+  constructor(world: RaftWorld, members: number) {
     this.world = world;
     for (let n = 0; n < members; n++) this.addHost();
     this.#operate();

@@ -3,7 +3,7 @@ import { MessageType } from "../../src/api/generated/raftpb/raft.js";
 import { corruptSector } from "../raft/disk/faulty-disk.js";
 import { SECTOR_BYTES } from "../raft/disk/memory-file.js";
 import type { Fault } from "./actions.js";
-import type { Cluster } from "./cluster.js";
+import type { SimulatedRaftCluster } from "./cluster.js";
 import { HEALTHY_NETWORK, type NetworkConditions } from "./network.js";
 import type { SimulatedHost } from "./simulated-host.js";
 
@@ -11,7 +11,7 @@ const CONTEST_MS = 800;
 const MIN_MEMBERS = 3;
 const MAX_MEMBERS = 7;
 
-export function injectFault(cluster: Cluster, fault: Fault): void {
+export function injectFault(cluster: SimulatedRaftCluster, fault: Fault): void {
   const host = "host" in fault ? cluster.hostAt(fault.host) : undefined;
   const { network } = cluster;
   switch (fault.kind) {
@@ -118,7 +118,7 @@ export function injectFault(cluster: Cluster, fault: Fault): void {
 }
 
 /** Rolls a host's disk back to its saved copy. The cluster tolerates this for one member at a time, provided that another member leads. */
-function setBack(cluster: Cluster, host: SimulatedHost, downMs: number): void {
+function setBack(cluster: SimulatedRaftCluster, host: SimulatedHost, downMs: number): void {
   const { copiedDisk } = host;
   if (!copiedDisk || !cluster.isWhole()) return;
   const wasLeading = host.manager === cluster.leader();
@@ -134,7 +134,7 @@ function setBack(cluster: Cluster, host: SimulatedHost, downMs: number): void {
 }
 
 /** Corrupts a sector that has more data after it. Damage at the very end of a log would look like a torn write. */
-function corrupt(cluster: Cluster, host: SimulatedHost, where: number): void {
+function corrupt(cluster: SimulatedRaftCluster, host: SimulatedHost, where: number): void {
   if (!cluster.canLose(host)) return;
   host.crash("kill");
   const sectors = host.disk.names().flatMap((name) => {
@@ -157,7 +157,7 @@ function usedBytes(bytes: Uint8Array): number {
   return end;
 }
 
-function setWeather({ network, time }: Cluster, weather: NetworkConditions, forMs: number): void {
+function setWeather({ network, time }: SimulatedRaftCluster, weather: NetworkConditions, forMs: number): void {
   network.weather = weather;
   time.after(forMs, () => {
     if (network.weather === weather) network.weather = HEALTHY_NETWORK;

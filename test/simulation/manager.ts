@@ -10,14 +10,14 @@ import type { SeededRandom } from "./random.js";
 import type { Manager, SimulatedHost } from "./simulated-host.js";
 import { SimulatedTransport } from "./simulated-transport.js";
 import { WatchedMachine } from "./watched-machine.js";
-import type { World } from "./world.js";
+import type { RaftWorld } from "./world.js";
 
 export type ManagerStart =
   | { readonly kind: "bootstrap" | "restart" }
   | { readonly kind: "join"; readonly request: () => Promise<JoinResult> };
 
 export interface ManagerContext {
-  readonly world: World;
+  readonly world: RaftWorld;
   readonly host: SimulatedHost;
   readonly process: SimulatedProcess;
   readonly disk: ProcessDisk;

@@ -3,14 +3,14 @@ import { checkLinearizable } from "../linearizability/check.js";
 import { versionedObjectModel } from "../linearizability/versioned-object-model.js";
 import type { Action } from "./actions.js";
 import { describeAction } from "./actions.js";
-import { Cluster } from "./cluster.js";
+import { SimulatedRaftCluster } from "./cluster.js";
 import { injectFault } from "./faults.js";
 import { HEALTHY_NETWORK } from "./network.js";
 import type { Plan } from "./plan.js";
 import { NO_BUGS, type PlantedBugs } from "./planted.js";
 import { guardRealTime } from "./real-time.js";
 import type { InvariantViolation } from "./rules.js";
-import { World } from "./world.js";
+import { RaftWorld } from "./world.js";
 
 export interface Outcome {
   readonly seed: number;
@@ -40,7 +40,7 @@ const LAST_KEY = "last";
 
 /** Runs a plan. Only one simulation may run at a time in a process. */
 export async function simulate(plan: Plan, planted: PlantedBugs = NO_BUGS): Promise<Outcome> {
-  const world = new World(plan, planted);
+  const world = new RaftWorld(plan, planted);
   const giveBack = guardRealTime(world.time, (text) => world.rules.broken("time is injected", text));
   try {
     await run(world, plan);
@@ -61,12 +61,12 @@ export async function simulate(plan: Plan, planted: PlantedBugs = NO_BUGS): Prom
   };
 }
 
-async function run(world: World, plan: Plan): Promise<void> {
+async function run(world: RaftWorld, plan: Plan): Promise<void> {
   const { time, rules, trace, network } = world;
   const isOver = () => rules.breach !== undefined;
   // Continue in a microtask. From here on everything runs in simulated events, each followed by its microtasks.
   await undefined;
-  const cluster = new Cluster(world, plan.members);
+  const cluster = new SimulatedRaftCluster(world, plan.members);
   const isFounded = await time.run(FOUNDING_MS, () => isOver() || cluster.isSettled());
   if (isOver()) return;
   if (!isFounded)
@@ -93,7 +93,7 @@ async function run(world: World, plan: Plan): Promise<void> {
   checkEnd(world, cluster);
 }
 
-function act(cluster: Cluster, action: Action): void {
+function act(cluster: SimulatedRaftCluster, action: Action): void {
   if (action.kind !== "client") {
     cluster.trace.note("fault", describeAction(action));
     injectFault(cluster, action);
@@ -110,7 +110,7 @@ function act(cluster: Cluster, action: Action): void {
 }
 
 /** Checks liveness: a new write must reach every member. */
-async function demandProgress({ time, rules, clients }: World, cluster: Cluster): Promise<void> {
+async function demandProgress({ time, rules, clients }: RaftWorld, cluster: SimulatedRaftCluster): Promise<void> {
   let isWritten = false;
   let isAsked = false;
   let last = "";
@@ -142,7 +142,7 @@ async function demandProgress({ time, rules, clients }: World, cluster: Cluster)
   );
 }
 
-function checkEnd({ rules, clients }: World, cluster: Cluster): void {
+function checkEnd({ rules, clients }: RaftWorld, cluster: SimulatedRaftCluster): void {
   for (const { name, machine } of cluster.managers()) {
     if (!machine.isConsistent()) rules.broken("events tell what the store holds", `${name}: they do not`);
     rules.state(name, machine.applied, machine.wholeHash());
@@ -153,7 +153,7 @@ function checkEnd({ rules, clients }: World, cluster: Cluster): void {
   else rules.broken("histories can be checked", verdict.text);
 }
 
-function tellState(cluster: Cluster): string {
+function tellState(cluster: SimulatedRaftCluster): string {
   return cluster.hosts
     .map(({ name, state, isLeaving, manager }) => {
       const raft = manager?.raft;

@@ -11,7 +11,7 @@ import { type DiskLatency, type ProcessDisk, processDisk } from "./process-disk.
 import type { ProcessHost, SimulatedProcess } from "./process-host.js";
 import { SeededRandom } from "./random.js";
 import type { WatchedMachine } from "./watched-machine.js";
-import type { World } from "./world.js";
+import type { RaftWorld } from "./world.js";
 
 const USUAL_SYNC_MS = 1;
 
@@ -50,7 +50,7 @@ export class SimulatedHost {
   /** The highest index that the disk may have held before it was rolled back. */
   owes = 0;
   manager: Manager | undefined;
-  readonly #world: World;
+  readonly #world: RaftWorld;
   readonly #random: SeededRandom;
   readonly #pace: DiskLatency = { syncMs: USUAL_SYNC_MS };
   #processDisk: ProcessDisk | undefined;
@@ -58,7 +58,7 @@ export class SimulatedHost {
   #fatalMessage: MessageType | undefined;
 
   constructor(
-    world: World,
+    world: RaftWorld,
     readonly name: string,
   ) {
     this.#world = world;

@@ -13,7 +13,7 @@ import { Switchboard } from "./simulated-transport.js";
 import { Trace } from "./trace.js";
 import { VirtualTime } from "./virtual-time.js";
 
-export class World {
+export class RaftWorld {
   readonly time: VirtualTime;
   readonly trace: Trace;
   readonly rules: Rules;

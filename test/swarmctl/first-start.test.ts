@@ -5,11 +5,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
 import { ListNodesResponse } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import { NodeStatus_State as NodeState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { execute } from "../cli/run.js";
-import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { replay } from "./replay.js";
 
 test("a daemon that was started like swarmd waits, until the first call of swarmctl initializes a cluster", async (t) => {
@@ -37,6 +38,8 @@ test("a daemon that was started like swarmd waits, until the first call of swarm
     const [response] = await replay(socket, "node ls");
     return response && ListNodesResponse.decode(response).nodes;
   };
-  await until("the node is ready", async () => (await listed())?.[0]?.status?.state === NodeState.READY, 100);
+  await until("the node is ready", async () => (await listed())?.[0]?.status?.state === NodeState.READY, {
+    intervalMs: 100,
+  });
   t.like(await listed(), [{ description: { hostname: "node-1" }, managerStatus: { leader: true } }]);
 });

@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import test from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
+import { until } from "../../scripts/fabric/poll.js";
 import { DAEMON } from "../../scripts/fabric/programs.js";
-import { type DaemonHost, DaemonHosts, until } from "../daemon/daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "../daemon/daemon-host.js";
 import { temporaryDirectory } from "../temporary-directory.js";
 import { RELEASED, releasedPackage } from "./released.js";
 

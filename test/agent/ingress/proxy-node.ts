@@ -124,9 +124,7 @@ export class ProxyNode {
 
   async untilServed(revision: number): Promise<void> {
     const isServed = () => this.reports.at(-1)?.revision === revision && this.problem === "";
-    await until(`config ${revision} is served`, isServed).catch((error: Error) => {
-      throw new Error([error.message, ...this.lines].join("\n"));
-    });
+    await until(`config ${revision} is served`, isServed, { explain: () => this.lines.join("\n") });
   }
 
   /** Returns the body of the answer, or the error's code. */

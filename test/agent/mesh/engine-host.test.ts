@@ -2,12 +2,11 @@
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 import test, { type ExecutionContext } from "ava";
 import { Engine } from "../../../scripts/fabric/engine.js";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
 import { makeImage } from "../../../scripts/fabric/image.js";
-import { LoadAwareDeadline, until } from "../../../scripts/fabric/poll.js";
+import { until, untilSeen } from "../../../scripts/fabric/poll.js";
 import { ItemState, type ObservedItem } from "../../../src/api/generated/tswarm/v1/link.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
 import { type MeshHost, type MeshHosts, withMeshHosts } from "./mesh-hosts.js";
@@ -48,13 +47,10 @@ async function drifted(host: MeshHost): Promise<readonly ObservedItem[]> {
   return (await host.observe()).items.filter((item) => item.state !== ItemState.ITEM_PRESENT);
 }
 
-async function untilHealed(t: ExecutionContext, hosts: readonly MeshHost[]): Promise<void> {
+async function untilHealed(hosts: readonly MeshHost[]): Promise<void> {
   for (const host of hosts) {
-    const deadline = new LoadAwareDeadline(60_000);
-    for (let left = await drifted(host); left.length > 0; left = await drifted(host)) {
-      if (deadline.isOver) t.fail(`${host.host.name}: ${JSON.stringify(left, undefined, 2)}`);
-      await wait(100);
-    }
+    const look = () => drifted(host);
+    await untilSeen(`${host.host.name} has no drift`, look, (left) => left.length === 0, { intervalMs: 100 });
   }
 }
 
@@ -131,7 +127,7 @@ async function besideEngines(
   inFirst("iptables -F DOCKER-USER; iptables -A DOCKER-USER -m conntrack --ctstate RELATED,ESTABLISHED -j RETURN");
   await Promise.all([...engines.values()].map((engine) => engine.restart()));
   for (const engine of engines.values()) docker(engine, "start", "web");
-  await untilHealed(t, hosts.hosts);
+  await untilHealed(hosts.hosts);
   everythingPasses(t, hosts, "after a restart");
 
   inFirst(`iptables -I DOCKER-USER -s ${client.address} -j DROP`);

@@ -4,11 +4,12 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { Launcher } from "../../../src/agent/runtime/process/launcher.js";
 import { Lifeline } from "../../../src/agent/runtime/process/lifeline.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { TaskFiles } from "../../../src/agent/runtime/process/task-files.js";
-import { cgroupFolders, cgroupPids, makeTaskBed, processTask, runs, type TaskBed, until } from "./task-bed.js";
+import { cgroupFolders, cgroupPids, makeTaskBed, processTask, runs, type TaskBed } from "./task-bed.js";
 
 /** Starts tasks from a separate agent process, then kills that agent. @returns the commands' pids */
 async function startAndKillAgent(bed: TaskBed, commands: Readonly<Record<string, readonly string[]>>) {

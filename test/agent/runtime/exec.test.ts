@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import test from "ava";
 import { commandLine } from "../../../scripts/fabric/host-processes.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { ExecSession, ExecSpec } from "../../../src/agent/runtime/contract.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { cgroupFolders, makeTaskBed, processTask, runs, until } from "./task-bed.js";
+import { cgroupFolders, makeTaskBed, processTask, runs } from "./task-bed.js";
 
 const command = (words: readonly string[], more: Partial<ExecSpec> = {}): ExecSpec => ({
   command: words,

@@ -3,9 +3,10 @@
  * resolv.conf says before and after the host replaces its file, without and with the guard.
  */
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { TaskSandbox } from "../../../src/agent/runtime/contract.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { processTask, until } from "./task-bed.js";
+import { processTask } from "./task-bed.js";
 
 const order = JSON.parse(process.argv[2]!) as { stateDir: string; nodeId: string; sandbox: TaskSandbox };
 const executor = new ProcessExecutor({ ...order, log: (line) => console.error(line) });

@@ -3,8 +3,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { commandLine } from "../../../scripts/fabric/host-processes.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { cgroupFolders, makeTaskBed, processTask, runs, until } from "./task-bed.js";
+import { cgroupFolders, makeTaskBed, processTask, runs } from "./task-bed.js";
 
 const never = () => new AbortController().signal;
 const shellCheck = (line: string) => ({ healthcheck: { test: ["CMD-SHELL", line] } });

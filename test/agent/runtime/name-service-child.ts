@@ -4,9 +4,10 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { TaskSandbox } from "../../../src/agent/runtime/contract.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
-import { processTask, until } from "./task-bed.js";
+import { processTask } from "./task-bed.js";
 
 const order = JSON.parse(process.argv[2]!) as { stateDir: string; nodeId: string; sandbox: TaskSandbox };
 const daemon = spawn("nscd", ["--foreground"], { stdio: "ignore" });

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { readlinkSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import {
   PAYLOADS,
   PayloadFeed,
@@ -11,7 +12,6 @@ import {
   readPayloadFiles,
 } from "../../../src/agent/runtime/process/payload-files.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
-import { until } from "./task-bed.js";
 
 const fail = (reason: string): never => {
   throw new Error(reason);

@@ -4,11 +4,12 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { TaskError } from "../../../src/agent/runtime/contract.js";
 import { secretValues } from "../../../src/agent/runtime/secret-values.js";
 import { SECRET_ENV_LABEL } from "../../../src/model/secret-variables.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
-import { makeTaskBed, runs, until } from "./task-bed.js";
+import { makeTaskBed, runs } from "./task-bed.js";
 
 const PASSWORD = "correct horse battery staple";
 

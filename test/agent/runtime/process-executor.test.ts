@@ -1,8 +1,9 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { readHierarchies } from "../../../src/agent/runtime/process/task-cgroup.js";
-import { makeTaskBed, runs, until } from "./task-bed.js";
+import { makeTaskBed, runs } from "./task-bed.js";
 
 test("a task runs, its output is kept, and its exit status is reported", async (t) => {
   const bed = makeTaskBed(t);

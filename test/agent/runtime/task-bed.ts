@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Payloads, TaskExit, TaskSandbox } from "../../../src/agent/runtime/contract.js";
 import type { ProcessController } from "../../../src/agent/runtime/process/process-controller.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
@@ -150,11 +150,6 @@ export function cgroupFolders(nodeId: string, taskId: string): readonly string[]
 export function runs(pid: number): boolean {
   const stat = readStat(pid);
   return stat !== undefined && stat.state !== "Z";
-}
-
-/** Resolves once the condition holds. @throws on timeout, with the condition's source text */
-export function until(condition: () => boolean): Promise<void> {
-  return untilSo(String(condition), condition, { intervalMs: 5 });
 }
 
 function linesOf(file: string): readonly string[] {

@@ -11,11 +11,12 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { ProcessExecutor } from "../../../src/agent/runtime/process/process-executor.js";
 import { Annotations, Mount_Type as MountType } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { EXISTING_VOLUMES_LABEL } from "../../../src/model/labels/task-label.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
-import { makeTaskBed, processTask, type TaskBed, until } from "./task-bed.js";
+import { makeTaskBed, processTask, type TaskBed } from "./task-bed.js";
 
 const { VOLUME } = MountType;
 

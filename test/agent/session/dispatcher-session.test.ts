@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Channel, credentials, Server, ServerCredentials, type ServerWritableStream, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { type Clock, systemClock } from "../../../src/agent/clock.js";
 import { DispatcherSession, describeConnectionError } from "../../../src/agent/session/dispatcher-session.js";
 import {
@@ -151,10 +151,6 @@ async function makeBed(t: ExecutionContext) {
       return false;
     });
   return { ...bed, bed, session, beatUntil };
-}
-
-function until(condition: () => boolean): Promise<void> {
-  return untilSo(String(condition), condition, { intervalMs: 2 });
 }
 
 test("a session registers the node with its description, sends heartbeats and receives assignments", async (t) => {

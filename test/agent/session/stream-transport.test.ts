@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Channel, credentials, Server, ServerCredentials, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import test, { type ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import {
   type DispatcherError,
   type DispatcherTransport,
@@ -84,10 +84,6 @@ async function makeBed(t: ExecutionContext, knowsStream: boolean) {
     unknown: () => unknown,
     closed: () => closed,
   };
-}
-
-function until(condition: () => boolean): Promise<void> {
-  return untilSo(String(condition), condition, { intervalMs: 2 });
 }
 
 const TIMEOUT_MS = 60_000;

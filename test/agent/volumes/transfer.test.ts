@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node
 import { connect } from "node:net";
 import { basename, join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { transfersFolder } from "../../../src/agent/volumes/transfer/transfer-context.js";
 import {
   Mount,
@@ -14,7 +15,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { makeRootCa } from "../../../src/security/pki/root-ca.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
-import { processTask, until } from "../runtime/task-bed.js";
+import { processTask } from "../runtime/task-bed.js";
 import { draft } from "./compliance.js";
 import { BedMove, BedNode, describeTree, MAPPED_WRITER, shell, VARIED_FILES, workerIdentity } from "./transfer-bed.js";
 

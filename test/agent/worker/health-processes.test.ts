@@ -2,9 +2,10 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
+import { makeTaskBed, processTask } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
 import { startWorker } from "./process-worker.js";
 

@@ -2,11 +2,12 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { PRE_STOP_FOR_LABEL } from "../../../src/model/labels/task-label.js";
 import { HOOK_LABEL, type HookKey, writeHooks } from "../../../src/model/lifecycle-hooks.js";
-import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
+import { makeTaskBed, processTask } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
 import { startWorker } from "./process-worker.js";
 

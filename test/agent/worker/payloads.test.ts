@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import {
   AssignmentsMessage as AssignmentsCodec,
   type AssignmentsMessage,
@@ -9,7 +10,7 @@ import {
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { unlessMissing } from "../../../src/host/missing-file.js";
-import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
+import { makeTaskBed, processTask } from "../runtime/task-bed.js";
 import { complete } from "./fakes.js";
 import { startWorker } from "./process-worker.js";
 

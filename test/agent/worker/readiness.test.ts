@@ -2,11 +2,12 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import type { Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { HealthConfig, TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { HOOK_LABEL } from "../../../src/model/lifecycle-hooks.js";
 import { ON_UNHEALTHY_LABEL, PRIMARY_CHECK_LABEL } from "../../../src/model/readiness-checks.js";
-import { makeTaskBed, processTask, until } from "../runtime/task-bed.js";
+import { makeTaskBed, processTask } from "../runtime/task-bed.js";
 import { complete, type Journal } from "./fakes.js";
 import { startWorker } from "./process-worker.js";
 

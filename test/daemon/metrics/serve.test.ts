@@ -3,8 +3,9 @@ import { execFile, spawnSync } from "node:child_process";
 import { promisify } from "node:util";
 import test from "ava";
 import { inNamespaceCommand } from "../../../scripts/fabric/host-fabric.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { DAEMON } from "../../../scripts/fabric/programs.js";
-import { type DaemonHost, DaemonHosts, until } from "../daemon-host.js";
+import { type DaemonHost, DaemonHosts } from "../daemon-host.js";
 import { samplesOf } from "./samples.js";
 
 const ADDRESS = "127.0.0.1:9323";

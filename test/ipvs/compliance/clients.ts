@@ -4,7 +4,6 @@ import type { Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { connectTcp, openUdpSocket } from "../../../netns/index.js";
-import { LoadAwareDeadline } from "../../../scripts/fabric/poll.js";
 import { anyAddress, nextSource, nextSourcePort } from "../../kernel/source-port.js";
 import type { TestHost } from "./test-network.js";
 
@@ -143,14 +142,6 @@ export class UdpCaller {
 
 export function codeOf(error: unknown): string {
   return (error as { code?: string }).code ?? String(error);
-}
-
-/** Polls until the condition holds. */
-export async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const deadline = new LoadAwareDeadline(ANSWER_TIMEOUT_MS);
-  while (!(await condition())) {
-    if (deadline.isOver) throw new Error(`${what}: not within ${ANSWER_TIMEOUT_MS} ms`);
-  }
 }
 
 function parseAnswer(line: string): Answer {

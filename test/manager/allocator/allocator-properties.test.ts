@@ -11,7 +11,7 @@ import { isOver } from "../../../src/manager/task-life.js";
 import type { StoreReader } from "../../../src/store/tables.js";
 import type { Transaction } from "../../../src/store/transaction.js";
 import { Ledger } from "./ledger.js";
-import { attachmentTask, DOCKER, end, network, ports, service, TSWARM, task, World } from "./world.js";
+import { AllocatorWorld, attachmentTask, DOCKER, end, network, ports, service, TSWARM, task } from "./world.js";
 import "../../seed.js";
 
 const KINDS = [
@@ -52,7 +52,7 @@ type Step = typeof step extends fc.Arbitrary<infer S> ? S : never;
 test("nothing is allocated twice, released addresses are quarantined, nodes get their attachments, and nothing leaks", async (t) => {
   const run = fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
-      const world = new World(t);
+      const world = new AllocatorWorld(t);
       const ledger = new Ledger(world.store, world.clock);
       await world.change((tx) => {
         tx.create("network", network("ingress", { ingress: true, ipam: { configs: [{ subnet: "10.0.0.0/27" }] } }));

@@ -7,10 +7,10 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { ADDRESS_QUARANTINE_MS } from "../../../src/manager/allocator/offset-pool.js";
 import { RESTART_GRACE_MS, withAnnouncement } from "../../../src/model/restarts.js";
-import { end, network, ports, type ServiceFields, service, task, World } from "./world.js";
+import { AllocatorWorld, end, network, ports, type ServiceFields, service, task } from "./world.js";
 
 test("the ingress network, nodes, a network of its own, a service and its tasks", async (t) => {
-  const world = new World(t);
+  const world = new AllocatorWorld(t);
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
     tx.create("network", network("shop", { driverConfig: { options: { "com.docker.network.driver.mtu": "1400" } } }));
@@ -36,7 +36,7 @@ test("the ingress network, nodes, a network of its own, a service and its tasks"
 });
 
 test("chosen subnet, gateway, range, reserved addresses and VXLAN id are taken as they are", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const config = {
     subnet: "192.168.7.0/24",
     gateway: "192.168.7.254",
@@ -59,7 +59,7 @@ test("chosen subnet, gateway, range, reserved addresses and VXLAN id are taken a
 });
 
 test("with DNS round robin a service has no virtual IP; without networks it has nothing", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));
     tx.create("service", service("rr", ["shop"], { endpoint: { mode: Mode.DNSRR } }));
@@ -74,7 +74,7 @@ test("with DNS round robin a service has no virtual IP; without networks it has 
 });
 
 test("a service keeps its virtual IPs over changes, and gives back those of networks that it leaves", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     for (const id of ["ingress", "one", "two"]) tx.create("network", network(id, { ingress: id === "ingress" }));
     tx.create("service", service("web", ["one"]));
@@ -99,7 +99,7 @@ test("a service keeps its virtual IPs over changes, and gives back those of netw
 });
 
 test("a task reports an exhausted network, and continues when an address leaves quarantine", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));
     tx.create("service", service("web", ["tiny"]));
@@ -121,7 +121,7 @@ test("a task reports an exhausted network, and continues when an address leaves 
 });
 
 test("a port that another service has: the tasks say so, and go on when it is free", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
     tx.create("service", service("one", [], { endpoint: ports(8080) }));
@@ -139,7 +139,7 @@ for (const publishMode of [PublishMode.INGRESS, PublishMode.HOST]) {
   const mode = `${PublishMode[publishMode].toLowerCase()} mode`;
 
   test(`a port in ${mode} is given up with a return to a specification without an endpoint`, async (t) => {
-    const world = World.started(t);
+    const world = AllocatorWorld.started(t);
     await world.change((tx) => {
       tx.create("network", network("ingress", { ingress: true }));
       tx.create("service", service("one", [], { endpoint }));
@@ -155,7 +155,7 @@ for (const publishMode of [PublishMode.INGRESS, PublishMode.HOST]) {
   });
 
   test(`a port in ${mode} that an earlier release has left to such a service is given up`, async (t) => {
-    const world = new World(t);
+    const world = new AllocatorWorld(t);
     await world.change((tx) => {
       tx.create("network", network("ingress", { ingress: true }));
       tx.create("service", { ...service("one", []), endpoint: Endpoint.fromPartial(endpoint) });
@@ -166,7 +166,7 @@ for (const publishMode of [PublishMode.INGRESS, PublishMode.HOST]) {
 }
 
 test("a network that waits for a subnet gets the one of a network that goes", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const asked = { ipam: { configs: [{ subnet: "10.9.0.0/16" }] } };
   await world.change((tx) => tx.create("network", network("one", asked)));
   await world.change((tx) => {
@@ -182,7 +182,7 @@ test("a network that waits for a subnet gets the one of a network that goes", as
 });
 
 test("a cancelled task gets no address", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));
     tx.create("service", service("web", ["shop"]));
@@ -193,7 +193,7 @@ test("a cancelled task gets no address", async (t) => {
 });
 
 test("after a leader change, recently released addresses stay quarantined and others are allocated at once", async (t) => {
-  const world = new World(t);
+  const world = new AllocatorWorld(t);
   await world.change((tx) => {
     tx.create("network", network("shop", { ipam: { configs: [{ subnet: "10.9.0.0/28" }] } }));
     tx.create("service", service("web", ["shop"], { endpoint: { mode: Mode.DNSRR } }));
@@ -221,7 +221,7 @@ test("after a leader change, recently released addresses stay quarantined and ot
 });
 
 test("only as many blocked objects are retried as there are free addresses", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));
     tx.create("service", service("web", ["tiny"], { endpoint: { mode: Mode.DNSRR } }));
@@ -242,7 +242,7 @@ test("only as many blocked objects are retried as there are free addresses", asy
 });
 
 test("an address that two objects hold is released only by the first, and the conflict is logged", async (t) => {
-  const world = new World(t);
+  const world = new AllocatorWorld(t);
   await world.change((tx) => {
     tx.create("network", network("shop"));
     tx.create("service", service("web", ["shop"], { endpoint: { mode: Mode.DNSRR } }));
@@ -266,7 +266,7 @@ test("an address that two objects hold is released only by the first, and the co
 
 for (const isLeaderNew of [false, true]) {
   test(`an address is not reused while a restarting node may hold it${isLeaderNew ? ", by a new leader" : ""}`, async (t) => {
-    const world = World.started(t);
+    const world = AllocatorWorld.started(t);
     await world.change((tx) => {
       tx.create("node", Node.fromPartial({ id: "n1", spec: withAnnouncement(undefined, "tsctl upgrade") }));
       tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));
@@ -285,7 +285,7 @@ for (const isLeaderNew of [false, true]) {
 }
 
 test("a name gets its virtual IP back at once, unless something else has taken it", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const named = (id: string, name: string) => service(id, ["tiny"], { annotations: { name } });
   await world.change((tx) => {
     tx.create("network", network("tiny", { ipam: { configs: [{ subnet: "10.9.0.0/29" }] } }));

@@ -3,10 +3,14 @@ import test from "ava";
 import { Network, Task } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { VNI_OPTION } from "../../../src/manager/allocator/network-record.js";
-import { network, service, task, World } from "./world.js";
+import { AllocatorWorld, network, service, task } from "./world.js";
 
 /** A network of 13 addresses, and a task for each address that is held. */
-async function takeOver(world: World, held: readonly number[], options: Record<string, string>): Promise<void> {
+async function takeOver(
+  world: AllocatorWorld,
+  held: readonly number[],
+  options: Record<string, string>,
+): Promise<void> {
   const shop = Network.fromPartial({
     ...network("shop"),
     ipam: { driver: { name: "default", options }, configs: [{ subnet: "10.0.1.0/28", gateway: "10.0.1.1" }] },
@@ -25,7 +29,7 @@ async function takeOver(world: World, held: readonly number[], options: Record<s
 }
 
 /** Returns the last bytes of the addresses that so many new tasks get at once. */
-async function allocate(world: World, prefix: string, count: number): Promise<readonly number[]> {
+async function allocate(world: AllocatorWorld, prefix: string, count: number): Promise<readonly number[]> {
   const ids = Array.from({ length: count }, (_, index) => `${prefix}${index}`);
   await world.change((tx) => {
     for (const id of ids) tx.create("task", task(id, "web", ["shop"]));
@@ -40,7 +44,7 @@ for (const [what, held, options, expected] of [
   ["a list that Docker has used up", [2, 13, 14], { "tswarm.spare": "10.0.1.0/28=13-14" }, [8, 9, 10, 11, 12]],
 ] as const) {
   test(`with ${what}, the upper half of the free addresses is allocated at once`, async (t) => {
-    const world = new World(t);
+    const world = new AllocatorWorld(t);
     await takeOver(world, held, options);
     t.deepEqual(await allocate(world, "new", 8), [...expected]);
     await world.restart();
@@ -49,7 +53,7 @@ for (const [what, held, options, expected] of [
 }
 
 test("every VXLAN id of a network with several stays taken", async (t) => {
-  const world = new World(t);
+  const world = new AllocatorWorld(t);
   await takeOver(world, [], {});
   await world.change((tx) => tx.create("network", network("next")));
   t.is(world.network("next").driverState?.options[VNI_OPTION], "4098");

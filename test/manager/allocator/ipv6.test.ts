@@ -1,9 +1,9 @@
 import test from "ava";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
-import { network, service, task, World } from "./world.js";
+import { AllocatorWorld, network, service, task } from "./world.js";
 
 test("a network of both families gives tasks and services an address of each, IPv4 first", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const configs = [
     { subnet: "10.1.0.0/24" },
     { subnet: "fd00:1::/64", range: "fd00:1::a0/124", gateway: "fd00:1::fe" },
@@ -30,7 +30,7 @@ test("a network of both families gives tasks and services an address of each, IP
 });
 
 test("a task that can have no IPv6 address takes none of IPv4 either, and says why", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const configs = [{ subnet: "10.1.0.0/24" }, { subnet: "fd00:1::/126" }];
   await world.change((tx) => {
     tx.create("network", network("one", { ipv6Enabled: true, ipam: { configs } }));

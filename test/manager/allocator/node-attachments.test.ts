@@ -3,7 +3,7 @@ import { Node } from "../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import { waitsForAttachments } from "../../../src/manager/allocator/node-networks.js";
 import type { Transaction } from "../../../src/store/transaction.js";
-import { attachmentTask, DOCKER, end, network, service, TSWARM, task, World } from "./world.js";
+import { AllocatorWorld, attachmentTask, DOCKER, end, network, service, TSWARM, task } from "./world.js";
 
 const node = (id: string, description: typeof DOCKER | typeof TSWARM) => Node.fromPartial({ id, description });
 const run = (tx: Transaction, id: string, nodeId: string) => {
@@ -19,7 +19,7 @@ test("only Docker's nodes need an address on the networks of their tasks", (t) =
 });
 
 test("a Docker node has an address on each network of its tasks while one of them is not over; others on ingress alone", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
     for (const id of ["one", "two"]) tx.create("network", network(id));
@@ -46,7 +46,7 @@ test("a Docker node has an address on each network of its tasks while one of the
 });
 
 test("a node that is later recognized as Docker's gets attachments for its tasks", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("one"));
     tx.create("node", Node.fromPartial({ id: "n1" }));
@@ -62,7 +62,7 @@ test("a node that is later recognized as Docker's gets attachments for its tasks
 });
 
 test("a node that cannot have an address on one network has those on the others", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("full", { ipam: { configs: [{ subnet: "10.9.0.0/30" }] } }));
     tx.create("network", network("free"));
@@ -78,7 +78,7 @@ test("a node that cannot have an address on one network has those on the others"
 });
 
 test("a container's own attachment gets the address that it asks for, or says why not", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await world.change((tx) => {
     tx.create("network", network("one", { ipv6Enabled: true }));
     tx.create("node", node("n1", TSWARM));
@@ -99,7 +99,7 @@ test("a container's own attachment gets the address that it asks for, or says wh
 });
 
 test("a node is on an encrypted ingress network only while it can encrypt it", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const able = (encryption: string): typeof TSWARM => ({
     engine: { ...TSWARM.engine, labels: { ...TSWARM.engine.labels, "tswarm.encryption": encryption } as never },
   });

@@ -4,13 +4,13 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { addNodeLocalNetworks } from "../../../src/manager/bootstrap.js";
 import { networkOfNode } from "../../../src/model/node-local-networks.js";
 import { seededBytes } from "../manual-clock.js";
-import { DOCKER, network, ports, service, task, World } from "./world.js";
+import { AllocatorWorld, DOCKER, network, ports, service, task } from "./world.js";
 
-const named = (world: World, name: string): Network =>
+const named = (world: AllocatorWorld, name: string): Network =>
   world.store.view((read) => read.find("network", "name", name))[0]!;
 
 test("a task on the node's own network gets no address there, and its service no virtual one", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   await addNodeLocalNetworks(world.store, seededBytes(1), () => t.fail());
   await world.change((tx) => {
     tx.create("network", network("ingress", { ingress: true }));
@@ -38,7 +38,7 @@ test("a task on the node's own network gets no address there, and its service no
 });
 
 test("a new leader undoes the overlay allocation that an older version made for node-local networks", async (t) => {
-  const world = new World(t);
+  const world = new AllocatorWorld(t);
   await addNodeLocalNetworks(world.store, seededBytes(1), () => t.fail());
   await world.store.update((tx) => {
     const options = { "com.docker.network.driver.overlay.vxlanid_list": "4096" };
@@ -54,7 +54,7 @@ test("a new leader undoes the overlay allocation that an older version made for 
 });
 
 test("a user's network with a predefined name is kept, with a warning", async (t) => {
-  const world = World.started(t);
+  const world = AllocatorWorld.started(t);
   const told: string[] = [];
   await world.change((tx) => {
     tx.create("network", network("Host"));

@@ -23,7 +23,7 @@ class RefusingLog extends MemoryProposer {
 }
 
 /** A store with an allocator, which a test stops and starts again. */
-export class World {
+export class AllocatorWorld {
   readonly clock = new ManualClock();
   readonly log = new RefusingLog();
   readonly store = new Store(this.log, this.clock);
@@ -34,8 +34,8 @@ export class World {
     t.teardown(() => this.stop());
   }
 
-  static started(t: ExecutionContext): World {
-    const world = new World(t);
+  static started(t: ExecutionContext): AllocatorWorld {
+    const world = new AllocatorWorld(t);
     world.start();
     return world;
   }

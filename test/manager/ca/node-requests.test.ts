@@ -1,7 +1,7 @@
 /** Tests how SwarmKit nodes get certificates: one call stores the request, and another waits for the result. */
 
 import test from "ava";
-import { until as untilSo } from "../../../scripts/fabric/poll.js";
+import { until } from "../../../scripts/fabric/poll.js";
 import { NodeCAService } from "../../../src/api/generated/docker/swarmkit/v1/ca.js";
 import { IssuanceStatus_State as Issuance, NodeRole } from "../../../src/api/generated/docker/swarmkit/v1/types.js";
 import type { SigningResult } from "../../../src/manager/ca/cluster-root.js";
@@ -164,7 +164,3 @@ test("failed signing is retried after ten seconds and logged once", async (t) =>
   await bed.pass(1000);
   t.is(bed.node(nodeId)?.certificate?.status?.state, Issuance.ISSUED);
 });
-
-function until(holds: () => boolean): Promise<void> {
-  return untilSo(String(holds), holds, { intervalMs: 1 });
-}

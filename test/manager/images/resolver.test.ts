@@ -72,7 +72,7 @@ function specOf({
   });
 }
 
-class World {
+class ResolverBed {
   readonly clock = new ManualClock();
   readonly store = new Store(new MemoryProposer(), this.clock);
   readonly resolver = new ImageResolver(
@@ -88,8 +88,8 @@ class World {
   stored: Service | undefined;
 
   /** Adds nodes: "a" is the manager, "old" runs an earlier release, and "down" is down. */
-  static async of(...ids: readonly string[]): Promise<World> {
-    const world = new World();
+  static async of(...ids: readonly string[]): Promise<ResolverBed> {
+    const world = new ResolverBed();
     for (const id of ids) {
       const labels = { [ENGINE_LABEL]: "docker 28", [FEATURES_LABEL]: id === "old" ? "" : FEATURES.join() };
       const status = { state: id === "down" ? NodeState.DOWN : NodeState.READY };
@@ -200,7 +200,7 @@ const STORIES: Readonly<Record<string, readonly Step[]>> = {
 
 for (const [what, steps] of Object.entries(STORIES)) {
   test(what, async (t) => {
-    const world = await World.of("a", "b", "down");
+    const world = await ResolverBed.of("a", "b", "down");
     for (const [registry, holdings, wish, runs] of steps) {
       world.registry = registry;
       world.holdings = holdings;
@@ -211,7 +211,7 @@ for (const [what, steps] of Object.entries(STORIES)) {
 }
 
 test("clients see no record, and a label that an earlier manager has left says nothing about another image", async (t) => {
-  const world = await World.of("a");
+  const world = await ResolverBed.of("a");
   await world.write({});
   const { spec } = world.stored!;
   t.deepEqual(taskImages(redactService(world.stored!).spec?.task), [TAG]);
@@ -220,13 +220,13 @@ test("clients see no record, and a label that an earlier manager has left says n
 });
 
 test("a tag is not refused while a node of an earlier release may have it", async (t) => {
-  const world = await World.of("a", "old");
+  const world = await ResolverBed.of("a", "old");
   world.registry = "denies";
   t.is(await world.write({}), "tag!");
 });
 
 test("credentials go only to their registry, through managers and nodes that may run the service", async (t) => {
-  const world = await World.of("a", "b", "c");
+  const world = await ResolverBed.of("a", "b", "c");
   world.registry = "fails";
   await world.write({ mounted: "other.example/data:1", constraint: "node.hostname==c" });
   t.deepEqual(world.asked.sort(), [
@@ -238,7 +238,7 @@ test("credentials go only to their registry, through managers and nodes that may
 });
 
 test("a further node is asked when the first does not reach the registry, within the time limit", async (t) => {
-  const world = await World.of("a", "b");
+  const world = await ResolverBed.of("a", "b");
   world.registry = { a: "fails", b: 1 };
   t.is(await world.write({}), "@1");
   for (const [b, ms, runs] of [
@@ -253,7 +253,7 @@ test("a further node is asked when the first does not reach the registry, within
 });
 
 test("the services of a deployment share a look-up, and the next deployment makes its own", async (t) => {
-  const world = await World.of("a");
+  const world = await ResolverBed.of("a");
   const write = (name: string, more: Wish = {}) => world.write({ name, stack: "shop", resolve: ALWAYS, ...more });
   t.is(await write("one"), "@1");
   world.registry = 2;
@@ -274,7 +274,7 @@ test("the services of a deployment share a look-up, and the next deployment make
 });
 
 test("a tag that one of Docker's nodes may have is not refused", async (t) => {
-  const world = await World.of("a");
+  const world = await ResolverBed.of("a");
   const description = { hostname: "d", engine: { engineVersion: "29.7.2" } };
   await world.store.update((tx) => tx.create("node", Node.fromPartial({ id: "d", description })));
   world.registry = "denies";

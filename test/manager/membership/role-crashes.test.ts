@@ -18,7 +18,7 @@ type Crash = { readonly at: number; readonly how: "lost" | "done" } | undefined;
 const idOf = (name: string) => name.padEnd(25, "0");
 
 /** A cluster's store and Raft members. Steps are counted, and the leader crashes at a chosen one. */
-class World {
+class CrashingLeaders {
   readonly replica = newReplica();
   readonly members: Member[];
   readonly transcript: string[] = [];
@@ -229,8 +229,8 @@ const cases: readonly Case[] = [
   },
 ];
 
-async function play(t: ExecutionContext, { members, nodes }: Case, crash: Crash): Promise<World> {
-  const world = new World(t, members, crash);
+async function play(t: ExecutionContext, { members, nodes }: Case, crash: Crash): Promise<CrashingLeaders> {
+  const world = new CrashingLeaders(t, members, crash);
   await world.begin(nodes);
   await world.run();
   return world;

@@ -5,7 +5,7 @@ import { NodeStatus_State as NodeState, TaskState } from "../../../src/api/gener
 import { isWanted, statusAt } from "../../../src/manager/task-life.js";
 import { COLD_START_REASON } from "../../../src/model/cold-start.js";
 import { OUTSIDE_ENDS } from "../../../src/model/outside-ends.js";
-import { World } from "./world.js";
+import { SchedulerWorld } from "./world.js";
 
 const HOSTS = ["a", "b", "c"];
 
@@ -15,7 +15,7 @@ function description(hasEngine: boolean) {
 
 /** Runs a service on three hosts, and lets a new leader take over. The store shows what ran before. */
 async function restarted(t: ExecutionContext, replicas: number, isFirst = true) {
-  const before = new World(t);
+  const before = new SchedulerWorld(t);
   await before.create(
     HOSTS.map((id) =>
       Node.fromPartial({ id, spec: {}, status: { state: NodeState.READY }, description: description(true) }),

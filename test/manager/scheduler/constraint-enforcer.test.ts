@@ -3,7 +3,7 @@ import { TaskState } from "../../../src/api/generated/docker/swarmkit/v1/types.j
 import { evictionReason } from "../../../src/manager/eviction.js";
 import { ENGINE_EVICTION_TIMEOUT_MS } from "../../../src/manager/scheduler/constraint-enforcer.js";
 import { discrete, labelled, named, ready, reserves } from "./sample-cluster.js";
-import { World } from "./world.js";
+import { SchedulerWorld } from "./world.js";
 
 const service = (id: string, replicas: number, task: object) => ({
   id,
@@ -11,7 +11,7 @@ const service = (id: string, replicas: number, task: object) => ({
 });
 
 test("tasks leave a node that does not meet their constraints any more, and run elsewhere; they say why", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   const bound = { placement: { constraints: ["node.labels.disk==ssd"] } };
   await world.create([labelled("a", { disk: "ssd" }), labelled("b", { disk: "ssd" })], service("web", 4, bound));
   t.deepEqual(world.counts(), { a: 2, b: 2 });
@@ -37,7 +37,7 @@ test("tasks leave a node that does not meet their constraints any more, and run 
 });
 
 test("tasks leave a node that has less than they reserve, and a lost generic resource takes its holder alone", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   const has = (...values: readonly string[]) => ({
     nanoCpus: 4e9,
     memoryBytes: 2 ** 34,
@@ -64,7 +64,7 @@ test("tasks leave a node that has less than they reserve, and a lost generic res
 });
 
 test("a new leader checks every node once", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   await world.create([ready("a"), ready("b")], service("web", 2, reserves(3e9)));
   t.deepEqual(world.counts(), { a: 1, b: 1 });
   await world.loop.stop();
@@ -83,7 +83,7 @@ test("a new leader checks every node once", async (t) => {
 });
 
 test("a container that waits for an engine leaves its node when none comes back; one that runs stays", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   const engine = (...runtimes: readonly string[]) => ({
     description: {
       engine: {

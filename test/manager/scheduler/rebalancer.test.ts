@@ -7,7 +7,7 @@ import {
 import { evictionReason } from "../../../src/manager/eviction.js";
 import { isWanted } from "../../../src/manager/task-life.js";
 import { ready } from "./sample-cluster.js";
-import { World } from "./world.js";
+import { SchedulerWorld } from "./world.js";
 
 const update = (parallelism: number, delayS = 0) => ({
   parallelism,
@@ -28,8 +28,8 @@ const web = (
   },
 });
 
-async function start(t: ExecutionContext, ...args: Parameters<typeof web>): Promise<World> {
-  const world = new World(t);
+async function start(t: ExecutionContext, ...args: Parameters<typeof web>): Promise<SchedulerWorld> {
+  const world = new SchedulerWorld(t);
   await world.create([ready("a"), ready("b")], web(...args));
   t.deepEqual(world.counts(), { a: args[0] / 2, b: args[0] / 2 });
   world.mostDown = 0;
@@ -117,7 +117,7 @@ test("a moved task records the reason, and a failed move ends the rebalancing", 
 });
 
 test("a service that cannot be rebalanced reports why", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   await world.create(
     [ready("a")],
     { id: "g", spec: { annotations: { name: "g" }, mode: { $case: "global", value: {} } } },
@@ -143,7 +143,7 @@ for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
   };
 
   test(`${name}: a moved task stops when its successor has come as far as the order says`, async (t) => {
-    const world = new World(t);
+    const world = new SchedulerWorld(t);
     await world.create([ready("a")], service(2));
     const seen: (TaskState | undefined)[] = [];
     world.store.watch([{ kind: "task" }], (events) => {
@@ -161,7 +161,7 @@ for (const order of [UpdateOrder.STOP_FIRST, UpdateOrder.START_FIRST]) {
 
 test("start-first: a move whose task does not come up leaves the old one running, and is not tried again", async (t) => {
   for (const outcome of [TaskState.FAILED, TaskState.STARTING]) {
-    const world = new World(t);
+    const world = new SchedulerWorld(t);
     const { id, spec } = web(2);
     await world.create([ready("a")], {
       id,

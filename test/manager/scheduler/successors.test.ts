@@ -24,7 +24,7 @@ import {
   stateOf as stateWith,
   task,
 } from "./sample-cluster.js";
-import { World } from "./world.js";
+import { SchedulerWorld } from "./world.js";
 
 type Fields = NonNullable<Parameters<typeof ServiceSpec.fromPartial>[0]>;
 
@@ -42,7 +42,7 @@ const service = (id: string, fields: Fields) => ({
 });
 
 /** Begins an update whose tasks stay in PREPARING. */
-async function beginUpdate(world: World, id = "web", version = 2): Promise<void> {
+async function beginUpdate(world: SchedulerWorld, id = "web", version = 2): Promise<void> {
   world.prepares = () => TaskState.PREPARING;
   await world.change((tx) => {
     const { spec, ...rest } = tx.get("service", id)!;
@@ -54,13 +54,13 @@ async function beginUpdate(world: World, id = "web", version = 2): Promise<void>
   });
 }
 
-async function finishUpdate(world: World): Promise<void> {
+async function finishUpdate(world: SchedulerWorld): Promise<void> {
   world.prepares = () => TaskState.READY;
   await world.settle();
 }
 
 /** Lists the tasks that are meant to run, as "service version state". */
-function wanted(world: World): readonly string[] {
+function wanted(world: SchedulerWorld): readonly string[] {
   const tasks = world.tasks().filter(isWanted);
   return tasks.map((task) => `${task.serviceId} ${task.specVersion?.index} ${TaskState[stateOf(task)]}`).sort();
 }
@@ -79,7 +79,7 @@ const SCARCE: Readonly<Record<string, Fields>> = {
 
 for (const [name, fields] of Object.entries(SCARCE)) {
   test(`a successor is prepared on the only node, with ${name}`, async (t) => {
-    const world = new World(t);
+    const world = new SchedulerWorld(t);
     await world.create([ready("a", NODE)], service("web", fields));
     await world.create([], service("rival", fields));
     await beginUpdate(world);
@@ -102,7 +102,7 @@ for (const [name, task] of Object.entries({
   "two for each node": { placement: { maxReplicas: 2 } },
 })) {
   test(`all successors are prepared at once and spread evenly, with ${name}`, async (t) => {
-    const world = new World(t);
+    const world = new SchedulerWorld(t);
     await world.create([ready("a"), ready("b"), ready("c")], service("web", { ...replicas(6), task }));
     await beginUpdate(world);
     t.deepEqual(wanted(world), [...Array(6).fill("web 1 RUNNING"), ...Array(6).fill("web 2 PREPARING")]);
@@ -112,7 +112,7 @@ for (const [name, task] of Object.entries({
 }
 
 test("start-first: a task whose node no longer meets its constraints serves until its successor runs", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   const fields = {
     task: { placement: { constraints: ["node.labels.zone==x"] } },
     update: { order: UpdateOrder.START_FIRST },
@@ -160,7 +160,7 @@ for (const [name, [nodes, places, spec, expected]] of Object.entries(BESIDE)) {
 
 for (const parallelism of [1, 2, 0]) {
   test(`start-first: an update with parallelism ${parallelism} keeps the spread over zones and nodes`, async (t) => {
-    const world = new World(t);
+    const world = new SchedulerWorld(t);
     const update = { order: UpdateOrder.START_FIRST, parallelism };
     const even = service("even", { ...replicas(3), update, task: { placement: { constraints: ["node.id!=y2"] } } });
     const zoned = service("zoned", { ...replicas(6), update, task: spreadOver("node.labels.zone") });
@@ -176,7 +176,7 @@ for (const parallelism of [1, 2, 0]) {
 }
 
 test("start-first: a successor does not get the host port of its predecessor", async (t) => {
-  const world = new World(t);
+  const world = new SchedulerWorld(t);
   await world.create([ready("a")], service("web", { ...HOST_PORT, update: { order: UpdateOrder.START_FIRST } }));
   await beginUpdate(world);
   t.deepEqual(wanted(world), ["web 1 RUNNING", "web 2 PENDING"]);

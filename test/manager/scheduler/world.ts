@@ -20,7 +20,7 @@ import { ManualClock, seededBytes } from "../manual-clock.js";
 
 type ServiceFields = NonNullable<Parameters<typeof Service.fromPartial>[0]>;
 
-export class World {
+export class SchedulerWorld {
   readonly clock: ManualClock;
   readonly store: Store;
   readonly logged: string[] = [];
@@ -33,7 +33,7 @@ export class World {
   /** The highest number of a service's tasks that were down at once, meaning not running or not desired to run. */
   mostDown = 0;
 
-  constructor(t: ExecutionContext, before?: World, backSince?: BackSince) {
+  constructor(t: ExecutionContext, before?: SchedulerWorld, backSince?: BackSince) {
     const clock = before?.clock ?? new ManualClock();
     const store = before?.store ?? new Store(new MemoryProposer(), clock);
     this.clock = clock;
@@ -59,8 +59,8 @@ export class World {
   }
 
   /** Creates the next leader on the same store. This leader's loop must have been stopped. */
-  successor(t: ExecutionContext, backSince?: BackSince): World {
-    return new World(t, this, backSince);
+  successor(t: ExecutionContext, backSince?: BackSince): SchedulerWorld {
+    return new SchedulerWorld(t, this, backSince);
   }
 
   async change(body: (tx: Transaction) => void): Promise<void> {

@@ -73,7 +73,7 @@ class Term implements Proposer {
   }
 }
 
-class World {
+class ScheduleSimulation {
   readonly time = new ManualClock();
   readonly state = new CommittedState((line) => this.defects.push(line));
   readonly defects: string[] = [];
@@ -205,9 +205,9 @@ function clockError(random: SeededRandom): number {
   return Math.round(low + random.next() * (high - low));
 }
 
-async function simulate(seed: number, changes: number): Promise<World> {
+async function simulate(seed: number, changes: number): Promise<ScheduleSimulation> {
   const random = new SeededRandom(seed);
-  const world = new World(random);
+  const world = new ScheduleSimulation(random);
   const createdMs = world.clock.now();
   world.lead();
   for (const id of Object.keys(PERIODS_MS)) {

@@ -101,9 +101,7 @@ export async function untilProblems(
     if (status === 0) problems = JSON.parse(stdout);
     return status === 0 && holds(problems);
   };
-  await until(what, ask, WAIT).catch(({ message }: Error) => {
-    throw new Error(`${message}; the problems are:\n${problems.map(problemText).join("\n")}`);
-  });
+  await until(what, ask, { ...WAIT, explain: () => problems.map(problemText).join("\n") });
   return problems;
 }
 

@@ -1,7 +1,7 @@
 import test from "ava";
 import type { LogStorage } from "../../../src/raft/storage/log-storage.js";
+import { RaftGroup } from "./raft-group.js";
 import { storageWithOverrides } from "./storage-overrides.js";
-import { TestCluster } from "./test-cluster.js";
 
 /** Disks that fail or hang when they are told to. */
 class FaultyDisks {
@@ -24,8 +24,8 @@ class FaultyDisks {
   }
 }
 
-async function three(disks: FaultyDisks, settings = {}): Promise<TestCluster> {
-  const cluster = new TestCluster(settings, disks.wrap);
+async function three(disks: FaultyDisks, settings = {}): Promise<RaftGroup> {
+  const cluster = new RaftGroup(settings, disks.wrap);
   await cluster.begin("a");
   await cluster.join("b");
   await cluster.join("c");
@@ -53,7 +53,7 @@ test("a leader whose disk fails ends at once; the others go on", async (t) => {
 });
 
 test("a state machine that throws ends the member", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node, machine, failures } = cluster.get("a");
   machine.fault = new Error("a fault of ours");
   await t.throwsAsync(cluster.outcome(node.propose(Buffer.from("x"), "x")), {
@@ -102,7 +102,7 @@ test("a leader whose disk hangs transfers leadership after a timeout", async (t)
 });
 
 test("a listener that throws affects nothing else", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const first = cluster.leader!;
   for (const { node } of cluster.members.values()) {
     node.onLeadership(() => {

@@ -2,11 +2,11 @@ import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { NOBODY } from "../../../src/raft/core/member-id.js";
 import { LOST_QUORUM_TEXT } from "../../../src/raft/node/errors.js";
+import { RaftGroup } from "./raft-group.js";
 import { storageWithOverrides } from "./storage-overrides.js";
-import { TestCluster } from "./test-cluster.js";
 
 test("a leader is announced once it has applied all that came before its term", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   for (let i = 0; i < 10; i++) await cluster.write(`value ${i}`);
   const old = cluster.leader!;
   const seen: number[] = [];
@@ -21,7 +21,7 @@ test("a leader is announced once it has applied all that came before its term", 
 });
 
 test("the leaderless time is reset as soon as a leader is known, before the next tick", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const old = cluster.leader!;
   const seen: { readonly hasLeader: boolean; readonly leaderlessMs: number }[] = [];
   for (const { node } of cluster.others(old)) {
@@ -36,7 +36,7 @@ test("the leaderless time is reset as soon as a leader is known, before the next
 });
 
 test("followers take no proposals, and say so at once", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const follower = cluster.others(cluster.leader!)[0]!;
   t.is(follower.node.nextIndex, undefined);
   const error = t.throws(() => void follower.node.propose(Buffer.from("x"), "x"));
@@ -46,7 +46,7 @@ test("followers take no proposals, and say so at once", async (t) => {
 
 test("proposals of one turn are one write and are settled in their order", async (t) => {
   const appends: number[] = [];
-  const cluster = new TestCluster({}, (_, storage) =>
+  const cluster = new RaftGroup({}, (_, storage) =>
     storageWithOverrides(storage, {
       append: (batch) => {
         if (batch.entries.length > 0) appends.push(batch.entries.length);
@@ -72,7 +72,7 @@ test("proposals of one turn are one write and are settled in their order", async
 });
 
 test("an entry that is too large is refused, and nothing has happened", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = cluster.get("a");
   const next = node.nextIndex;
   const error = t.throws(() => void node.propose(Buffer.alloc(2 << 20), "x"));
@@ -82,7 +82,7 @@ test("an entry that is too large is refused, and nothing has happened", async (t
 });
 
 test("without a quorum nothing is acknowledged; when it returns all goes on", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   await cluster.write("before");
   const leader = cluster.leader!;
   const lost = cluster.others(leader).map(({ name }) => name);
@@ -106,7 +106,7 @@ test("without a quorum nothing is acknowledged; when it returns all goes on", as
 });
 
 test("a proposal that the next leader commits is acknowledged, and applied with its local data", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
   // Its followers get the entry, and their answers get lost.
@@ -124,7 +124,7 @@ test("a proposal that the next leader commits is acknowledged, and applied with 
 });
 
 test("a proposal that another entry has overwritten is reported as having had no effect", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
   cluster.isolate(leader);
@@ -140,7 +140,7 @@ test("a proposal that another entry has overwritten is reported as having had no
 });
 
 test("a proposal that is committed after its outcome was reported as unknown still has its local data", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   await cluster.agree(t);
   cluster.board.lost.add(MessageType.MsgAppResp);
@@ -155,7 +155,7 @@ test("a proposal that is committed after its outcome was reported as unknown sti
 });
 
 test("leadership is transferred to the named member, or to any when none is named", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const first = cluster.leader!;
   const second = cluster.others(first)[1]!;
   t.is(await cluster.outcome(first.node.transferLeadership(second.node.id)), second.node.id);
@@ -166,7 +166,7 @@ test("leadership is transferred to the named member, or to any when none is name
 });
 
 test("a stopping leader transfers leadership first, so that no election timeout is needed", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const first = cluster.leader!;
   const fate = first.node.propose(Buffer.from("last words"), "last words");
   const before = cluster.time.now;
@@ -180,7 +180,7 @@ test("a stopping leader transfers leadership first, so that no election timeout 
 });
 
 test("a stopped member refuses everything", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = cluster.get("a");
   await cluster.end();
   t.like(
@@ -194,7 +194,7 @@ test("a stopped member refuses everything", async (t) => {
 });
 
 test("status shows members, their state and what the leader knows of them", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const dead = cluster.others(leader)[0]!;
   cluster.kill(dead.name);

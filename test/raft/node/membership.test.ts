@@ -1,9 +1,9 @@
 import test from "ava";
 import { RaftError } from "../../../src/raft/node/raft.js";
-import { TestCluster } from "./test-cluster.js";
+import { RaftGroup } from "./raft-group.js";
 
 test("a first member leads at once and takes writes", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node, machine } = cluster.get("a");
   t.is(node.nextIndex, node.appliedIndex + 1);
   await cluster.write("one");
@@ -18,7 +18,7 @@ test("a first member leads at once and takes writes", async (t) => {
 
 for (const size of [2, 3, 5]) {
   test(`members join one after the other up to ${size}, and all have all`, async (t) => {
-    const cluster = await TestCluster.of(1);
+    const cluster = await RaftGroup.of(1);
     await cluster.write("before");
     for (const name of "bcde".slice(0, size - 1)) {
       await cluster.join(name);
@@ -31,7 +31,7 @@ for (const size of [2, 3, 5]) {
 }
 
 test("a learner does not count: a joiner that never comes up blocks nothing", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = cluster.get("a");
   await cluster.outcome(node.join("node-x", "x"));
   await cluster.pass(5000);
@@ -50,7 +50,7 @@ test("a learner does not count: a joiner that never comes up blocks nothing", as
 });
 
 test("a learner whose leader dies reports that the quorum is lost", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = await cluster.start("b", cluster.joining("b"));
   const isLearner = () => node.members().some(({ nodeId, isVoter }) => nodeId === "node-b" && !isVoter);
   await cluster.until(() => isLearner() && node.status().members.some(({ isLeader }) => isLeader), "b follows a");
@@ -63,7 +63,7 @@ test("a learner whose leader dies reports that the quorum is lost", async (t) =>
 });
 
 test("a follower is removed: the rest goes on, and it is told", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const gone = cluster.others(leader)[0]!;
   await cluster.outcome(leader.node.removeMember(gone.node.id));
@@ -79,7 +79,7 @@ test("a follower is removed: the rest goes on, and it is told", async (t) => {
 });
 
 test("one that was removed while it was down is told when it comes back", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const [gone, other] = cluster.others(leader);
   cluster.kill(gone!.name);
@@ -94,7 +94,7 @@ test("one that was removed while it was down is told when it comes back", async 
 });
 
 test("a leader that is asked to remove itself transfers leadership, and its successor removes it", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const first = cluster.leader!;
   const error = await t.throwsAsync(cluster.outcome(first.node.removeMember(first.node.id)));
   t.like(error, { code: "not-leader" });
@@ -108,7 +108,7 @@ test("a leader that is asked to remove itself transfers leadership, and its succ
 });
 
 test("a dead member is replaced", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const dead = cluster.others(leader)[0]!;
   cluster.kill(dead.name);
@@ -123,7 +123,7 @@ test("a dead member is replaced", async (t) => {
 });
 
 test("no member is removed when the rest would have no quorum, unless by force", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const [dead, alive] = cluster.others(leader);
   cluster.kill(dead!.name);
@@ -138,7 +138,7 @@ test("no member is removed when the rest would have no quorum, unless by force",
 });
 
 test("a new leader waits to hear from its peers before it decides whether a member can be removed", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const first = cluster.leader!;
   const [second, third] = cluster.others(first);
   await cluster.outcome(first.node.transferLeadership(second!.node.id));
@@ -152,7 +152,7 @@ test("a new leader waits to hear from its peers before it decides whether a memb
 });
 
 test("the last member cannot be removed", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = cluster.get("a");
   t.false(node.canRemove(node.id));
   const error = await t.throwsAsync(cluster.outcome(node.removeMember(node.id, { force: true })));
@@ -161,7 +161,7 @@ test("the last member cannot be removed", async (t) => {
 });
 
 test("a joiner that cannot be reached is refused, with its address", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   cluster.board.isolate("x");
   const error = await t.throwsAsync(cluster.outcome(cluster.get("a").node.join("node-x", "x")));
   t.like(error, { code: "membership-refused" });
@@ -170,7 +170,7 @@ test("a joiner that cannot be reached is refused, with its address", async (t) =
 });
 
 test("a node that is a member gets its id again; with an empty log it gets another", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const other = cluster.others(leader)[0]!;
   const again = await cluster.outcome(leader.node.join(`node-${other.name}`, other.name));
@@ -186,7 +186,7 @@ test("a node that is a member gets its id again; with an empty log it gets anoth
 });
 
 test("changes that are asked for at once are made one after the other", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const gone = cluster.others(leader)[0]!;
   const all = Promise.all([
@@ -212,7 +212,7 @@ test("changes that are asked for at once are made one after the other", async (t
 });
 
 test("a member that comes back at another address is found there by all", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const moved = cluster.others(leader)[0]!;
   cluster.kill(moved.name);
@@ -227,7 +227,7 @@ test("a member that comes back at another address is found there by all", async 
 });
 
 test("a single member that restarts at another address records it in the log", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   cluster.kill("a");
   const { node } = await cluster.start("a", { kind: "restart" }, "elsewhere");
   await cluster.until(() => node.members()[0]?.address === "elsewhere", "it is known");
@@ -237,7 +237,7 @@ test("a single member that restarts at another address records it in the log", a
 
 for (const who of ["leader", "follower"] as const) {
   test(`a ${who} whose address changes while it runs is found there by all`, async (t) => {
-    const cluster = await TestCluster.of(3);
+    const cluster = await RaftGroup.of(3);
     const leader = cluster.leader!;
     const moved = who === "leader" ? leader : cluster.others(leader)[0]!;
     moved.node.setAddress("elsewhere");
@@ -251,7 +251,7 @@ for (const who of ["leader", "follower"] as const) {
 }
 
 test("without learners a joiner votes at once, as SwarmKit has it", async (t) => {
-  const cluster = new TestCluster({ learnersFirst: false });
+  const cluster = new RaftGroup({ learnersFirst: false });
   await cluster.begin("a");
   const { node } = cluster.get("a");
   await cluster.outcome(node.join("node-b", "b"));
@@ -260,7 +260,7 @@ test("without learners a joiner votes at once, as SwarmKit has it", async (t) =>
 });
 
 test("no further voter is added while one that never started is unreachable", async (t) => {
-  const cluster = new TestCluster({ learnersFirst: false });
+  const cluster = new RaftGroup({ learnersFirst: false });
   await cluster.begin("a");
   await cluster.join("b");
   const { node } = cluster.leader!;

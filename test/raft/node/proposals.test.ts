@@ -1,6 +1,6 @@
 import test from "ava";
 import { Proposals } from "../../../src/raft/node/proposals.js";
-import { TestCluster } from "./test-cluster.js";
+import { RaftGroup } from "./raft-group.js";
 
 test("a re-elected leader rejects its unapplied proposals of an earlier term", async (t) => {
   const proposals = new Proposals<string>();
@@ -26,7 +26,7 @@ test("of two proposals at the same index, only that of the earlier term is rejec
 });
 
 test("with a round trip of 150 ms, each concurrent client commits about one write per round trip", async (t) => {
-  const cluster = await TestCluster.of(3, { electionTicks: 20 });
+  const cluster = await RaftGroup.of(3, { electionTicks: 20 });
   const roundTripMs = 150;
   const inFlight = 64;
   const spanMs = 6000;

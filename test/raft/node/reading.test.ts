@@ -1,10 +1,10 @@
 import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { SeededRandom } from "../../simulation/random.js";
-import { TestCluster } from "./test-cluster.js";
+import { RaftGroup } from "./raft-group.js";
 
 test("after a barrier every member has all that was acknowledged before", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   for (let i = 0; i < 10; i++) {
     await cluster.write(`value ${i}`);
     for (const { node, machine } of cluster.members.values()) {
@@ -16,7 +16,7 @@ test("after a barrier every member has all that was acknowledged before", async 
 });
 
 test("reads of one turn share one round", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const follower = cluster.others(cluster.leader!)[0]!;
   const asked = () => cluster.board.sent.get(MessageType.MsgReadIndex) ?? 0;
   const before = asked();
@@ -26,7 +26,7 @@ test("reads of one turn share one round", async (t) => {
 });
 
 test("a leader that does not know it was deposed serves no stale read", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const old = cluster.leader!;
   await cluster.write("old");
   cluster.isolate(old);
@@ -41,7 +41,7 @@ test("a leader that does not know it was deposed serves no stale read", async (t
 
 for (let seed = 1; seed <= 10; seed++) {
   test(`reads stay linearizable while leaders come and go (seed ${seed})`, async (t) => {
-    const cluster = await TestCluster.of(3);
+    const cluster = await RaftGroup.of(3);
     const random = new SeededRandom(seed);
     let acknowledged = 0;
     let reads = 0;
@@ -93,7 +93,7 @@ for (let seed = 1; seed <= 10; seed++) {
 }
 
 test("waiting for an index resolves when it is applied, or times out", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const follower = cluster.others(leader)[0]!;
   const index = leader.node.nextIndex!;

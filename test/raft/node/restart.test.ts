@@ -1,9 +1,9 @@
 import test from "ava";
 import { RaftStartError } from "../../../src/raft/node/boot.js";
-import { TestCluster } from "./test-cluster.js";
+import { RaftGroup } from "./raft-group.js";
 
 test("a single member recovers its state after a restart, and leads at once", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   for (const value of ["one", "two"]) await cluster.write(value);
   const { id } = cluster.get("a").node;
   cluster.kill("a");
@@ -16,7 +16,7 @@ test("a single member recovers its state after a restart, and leads at once", as
 });
 
 test("all three restart, and nothing that was acknowledged is lost", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   for (let i = 0; i < 20; i++) await cluster.write(`value ${i}`);
   for (const name of "abc") cluster.kill(name);
   for (const name of "abc") await cluster.start(name, { kind: "restart" });
@@ -28,7 +28,7 @@ test("all three restart, and nothing that was acknowledged is lost", async (t) =
 });
 
 test("bootstrap and join count only for a new log", async (t) => {
-  const cluster = await TestCluster.of(2);
+  const cluster = await RaftGroup.of(2);
   await cluster.write("kept");
   const ids = ["a", "b"].map((name) => cluster.get(name).node.id);
   for (const name of "ab") cluster.kill(name);
@@ -44,14 +44,14 @@ test("bootstrap and join count only for a new log", async (t) => {
 });
 
 test("there is nothing to restart, or to force, without a log", async (t) => {
-  const cluster = new TestCluster();
+  const cluster = new RaftGroup();
   for (const kind of ["restart", "force-new-cluster"] as const) {
     await t.throwsAsync(cluster.start("a", { kind }), { instanceOf: RaftStartError, message: /no Raft log/ });
   }
 });
 
 test("the log of another node is rejected", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   cluster.kill("a");
   cluster.moveDisk("a", "b");
   await t.throwsAsync(cluster.start("b", { kind: "restart" }), { instanceOf: RaftStartError, message: /node-a/ });
@@ -59,7 +59,7 @@ test("the log of another node is rejected", async (t) => {
 
 for (const snapshotEntries of [10, 10_000]) {
   test(`one survivor of three is a cluster of its own by force, and has all (snapshot after ${snapshotEntries})`, async (t) => {
-    const cluster = await TestCluster.of(3, { snapshotEntries, keepEntries: 2 });
+    const cluster = await RaftGroup.of(3, { snapshotEntries, keepEntries: 2 });
     for (let i = 0; i < 25; i++) await cluster.write(`value ${i}`);
     await cluster.agree(t);
     const survivor = cluster.others(cluster.leader!)[0]!.name;
@@ -94,7 +94,7 @@ for (const snapshotEntries of [10, 10_000]) {
 }
 
 test("force-new-cluster keeps entries not known to be committed, since they may have been acknowledged", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const leader = cluster.leader!;
   const survivor = cluster.others(leader)[0]!;
   await cluster.agree(t);

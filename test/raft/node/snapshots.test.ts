@@ -1,15 +1,15 @@
 import test from "ava";
+import { RaftGroup } from "./raft-group.js";
 import { storageWithOverrides } from "./storage-overrides.js";
-import { TestCluster } from "./test-cluster.js";
 
 const SMALL = { snapshotEntries: 20, keepEntries: 3, keepEntriesForFollowers: 10 };
 
-async function writeMany(cluster: TestCluster, count: number): Promise<void> {
+async function writeMany(cluster: RaftGroup, count: number): Promise<void> {
   for (let i = 0; i < count; i++) await cluster.write(`value ${i}`);
 }
 
 test("a snapshot is made after the configured number of entries, and the log is compacted", async (t) => {
-  const cluster = await TestCluster.of(1, SMALL);
+  const cluster = await RaftGroup.of(1, SMALL);
   await writeMany(cluster, 50);
   const { machine, log } = cluster.get("a").node.status();
   t.true(log.snapshotIndex >= 40);
@@ -27,7 +27,7 @@ test("a snapshot is made after the configured number of entries, and the log is 
 });
 
 test("a snapshot is made after the configured number of bytes", async (t) => {
-  const cluster = await TestCluster.of(1, { snapshotBytes: 10_000 });
+  const cluster = await RaftGroup.of(1, { snapshotBytes: 10_000 });
   const { node } = cluster.get("a");
   await cluster.write("x".repeat(4000));
   t.is(node.status().log.snapshotIndex, 0);
@@ -37,7 +37,7 @@ test("a snapshot is made after the configured number of bytes", async (t) => {
 });
 
 test("a snapshot on demand reports its cost, and repeating it is a no-op", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   await writeMany(cluster, 5);
   const { node } = cluster.get("a");
   const [one, same] = await cluster.outcome(Promise.all([node.takeSnapshot(), node.takeSnapshot()]));
@@ -49,7 +49,7 @@ test("a snapshot on demand reports its cost, and repeating it is a no-op", async
 });
 
 test("a follower that is too far behind gets a snapshot, and then the log", async (t) => {
-  const cluster = await TestCluster.of(3, SMALL);
+  const cluster = await RaftGroup.of(3, SMALL);
   const leader = cluster.leader!;
   const slow = cluster.others(leader)[0]!;
   cluster.isolate(slow);
@@ -68,7 +68,7 @@ test("a follower that is too far behind gets a snapshot, and then the log", asyn
 });
 
 test("a follower that is slightly behind needs no snapshot", async (t) => {
-  const cluster = await TestCluster.of(3, { ...SMALL, keepEntriesForFollowers: 1000 });
+  const cluster = await RaftGroup.of(3, { ...SMALL, keepEntriesForFollowers: 1000 });
   await writeMany(cluster, 30);
   await cluster.agree(t);
   const slow = cluster.others(cluster.leader!)[0]!;
@@ -81,7 +81,7 @@ test("a follower that is slightly behind needs no snapshot", async (t) => {
 });
 
 test("a new member is brought up by a snapshot, members and removed ids included", async (t) => {
-  const cluster = await TestCluster.of(3, SMALL);
+  const cluster = await RaftGroup.of(3, SMALL);
   const leader = cluster.leader!;
   const gone = cluster.others(leader)[0]!;
   await cluster.outcome(leader.node.removeMember(gone.node.id));
@@ -99,7 +99,7 @@ test("a new member is brought up by a snapshot, members and removed ids included
 test("a snapshot that breaks off leaves nothing, and is sent again", async (t) => {
   const left: string[] = [];
   let breaks = 1;
-  const cluster = new TestCluster(SMALL, (name, storage) =>
+  const cluster = new RaftGroup(SMALL, (name, storage) =>
     storageWithOverrides(storage, {
       readSnapshot: async function* (index) {
         for await (const chunk of storage.readSnapshot(index)) {
@@ -135,7 +135,7 @@ test("a snapshot that breaks off leaves nothing, and is sent again", async (t) =
 });
 
 test("a large state that changes fast is not written over and over", async (t) => {
-  const cluster = await TestCluster.of(1, SMALL);
+  const cluster = await RaftGroup.of(1, SMALL);
   const { node } = cluster.get("a");
   await cluster.write("x".repeat(10_000));
   await writeMany(cluster, 25);

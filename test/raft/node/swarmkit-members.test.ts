@@ -1,16 +1,16 @@
 /** What a group does differently for SwarmKit's managers. The members here only pass for such; test/interop has real ones. */
 import test from "ava";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
-import { TestCluster, type TestMember } from "./test-cluster.js";
+import { RaftGroup, type TestMember } from "./raft-group.js";
 
-function joinAsSwarmKit(cluster: TestCluster, name: string): Promise<TestMember> {
+function joinAsSwarmKit(cluster: RaftGroup, name: string): Promise<TestMember> {
   cluster.board.swarmKit.add(name);
   const request = () => cluster.leader!.node.join(`node-${name}`, name, { isSwarmKit: true });
   return cluster.start(name, { kind: "join", request });
 }
 
 test("SwarmKit begins with a snapshot that lists it, and gets no entry that has added a learner", async (t) => {
-  const cluster = await TestCluster.of(2);
+  const cluster = await RaftGroup.of(2);
   await cluster.write("before");
   const lastBefore = cluster.leader!.node.appliedIndex;
   const { node } = await joinAsSwarmKit(cluster, "d");
@@ -22,7 +22,7 @@ test("SwarmKit begins with a snapshot that lists it, and gets no entry that has 
 });
 
 test("SwarmKit does not join while a learner is catching up", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const { node } = cluster.get("a");
   await cluster.outcome(node.join("node-x", "x"));
   await t.throwsAsync(cluster.outcome(node.join("node-d", "d", { isSwarmKit: true })), {
@@ -32,7 +32,7 @@ test("SwarmKit does not join while a learner is catching up", async (t) => {
 });
 
 test("followers outlast the second between two heartbeats of SwarmKit, until it has left", async (t) => {
-  const cluster = await TestCluster.of(2);
+  const cluster = await RaftGroup.of(2);
   const docker = await joinAsSwarmKit(cluster, "d");
   await cluster.agree(t);
   await cluster.outcome(docker.node.takeLeadership());
@@ -51,7 +51,7 @@ test("followers outlast the second between two heartbeats of SwarmKit, until it 
 });
 
 test("a leader hands over to SwarmKit only when no other member is reachable", async (t) => {
-  const cluster = await TestCluster.of(1);
+  const cluster = await RaftGroup.of(1);
   const docker = await joinAsSwarmKit(cluster, "d");
   await cluster.agree(t);
   const a = cluster.get("a");
@@ -70,7 +70,7 @@ test("a leader hands over to SwarmKit only when no other member is reachable", a
 });
 
 test("a request for the leadership is repeated, and fails when the leader never gets it", async (t) => {
-  const cluster = await TestCluster.of(3);
+  const cluster = await RaftGroup.of(3);
   const { node } = cluster.others(cluster.leader!)[0]!;
   await cluster.agree(t);
   cluster.board.lost.add(MessageType.MsgTransferLeader);

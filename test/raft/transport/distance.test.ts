@@ -2,9 +2,10 @@
 
 import { connect, createServer, type Socket } from "node:net";
 import test, { type ExecutionContext } from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { MANAGER_WINDOW_BYTES } from "../../../src/rpc/transport-options.js";
 import type { Clock } from "../../../src/store/clock.js";
-import { startMember, until } from "./members.js";
+import { startMember } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 
 const ONE_WAY_MS = 75;
@@ -38,10 +39,7 @@ async function sendFar(t: ExecutionContext, windowBytes?: number): Promise<numbe
   const a = await startMember(t, "1");
   const b = await startMember(t, "2", windowBytes ? { windowBytes } : {});
   a.transport.setPeer("2", await far(t, a.clock, b.address));
-  await until(
-    () => b.told.received.length > 0,
-    () => a.transport.send([heartbeat("1", "2")]),
-  );
+  await until(() => b.told.received.length > 0, { meanwhile: () => a.transport.send([heartbeat("1", "2")]) });
   const begun = a.clock.now();
   a.transport.send([app("1", "2", 1, ENTRY)]);
   const hasArrived = () => b.told.received.some(({ entries }) => entries[0]?.Data.length === ENTRY.length);

@@ -1,6 +1,7 @@
 import { createServer, type Socket } from "node:net";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import {
   type RaftBatch,
@@ -9,7 +10,7 @@ import {
 } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { selfSignedCertificate } from "../../../src/security/pki/self-signed.js";
 import { serverCredentials, skipVerifyCredentials } from "../../../src/security/transport.js";
-import { isConnected, serve, startMember, until } from "./members.js";
+import { isConnected, serve, startMember } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 
 test("messages arrive in order, over TLS, and say where their sender is", async (t) => {
@@ -62,19 +63,19 @@ test("an unreachable peer is reported, and gets messages once it returns at the 
   const b = await startMember(t, "2");
   a.transport.setPeer("2", b.address);
   const say = () => a.transport.send([heartbeat("1", "2")]);
-  await until(() => b.told.received.length > 0, say);
+  await until(() => b.told.received.length > 0, { meanwhile: say });
 
   b.stopServer();
-  await until(() => a.told.unreachable.length > 0 && !isConnected(a, "2"), say);
+  await until(() => a.told.unreachable.length > 0 && !isConnected(a, "2"), { meanwhile: say });
   b.told.received.length = 0;
   await b.startServer();
-  await until(() => b.told.received.length > 0, say);
+  await until(() => b.told.received.length > 0, { meanwhile: say });
 
   b.stopServer();
-  await until(() => !isConnected(a, "2"), say);
+  await until(() => !isConnected(a, "2"), { meanwhile: say });
   const moved = await startMember(t, "2");
   a.transport.setPeer("2", moved.address);
-  await until(() => moved.told.received.length > 0, say);
+  await until(() => moved.told.received.length > 0, { meanwhile: say });
   t.like(a.transport.peers(), [{ id: "2", address: moved.address, connected: true }]);
   // One line is logged when the connection breaks, not one per retry.
   t.is(a.logged.filter((line) => line.includes(`lost the connection to member 2 at ${b.address}`)).length, 2);
@@ -91,9 +92,8 @@ test("what is queued for a dead peer stays bounded, is dropped and counted, and 
   a.transport.setPeer("3", nobody.address);
   const data = Buffer.alloc(1000);
   let index = 0;
-  await until(
-    () => alive.told.received.length > 500,
-    () => {
+  await until(() => alive.told.received.length > 500, {
+    meanwhile: () => {
       for (let i = 0; i < 50; i++) {
         index++;
         a.transport.send([app("1", "2", index, data), app("1", "3", index, data)]);
@@ -101,7 +101,7 @@ test("what is queued for a dead peer stays bounded, is dropped and counted, and 
       const dead = a.transport.peers().find(({ id }) => id === "3");
       t.true(dead!.queuedBytes <= limits.queueBytes && dead!.queuedMessages <= limits.queueMessages);
     },
-  );
+  });
   const dead = a.transport.peers().find(({ id }) => id === "3");
   t.true(dead!.droppedMessages > 0);
   t.is(a.told.unreachable.filter((id) => id === "3").length, 1, "reported once in the interval");
@@ -139,13 +139,12 @@ test("a peer that does not read holds only its queue, and heartbeats do not wait
   await until(() => isConnected(a, "2") && isConnected(a, "3"));
   const data = Buffer.alloc(32 << 10);
   let index = 0;
-  await until(
-    () => a.transport.peers()[0]!.droppedMessages > 0,
-    () => {
+  await until(() => a.transport.peers()[0]!.droppedMessages > 0, {
+    meanwhile: () => {
       index++;
       a.transport.send([app("1", "2", index, data)]);
     },
-  );
+  });
   const { queuedMessages, queuedBytes } = a.transport.peers()[0]!;
   t.true(queuedBytes <= limits.queueBytes);
   t.true(a.told.unreachable.includes("2"));
@@ -183,10 +182,7 @@ test("the connection to a peer that acknowledges no batches is reopened", async 
     },
   });
   a.transport.setPeer("2", address);
-  await until(
-    () => streams >= 3,
-    () => a.transport.send([heartbeat("1", "2")]),
-  );
+  await until(() => streams >= 3, { meanwhile: () => a.transport.send([heartbeat("1", "2")]) });
   t.true(a.told.unreachable.includes("2"));
   t.true(a.logged.some((line) => line.includes("no acknowledgment within 50 ms")));
 });
@@ -231,10 +227,7 @@ test("a removed member is told so, on its stream and when it is itself being rem
   a.transport.setPeer("2", b.address);
   await until(() => isConnected(a, "2"));
   removed.add("1");
-  await until(
-    () => a.told.removedBy.includes("2"),
-    () => a.transport.send([heartbeat("1", "2")]),
-  );
+  await until(() => a.told.removedBy.includes("2"), { meanwhile: () => a.transport.send([heartbeat("1", "2")]) });
   t.deepEqual(b.told.received, []);
 });
 
@@ -261,9 +254,9 @@ test("a member that does not run yet answers UNAVAILABLE, and gets messages once
   t.regex(a.logged[0]!, /member 2 at .* is unreachable: this manager is not running yet/);
   b.services.setHandler(b.handler);
   const say = () => a.transport.send([heartbeat("1", "2")]);
-  await until(() => b.told.received.length > 0, say);
+  await until(() => b.told.received.length > 0, { meanwhile: say });
   b.services.setHandler(undefined);
-  await until(() => !isConnected(a, "2"), say);
+  await until(() => !isConnected(a, "2"), { meanwhile: say });
   t.is(a.logged.filter((line) => /lost the .*: this manager is not running yet/.test(line)).length, 1);
 });
 
@@ -275,9 +268,6 @@ test("an incoming connection from a peer ends the reconnect backoff", async (t) 
   await until(() => a.told.unreachable.length > 0);
   await b.startServer();
   a.transport.nudge("2");
-  await until(
-    () => b.told.received.length > 0,
-    () => a.transport.send([heartbeat("1", "2")]),
-  );
+  await until(() => b.told.received.length > 0, { meanwhile: () => a.transport.send([heartbeat("1", "2")]) });
   t.true(isConnected(a, "2"));
 });

@@ -9,7 +9,6 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
-import { until as untilSo } from "../../../scripts/fabric/poll.js";
 import type { Message } from "../../../src/api/generated/raftpb/raft.js";
 import { GrpcTransport } from "../../../src/raft/transport/grpc-transport.js";
 import type { TransportLimits } from "../../../src/raft/transport/limits.js";
@@ -144,14 +143,6 @@ export function openClient(t: ExecutionContext, address: string): Client {
 function listen(server: Server, address: string, credentials: ServerCredentials): Promise<number> {
   return new Promise((resolve, reject) => {
     server.bindAsync(address, credentials, (error, bound) => (error ? reject(error) : resolve(bound)));
-  });
-}
-
-/** Polls until the condition holds. @param meanwhile runs before each check @throws on timeout, with the condition's source text */
-export function until(condition: () => boolean, meanwhile: () => void = () => {}): Promise<void> {
-  return untilSo(String(condition), () => {
-    meanwhile();
-    return condition();
   });
 }
 

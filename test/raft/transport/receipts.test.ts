@@ -1,6 +1,7 @@
 /** Tests how both sides detect that a connection is alive, with a clock that the test advances. */
 import { Metadata, type ServerDuplexStream } from "@grpc/grpc-js";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { RaftBatch, type RaftBatchReceipt, RaftTransportService } from "../../../src/api/generated/tswarm/v1/raft.js";
 import { batchHead } from "../../../src/raft/transport/batch-writer.js";
 import { DEFAULT_LIMITS, RECEIPT_INTERVAL_MS } from "../../../src/raft/transport/limits.js";
@@ -8,7 +9,7 @@ import { MessageStream, type StreamEnd } from "../../../src/raft/transport/messa
 import { Outbox } from "../../../src/raft/transport/outbox.js";
 import { RaftServices } from "../../../src/raft/transport/raft-services.js";
 import { ManualClock } from "../../manager/manual-clock.js";
-import { openClient, serve, startMember, until } from "./members.js";
+import { openClient, serve, startMember } from "./members.js";
 import { app, heartbeat } from "./messages.js";
 
 test("a stream lives as long as receipts come for what is sent, and no longer", async (t) => {

@@ -1,7 +1,8 @@
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import { type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { snapshotPieces } from "../../../src/raft/transport/snapshot-upload.js";
-import { type MemberOptions, startMember, until } from "./members.js";
+import { type MemberOptions, startMember } from "./members.js";
 import { heartbeat, message } from "./messages.js";
 
 const MIB = 1 << 20;
@@ -72,10 +73,7 @@ test("50 MB go to a slow receiver with little of it in memory at any moment; mes
   a.transport.send([snapshotMessage("1", "2")]);
   await until(() => to.taken.bytes > 0);
   const before = b.told.received.length;
-  await until(
-    () => b.told.received.length > before,
-    () => a.transport.send([heartbeat("1", "2")]),
-  );
+  await until(() => b.told.received.length > before, { meanwhile: () => a.transport.send([heartbeat("1", "2")]) });
   t.true(to.taken.bytes < 50 * MIB, "the snapshot is still on its way");
   await until(() => a.told.snapshots.length > 0);
   t.deepEqual(a.told.snapshots, [{ id: "2", delivered: true }]);

@@ -2,6 +2,7 @@
 import type { ServerReadableStream, ServerUnaryCall, ServiceError, sendUnaryData } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import test from "ava";
+import { until } from "../../../scripts/fabric/poll.js";
 import {
   type ProcessRaftMessageRequest,
   RaftService,
@@ -9,7 +10,7 @@ import {
 } from "../../../src/api/generated/docker/swarmkit/v1/raft.js";
 import { type Message, MessageType } from "../../../src/api/generated/raftpb/raft.js";
 import { callUnary } from "../../../src/rpc/client-call.js";
-import { openClient, serve, startMember, until } from "./members.js";
+import { openClient, serve, startMember } from "./members.js";
 import { app, heartbeat, message } from "./messages.js";
 
 const MIB = 1 << 20;
@@ -120,11 +121,11 @@ test("the peer's protocol is detected again for each connection", async (t) => {
   const a = await startMember(t, "1");
   a.transport.setPeer("2", b.address);
   const say = () => a.transport.send([heartbeat("1", "2")]);
-  await until(() => b.told.received.length > 0, say);
+  await until(() => b.told.received.length > 0, { meanwhile: say });
   t.is(a.transport.peers()[0]?.protocol, "rpc");
   const upgraded = await startMember(t, "2");
   a.transport.setPeer("2", upgraded.address);
-  await until(() => upgraded.told.received.length > 0, say);
+  await until(() => upgraded.told.received.length > 0, { meanwhile: say });
   t.is(a.transport.peers()[0]?.protocol, "stream");
 });
 

@@ -14,7 +14,7 @@ function pathTo(nodeId: string, addresses = [nodeId], sandboxIds = ["ingress"], 
 
 const nodes = (count: number) => Array.from({ length: count }, (_, index) => pathTo(`n${index}`));
 
-class World {
+class MonitoredPaths {
   readonly random: SeededRandom;
   readonly monitor: PathMonitor;
   nowMs = 0;
@@ -70,7 +70,7 @@ class World {
 
 test("a dead node is left before TCP repeats a SYN, wherever in a round it dies", (t) => {
   for (let offsetMs = 0; offsetMs < ROUND_MS; offsetMs += 25) {
-    const world = new World(nodes(10)).run(5000 + offsetMs);
+    const world = new MonitoredPaths(nodes(10)).run(5000 + offsetMs);
     world.dead.add("n3");
     const tookMs = world.untilChange();
     t.true(tookMs >= 600 && tookMs <= 900, `${tookMs} ms`);
@@ -80,7 +80,7 @@ test("a dead node is left before TCP repeats a SYN, wherever in a round it dies"
 
 test("after a late round, rounds return to the multiples of their interval, and a death is found as fast meanwhile", (t) => {
   for (let lateMs = 10; lateMs < ROUND_MS; lateMs += 40) {
-    const late = () => new World(nodes(2)).run(4900).run(100, () => lateMs);
+    const late = () => new MonitoredPaths(nodes(2)).run(4900).run(100, () => lateMs);
     const world = late().run(ROUND_MS + lateMs);
     world.dead.add("n1");
     t.true(world.untilChange() <= 900);
@@ -93,7 +93,7 @@ test("after a late round, rounds return to the multiples of their interval, and 
 });
 
 test("an outage of half a second changes nothing", (t) => {
-  const world = new World(nodes(2)).run(4990);
+  const world = new MonitoredPaths(nodes(2)).run(4990);
   world.dead.add("n0");
   world.run(500).dead.clear();
   t.deepEqual(world.run(MINUTE_MS).story, []);
@@ -104,7 +104,7 @@ for (const [loss, minutes] of [
   [0.05, 10],
 ] as const) {
   test(`with ${loss * 100} % loss each way and a stalling agent, no node is left in ${minutes} minutes`, (t) => {
-    const world = new World(nodes(10));
+    const world = new MonitoredPaths(nodes(10));
     world.delayOf = () => (world.random.next() < 1 - (1 - loss) ** 2 ? undefined : 1);
     const stallMs = () => (world.random.next() < 0.05 ? world.random.next() * 5000 : 0);
     t.deepEqual(world.run(minutes * MINUTE_MS, stallMs).story, []);
@@ -112,7 +112,7 @@ for (const [loss, minutes] of [
 }
 
 test("a node that answers after 700 ms is used, and is left when it dies", (t) => {
-  const world = new World(nodes(1));
+  const world = new MonitoredPaths(nodes(1));
   world.delayOf = () => 700;
   t.deepEqual(world.run(MINUTE_MS).story, []);
   t.true(world.probes < 260, "it is not probed more often than a near one");
@@ -121,7 +121,7 @@ test("a node that answers after 700 ms is used, and is left when it dies", (t) =
 });
 
 test("a path that flaps is held back for longer each time, and forgiven after a quiet minute", (t) => {
-  const world = new World(nodes(1)).run(5000);
+  const world = new MonitoredPaths(nodes(1)).run(5000);
   const flap = () => {
     world.dead.add("n0");
     world.untilChange();
@@ -134,7 +134,7 @@ test("a path that flaps is held back for longer each time, and forgiven after a 
 });
 
 test("a path that fails again while it is held back is not used in between", (t) => {
-  const world = new World(nodes(1)).run(5000);
+  const world = new MonitoredPaths(nodes(1)).run(5000);
   for (let round = 0; round < 10; round++) {
     world.dead.add("n0");
     world.run(2000).dead.clear();
@@ -144,7 +144,7 @@ test("a path that fails again while it is held back is not used in between", (t)
 });
 
 test("a new path has three seconds to answer, and is used at once when it does", (t) => {
-  const world = new World(nodes(1));
+  const world = new MonitoredPaths(nodes(1));
   world.dead.add("n0");
   t.is(Math.floor(world.untilChange() / 1000), 3);
   t.like(world.monitor.report(world.nowMs).broken, [{ nodeId: "n0", hasAnswered: false }]);
@@ -153,7 +153,7 @@ test("a new path has three seconds to answer, and is used at once when it does",
 });
 
 test("tasks that ignore echo requests, here or there, do not condemn their node", (t) => {
-  const world = new World([pathTo("n0", ["deaf", "hearing"], ["walled", "open"])]);
+  const world = new MonitoredPaths([pathTo("n0", ["deaf", "hearing"], ["walled", "open"])]);
   world.delayOf = ({ address, sandboxId }) => (address === "hearing" && sandboxId === "open" ? 1 : undefined);
   world.run(10_000).changes.length = 0;
   t.like(world.run(MINUTE_MS).monitor.statuses(world.nowMs), [{ state: "reachable" }]);
@@ -161,14 +161,14 @@ test("tasks that ignore echo requests, here or there, do not condemn their node"
 });
 
 test("a sandbox that cannot send says nothing about other nodes", (t) => {
-  const world = new World(nodes(3)).run(5000);
+  const world = new MonitoredPaths(nodes(3)).run(5000);
   world.delayOf = () => undefined;
   world.failedSandboxIds.add("ingress");
   t.deepEqual(world.run(MINUTE_MS).story, []);
 });
 
 test("a thousand nodes cost 8 probes a second, and a rumour finds the dead one in about a second", (t) => {
-  const world = new World(nodes(1000)).run(30_000);
+  const world = new MonitoredPaths(nodes(1000)).run(30_000);
   t.is(Math.round(world.probes / 30), 8);
   world.dead.add("n100");
   world.monitor.rumour("n100");
@@ -178,7 +178,7 @@ test("a thousand nodes cost 8 probes a second, and a rumour finds the dead one i
 
 test("rumours about every node take none out, and hide no death", (t) => {
   const paths = nodes(100);
-  const world = new World(paths).run(5000);
+  const world = new MonitoredPaths(paths).run(5000);
   world.dead.add("n50");
   world.probes = 0;
   for (let round = 0; round < 100; round++) {
@@ -190,7 +190,7 @@ test("rumours about every node take none out, and hide no death", (t) => {
 });
 
 test("a node that is cut off from hundreds leaves them all, at a bounded rate", (t) => {
-  const world = new World(nodes(300)).run(30_000);
+  const world = new MonitoredPaths(nodes(300)).run(30_000);
   world.delayOf = () => undefined;
   world.probes = 0;
   t.is(world.run(30_000).changes.length, 300);
@@ -201,7 +201,7 @@ test("a node that is cut off from hundreds leaves them all, at a bounded rate", 
 test("a report tells a broken kind of path from a dead node, and a dropped path leaves it", (t) => {
   const encrypted = (nodeId: string) => pathTo(nodeId, [`${nodeId} esp`], ["task"], PathKind.PATH_IPSEC);
   const paths = [...nodes(2), encrypted("n0")];
-  const world = new World(paths).run(4990);
+  const world = new MonitoredPaths(paths).run(4990);
   world.dead.add("n0 esp").add("n1");
   world.run(2010);
   t.deepEqual(world.monitor.report(world.nowMs), {
@@ -215,12 +215,12 @@ test("a report tells a broken kind of path from a dead node, and a dropped path 
   t.false(world.monitor.isUnreachable(encrypted("n0")));
 });
 
-const lossOf = ({ monitor, nowMs }: World) => monitor.statuses(nowMs)[0]!.loss ?? { probes: 0, lost: 0 };
+const lossOf = ({ monitor, nowMs }: MonitoredPaths) => monitor.statuses(nowMs)[0]!.loss ?? { probes: 0, lost: 0 };
 
 for (const addresses of [["n0"], ["n0", "task1", "task2"]]) {
   test(`a loss of 15 % is measured through ${addresses.length} routes, and forgotten when it ends`, (t) => {
     const losses = Array.from({ length: 20 }, (_, seed) => {
-      const world = new World([pathTo("n0", addresses)], seed + 1).run(5 * MINUTE_MS);
+      const world = new MonitoredPaths([pathTo("n0", addresses)], seed + 1).run(5 * MINUTE_MS);
       world.delayOf = () => (world.random.next() < 0.15 ? undefined : 1);
       const loss = lossOf(world.run(1.5 * MINUTE_MS));
       t.true(isLastingLoss(loss), JSON.stringify(loss));
@@ -233,13 +233,13 @@ for (const addresses of [["n0"], ["n0", "task1", "task2"]]) {
 }
 
 test("late answers and a stalled agent are no loss", (t) => {
-  const world = new World(nodes(2));
+  const world = new MonitoredPaths(nodes(2));
   world.delayOf = () => 900;
   for (let turn = 0; turn < 20; turn++) t.is(lossOf(world.run(20_000, () => 3000 * world.random.next() ** 4)).lost, 0);
 });
 
 test("a node that restarts every minute is no lasting loss", (t) => {
-  const world = new World(nodes(1));
+  const world = new MonitoredPaths(nodes(1));
   for (let turn = 0; turn < 20; turn++) {
     world.run(MINUTE_MS).dead.add("n0");
     world.run(300 + 1130 * turn).dead.clear();
@@ -249,7 +249,7 @@ test("a node that restarts every minute is no lasting loss", (t) => {
 
 test("tasks that end one after another are no loss", (t) => {
   const tasks = Array.from({ length: 40 }, (_, at) => `task${at}`);
-  const world = new World([pathTo("n0", tasks)]);
+  const world = new MonitoredPaths([pathTo("n0", tasks)]);
   for (const [at, task] of tasks.slice(0, -2).entries()) {
     world.run(2000).dead.add(task);
     world.run(1000).monitor.setPaths([pathTo("n0", tasks.slice(at + 1))], world.nowMs);

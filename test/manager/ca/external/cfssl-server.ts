@@ -4,14 +4,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import type { ExecutionContext } from "ava";
-import { LoadAwareDeadline } from "../../../../scripts/fabric/poll.js";
+import { until } from "../../../../scripts/fabric/poll.js";
 import type { NodeCertificate } from "../../../../src/security/node-certificate/node-certificate.js";
 import type { CertifiedKey } from "../../../../src/security/pki/private-key.js";
 import { OpenSsl, P256 } from "../../../security/pki/openssl.js";
 import { freePort } from "./free-port.js";
 
 const PATIENCE_MS = 30_000;
-const PAUSE_MS = 50;
 
 export const CFSSL_CONFIG = {
   signing: {
@@ -96,11 +95,12 @@ export class CfsslServer {
   }
 
   async #untilItListens(what: string): Promise<void> {
-    const deadline = new LoadAwareDeadline(PATIENCE_MS);
-    while (!(await this.#listens())) {
-      if (deadline.isOver || this.#child.exitCode !== null) throw new Error(`cfssl (${what}): ${this.#said}`);
-      await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-    }
+    const listens = async () => {
+      if (await this.#listens()) return true;
+      if (this.#child.exitCode !== null) throw new Error(`cfssl (${what}): ${this.#said}`);
+      return false;
+    };
+    await until(`cfssl (${what}) listens`, listens, { limitMs: PATIENCE_MS, explain: () => this.#said });
   }
 
   #listens(): Promise<boolean> {

@@ -211,8 +211,8 @@ export class Bed {
 
   /** Waits for a certificate, or for another one than `before`. */
   async untilServed(host: string, before = ""): Promise<X509Certificate> {
-    await until(`a certificate for ${host}`, () => ![before, ""].includes(this.pem(host))).catch((error: Error) => {
-      throw new Error(`${error.message}: ${JSON.stringify([this.status(host), this.lines])}`);
+    await until(`a certificate for ${host}`, () => ![before, ""].includes(this.pem(host)), {
+      explain: () => JSON.stringify([this.status(host), this.lines]),
     });
     return new X509Certificate(this.pem(host));
   }

@@ -25,7 +25,7 @@ export interface TestMember {
   die(): void;
 }
 
-export class TestCluster {
+export class RaftGroup {
   readonly time = new VirtualTime();
   readonly board = new Switchboard(this.time);
   readonly members = new Map<string, TestMember>();
@@ -43,8 +43,8 @@ export class TestCluster {
   }
 
   /** Starts a cluster of voters named a, b, c …. The first bootstraps it and the others join. */
-  static async of(count: number, settings: Partial<RaftSettings> = {}): Promise<TestCluster> {
-    const cluster = new TestCluster(settings);
+  static async of(count: number, settings: Partial<RaftSettings> = {}): Promise<RaftGroup> {
+    const cluster = new RaftGroup(settings);
     await cluster.begin("a");
     for (const name of "bcdefg".slice(0, count - 1)) await cluster.join(name);
     return cluster;
