@@ -30,9 +30,11 @@ export function ipvsSettings(release: string): readonly Sysctl[] {
 }
 
 /**
- * IPVS timeouts in seconds. Established TCP gets the five days of connection tracking, because the IPVS default of 15 minutes ends an
- * idle connection before its first keepalive, which comes after two hours. A half-closed connection gets an hour for its response. UDP
- * keeps the default.
+ * IPVS timeouts in seconds. Established TCP gets the five days of connection tracking, because the IPVS default of 15
+ * minutes ends an idle connection before its first keepalive, which comes after two hours. UDP keeps the default.
+ *
+ * `tcpFinS` is the timer of FIN_WAIT, in which the server has closed its side and the client may still send. When the
+ * client closes first, the state is CLOSE_WAIT, whose timer of 60 s cannot be set (ip_vs_proto_tcp.c).
  */
 const TIMEOUTS = { tcpS: 5 * 24 * 3600, tcpFinS: 3600, udpS: 300 } as const;
 
