@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
 import { buildPackage } from "../../scripts/package/build-package.js";
+import { probe } from "../kernel/probes.js";
 import { PROJECT } from "../sources.js";
 import { startSshd } from "../sshd.js";
 import { bootSshHosts, type Laptop, type SshHostsOptions } from "./ssh-hosts.js";
@@ -184,6 +185,25 @@ test.serial("setup says what is wrong with other people's machines, and opens ip
   t.is(await openPorts(second), "80\n2377\n7946\n");
   t.is(await openPorts(laptop.bed), "80\n");
   t.notRegex(await first.run("iptables -S INPUT"), /^-A INPUT -p udp/m);
+});
+
+test.serial("setup gives a cluster its load balancer, and names a node that does not use it", async (t) => {
+  const { beds, laptop } = await boot(t, { hosts: 2 });
+  const says = async (words: string, status: number, expected: RegExp) => {
+    const outcome = await laptop.attempt(`tsctl setup --package /bed/tswarm.deb root@host1 ${words}`);
+    t.regex(unwrapped(outcome.stderr), expected);
+    t.is(outcome.status, status, outcome.stderr);
+  };
+  await says("--load-balancer lvs", 2, /ipvs, nftables/);
+  if (probe("ipvs") === undefined) await says("--load-balancer ipvs --dry-run", 0, /Use the load balancer ipvs/);
+  else await says("--load-balancer ipvs", 1, /module ip_vs.*nothing was changed/s);
+  await says("--load-balancer nftables", 0, /Use the load balancer nftables/);
+  await says("--load-balancer auto", 1, /this cluster is set to nftables/);
+  await beds[1]!.run(`echo 'TSWARMD_FLAGS=--load-balancer=ipvs' >/etc/default/tswarmd`);
+  await says("root@host2 --load-balancer nftables", 1, /not on host2 .*tswarmd runs with --load-balancer ipvs/);
+  await beds[1]!.run(": >/etc/default/tswarmd; systemctl restart tswarmd");
+  await says("root@host2", 0, /Use the load balancer nftables/);
+  t.regex(await laptop.run("tsctl info"), /load balancer: +nftables$/im);
 });
 
 test.serial("setup is killed at every step, and continues each time", async (t) => {

@@ -8,12 +8,14 @@ import { patientConnection } from "../../client/patient-connection.js";
 import { poll } from "../../client/poll.js";
 import { SshError } from "../../client/ssh/failure.js";
 import { ENCRYPTION_NAMES } from "../../model/node-encryption.js";
+import { waitForSwitch } from "../cluster/load-balancer.js";
 import { CommandError, ExitCode } from "../failure.js";
 import { type Problem, problemsText } from "../hosts/problems.js";
 import type { HostProgress } from "../hosts/progress.js";
 import { INGRESS_ENABLE_COMMAND } from "../ingress/enable.js";
 import type { Action, Invocation } from "../invocation.js";
 import { NET_CHECK_COMMAND } from "../net/check/check.js";
+import { printWarnings } from "../render/warnings.js";
 import { whyNotReady } from "./cluster.js";
 import { ENCRYPTION_INIT_FLAGS, settleEncryption } from "./encryption.js";
 import {
@@ -46,7 +48,11 @@ export async function applySetup(setup: Setup): Promise<void> {
   const { terminal } = invocation;
   await onEach(setup, hosts, (host) => prepareHost(host, plan).then(() => host.show("prepared")));
   const founders = plan.isNew ? hosts.slice(0, 1) : [];
-  await onEach(setup, founders, (host) => createCluster(host, plan.encrypts ? ENCRYPTION_INIT_FLAGS : []));
+  const initFlags = [
+    ...(plan.encrypts ? ENCRYPTION_INIT_FLAGS : []),
+    ...(plan.loadBalancer === "auto" ? [] : ["--load-balancer", plan.loadBalancer]),
+  ];
+  await onEach(setup, founders, (host) => createCluster(host, initFlags));
   const connection = await invocation.connect();
   const reader = patientConnection(connection, waitOptions(invocation));
   const ids = new Map(hosts.map((host) => [host, host.plan.facts.node?.nodeId ?? ""]));
@@ -63,6 +69,7 @@ export async function applySetup(setup: Setup): Promise<void> {
   );
   await waitForNodes(setup, reader, ids, false);
   progress.end();
+  await checkLoadBalancer(setup, reader);
 
   const say = (text: string) => terminal.writeError(`${text}\n`);
   await withFirewallAdvice(setup, async () => {
@@ -96,6 +103,17 @@ export async function applySetup(setup: Setup): Promise<void> {
 function waitOptions({ terminal, settings }: Invocation) {
   const waitTimeoutMs = settings.waitTimeoutMs ?? READY_TIMEOUT_MS;
   return { now: () => terminal.now(), signal: new AbortController().signal, waitTimeoutMs };
+}
+
+/** Only a node that has tried the driver knows whether it works. @throws CommandError if the flag has asked for it */
+async function checkLoadBalancer({ invocation, plan, options }: Setup, connection: Connection): Promise<void> {
+  if (plan.loadBalancer === "auto") return;
+  try {
+    await waitForSwitch(invocation, connection, plan.loadBalancer);
+  } catch (error) {
+    if (options.loadBalancer || !(error instanceof CommandError)) throw error;
+    printWarnings(invocation.terminal, [error.message]);
+  }
 }
 
 /** Nodes need a moment to build a network that they have just got, so only the last attempt is shown. @throws CommandError */

@@ -10,6 +10,7 @@ import { getIngress } from "../../client/ingress/status.js";
 import { currentCluster, listNodes, nodeName } from "../../client/objects.js";
 import { encryptionDefaultOf } from "../../model/default-encryption.js";
 import { dataPathAddress } from "../../model/labels/node-labels.js";
+import { driverChoiceOf } from "../../model/load-balancing.js";
 import { canEncrypt } from "../../model/node-encryption.js";
 import { engineOf } from "../node/containers.js";
 import type { ClusterFacts } from "./plan.js";
@@ -38,6 +39,7 @@ export async function readCluster(connection: Connection, askedId: string): Prom
     dataPathPort: cluster.VXLANUDPPort,
     encryption: encryptionDefaultOf(cluster.spec),
     proxy: !settings?.isEnabled ? "none" : settings.constraints.length > 0 ? "some" : "all",
+    loadBalancer: driverChoiceOf(cluster.spec),
   };
 }
 

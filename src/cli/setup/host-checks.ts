@@ -89,6 +89,7 @@ export const PROGRAM_NAMES: Readonly<Record<string, string>> = {
   haproxy: "HAProxy",
   rsync: "rsync",
   restic: "restic",
+  iptables: "iptables",
 };
 
 /** Returns the package of the system's own repositories that has a program. Those of RHEL have neither Docker nor restic. */
@@ -96,5 +97,5 @@ export function packageOf({ system }: HostFacts, program: string): string | unde
   if (system.format === "tar") return undefined;
   if (system.format === "deb") return program === "dockerd" ? "docker.io" : program;
   if (system.id === "fedora") return program === "dockerd" ? "moby-engine" : program;
-  return program === "haproxy" || program === "rsync" ? program : undefined;
+  return ["haproxy", "rsync", "iptables"].includes(program) ? program : undefined;
 }

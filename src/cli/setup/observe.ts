@@ -26,7 +26,9 @@ export interface HostFacts extends HostNetwork {
   readonly memoryBytes: number;
   readonly hasMemoryCgroup: boolean;
   readonly hasWireguard: boolean;
-  /** Those of dockerd, haproxy, rsync and restic that are installed. */
+  /** Those of "ipvs" and "nftables" that the kernel has, or can load. */
+  readonly loadBalancers: readonly string[];
+  /** Those of dockerd, haproxy, rsync, restic and iptables that are installed. */
   readonly programs: readonly string[];
   /** An engine that tswarm cannot use: "snap", "podman", or none. */
   readonly otherEngine: string;
@@ -53,7 +55,12 @@ awk '$1 == "MemTotal:" { print "memory", $2 }' /proc/meminfo
 if [ -e /sys/fs/cgroup/memory/tasks ] || grep -qw memory /sys/fs/cgroup/cgroup.controllers; then echo memory-cgroup; fi
 # A container has no modules of its own, but its kernel loads them when they are needed.
 if [ -d /sys/module/wireguard ] || modprobe --dry-run wireguard >&2 || unshare --net ip link add wg0 type wireguard; then echo wireguard; fi
-for program in dockerd haproxy rsync restic; do ! has $program || echo "program $program"; done
+if [ -e /proc/net/ip_vs ] || modprobe --dry-run ip_vs >&2; then echo balancer ipvs; fi
+# Where nf_tables is built in, /sys/module does not list it.
+if [ -d /sys/module/nf_tables ] || modprobe --dry-run nf_tables >&2 || grep -qw nft_do_chain /proc/kallsyms; then
+  echo balancer nftables
+fi
+for program in dockerd haproxy rsync restic iptables; do ! has $program || echo "program $program"; done
 if [ -e /snap/bin/docker ]; then echo engine snap; elif ! has dockerd && docker --version | grep -qi podman; then echo engine podman; fi
 swarm=
 if systemctl is-active --quiet docker.service; then
@@ -97,6 +104,7 @@ export function readFacts(label: string, output: string, nowMs: number): Omit<Ho
     memoryBytes: Number(value("memory")) * 1024,
     hasMemoryCgroup: values("memory-cgroup").length > 0,
     hasWireguard: values("wireguard").length > 0,
+    loadBalancers: values("balancer"),
     programs: values("program"),
     otherEngine: value("engine"),
     isEngineActive: values("engine-active").length > 0,

@@ -52,6 +52,7 @@ export function planText(plan: SetupPlan, options: SetupOptions, context: string
         ]),
     ...(plan.encrypts ? ["Encrypt its networks, because the hosts talk over public addresses."] : []),
     ...(options.mayEncrypt ? [] : ["Leave the networks unencrypted."]),
+    ...(plan.loadBalancer === "auto" ? [] : [`Use the load balancer ${plan.loadBalancer}.`]),
     ...(plan.addresses.length > 1 ? ["Check the network between the nodes."] : []),
     options.email !== undefined
       ? `Enable the HTTPS proxy for ${options.email}. This accepts the terms of service of the CA, by default Let's Encrypt.`

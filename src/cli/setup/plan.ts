@@ -1,5 +1,6 @@
 /** Decides what setup does, from the hosts and the cluster as they are. It keeps no record, so every run plans what is still missing. Pure. */
 import { DEFAULT_DATA_PATH_PORT } from "../../model/data-path.js";
+import type { DriverChoice } from "../../model/load-balancing.js";
 import { isPublicAddress } from "../../model/public-address.js";
 import { counted } from "../../model/text/format.js";
 import { compareVersions, releaseOf } from "../../packages/version.js";
@@ -8,6 +9,7 @@ import { lostNodeCommands } from "../node/retire-plan.js";
 import { advertised, chooseAddresses, familyOf, inFamily, namedAddress } from "./addresses.js";
 import { encryptionProblems, managerFamilyProblems } from "./family-checks.js";
 import { hostProblems, hostWarnings, PROGRAM_NAMES, packageOf } from "./host-checks.js";
+import { planLoadBalancer } from "./load-balancer.js";
 import type { HostFacts } from "./observe.js";
 
 export interface ClusterNode {
@@ -33,6 +35,7 @@ export interface ClusterFacts {
   readonly encryption: "none" | "pending" | "ipsec" | "wireguard";
   /** On which nodes the HTTPS proxy runs. */
   readonly proxy: "none" | "all" | "some";
+  readonly loadBalancer: DriverChoice;
 }
 
 export interface SetupOptions {
@@ -42,6 +45,7 @@ export interface SetupOptions {
   readonly managers: number | undefined;
   readonly advertise: readonly string[];
   readonly mayEncrypt: boolean;
+  readonly loadBalancer?: DriverChoice | undefined;
 }
 
 export interface HostPlan {
@@ -62,6 +66,7 @@ export interface SetupPlan {
   /** Whether this run gives a new cluster encrypted networks. */
   readonly encrypts: boolean;
   readonly hasProxy: boolean;
+  readonly loadBalancer: DriverChoice;
   /** The addresses of all nodes, also of those that were not named. */
   readonly addresses: readonly string[];
   readonly dataPathPort: number;
@@ -127,6 +132,9 @@ export function planSetup(
     });
   }
 
+  const balancer = planLoadBalancer(hosts, cluster?.loadBalancer, options.loadBalancer);
+  problems.push(...balancer.problems);
+  const needed = Object.keys(PROGRAM_NAMES).filter((one) => one !== "iptables" || balancer.driver === "ipvs");
   const plans = hosts.map((facts): HostPlan => {
     const node = nodeOf(facts);
     const own = chosen.get(facts.label);
@@ -136,7 +144,7 @@ export function planSetup(
       address: node?.address ?? own?.address ?? "",
       advertise: own && advertised(facts, own),
       installsTswarm: !node && (facts.version === "" || compareVersions(facts.version, options.version) !== 0),
-      programs: Object.keys(PROGRAM_NAMES).filter((one) => !facts.programs.includes(one) && packageOf(facts, one)),
+      programs: needed.filter((one) => !facts.programs.includes(one) && packageOf(facts, one)),
       isManager: isPromoted || (node?.isManager ?? (!cluster && facts === hosts[0])),
       isPromoted,
     };
@@ -152,7 +160,7 @@ export function planSetup(
         : []),
     );
   }
-  const warnings = plans.flatMap(warningsOf);
+  const warnings = [...plans.flatMap(warningsOf), ...balancer.warnings];
   if (cluster && !["none", "pending"].includes(cluster.encryption) && !options.mayEncrypt) {
     problems.push({
       host: "--no-encryption",
@@ -169,6 +177,7 @@ export function planSetup(
     isNew: !cluster,
     encrypts,
     hasProxy,
+    loadBalancer: balancer.driver,
     addresses,
     dataPathPort,
     managers: roles.count,

@@ -5,6 +5,7 @@ import { SshError } from "../../client/ssh/failure.js";
 import { formatSshHost } from "../../client/ssh/host.js";
 import { rangeOf } from "../../model/address.js";
 import { isEmailAddress } from "../../model/email-address.js";
+import { DRIVER_CHOICES } from "../../model/load-balancing.js";
 import { counted } from "../../model/text/format.js";
 
 import type { Architecture } from "../../packages/version.js";
@@ -22,7 +23,7 @@ import type { Action, Invocation } from "../invocation.js";
 import { LocalConnections, sshSettings } from "../local-connections.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
-import { parseWhole } from "../values/amount.js";
+import { oneOf, parseWhole } from "../values/amount.js";
 import { applySetup } from "./apply.js";
 import { readCluster } from "./cluster.js";
 import { chooseContext } from "./context.js";
@@ -188,6 +189,7 @@ function readRequest({ args, flags: values, typed, terminal }: Invocation) {
       throw new UsageError(`${flag}: "${text}" is not an interface, a subnet or an address`);
     }),
     mayEncrypt: !flags.has("--no-encryption"),
+    loadBalancer: flags.value("--load-balancer", oneOf(...DRIVER_CHOICES)),
     package: flags.value("--package", nonEmpty),
     isDryRun: flags.isSet("--dry-run"),
   };
@@ -205,6 +207,7 @@ export const SETUP_COMMAND: CommandDefinition = {
         repeated,
       )
       .option("--no-encryption", "Do not encrypt the networks of a new cluster on public addresses")
+      .option("--load-balancer <driver>", "Load balancer of a new cluster (ipvs, nftables, auto; default: auto)")
       .option("--name <name>", "Name of the context (default: the first host's name)")
       .option("--package <path>", "Package to install, or a folder of packages (default: that of this tsctl)")
       .option("--dry-run", "Check the hosts and show the plan, but change nothing")

@@ -24,6 +24,8 @@ export function host(name: string, links: readonly string[], routes: readonly st
     "memory 980000",
     "memory-cgroup",
     "wireguard",
+    "balancer ipvs",
+    "balancer nftables",
     ...parts.map(
       ([device, address]) => `address 2: ${device}    inet ${address} scope global ${device}\\  valid_lft forever`,
     ),

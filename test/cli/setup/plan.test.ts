@@ -47,7 +47,15 @@ function cluster(names: string, more: Partial<ClusterFacts> = {}, release = "0.3
     const id = letter.toLowerCase();
     return { id, hostname: id, address: addressOf(id), isManager: letter !== id, isReady: true, release };
   });
-  return { nodes, address: addressOf("a"), dataPathPort: 4789, encryption: "none", proxy: "all", ...more };
+  return {
+    nodes,
+    address: addressOf("a"),
+    dataPathPort: 4789,
+    encryption: "none",
+    proxy: "all",
+    loadBalancer: "auto",
+    ...more,
+  };
 }
 
 type Case = readonly [
@@ -58,6 +66,8 @@ type Case = readonly [
 ];
 
 const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => fresh(name)) as [HostFacts, HostFacts, HostFacts, HostFacts];
+const IPVS = { loadBalancer: "ipvs" } as const;
+const withoutIpvs = fresh("b", { loadBalancers: ["nftables"] });
 const leader = member("a", "a");
 const system = (more: Partial<HostFacts["system"]>) => ({ system: { ...a.system, ...more } });
 
@@ -175,6 +185,23 @@ const CASES: Readonly<Record<string, Case>> = {
     { ...clusterOnIpv6("none"), managerAddresses: ["[2001:db8::a]:2377", "10.1.0.9:2377"] },
     /^b: it has no IPv4 address to reach the manager at 10.1.0.9:2377/,
   ],
+  "a kernel without IPVS": [[a, withoutIpvs], undefined, /^b: .* module ip_vs: .* omit --load-balancer$/, IPVS],
+  "which the default does not need": [[a, withoutIpvs], undefined, "A+! b+!"],
+  "a kernel without nf_tables": [
+    [fresh("a", { loadBalancers: ["ipvs"] })],
+    undefined,
+    /^a: .* module nf_tables/,
+    { loadBalancer: "nftables" },
+  ],
+  "IPVS where iptables cannot be installed": [
+    [fresh("a", { ...system({ format: "tar" }), programs: ALL })],
+    undefined,
+    /^a: .* needs iptables/,
+    IPVS,
+  ],
+  "the same load balancer again": [[leader, b], cluster("A", IPVS), "A b+!", IPVS],
+  "another load balancer": [[leader], cluster("A"), /^--load-balancer: .*"tsctl update --load-balancer ipvs"/, IPVS],
+  "back to the default load balancer": [[leader], cluster("A", IPVS), /is set to ipvs/, { loadBalancer: "auto" }],
   "the same command again": [[leader], cluster("A"), "A", { advertise: ["eth0"] }],
   "another address for a node": [[leader], cluster("A"), /cannot change/, { advertise: ["eth1"] }],
 };
@@ -205,6 +232,16 @@ test("a host with both families is told to use IPv6 for its tunnels, beside one 
 test("setup installs only the programs that are missing", (t) => {
   const plan = planSetup([fresh("a", { programs: ["dockerd", "rsync"] })], undefined, OPTIONS);
   t.deepEqual(plan.hosts[0]!.programs, ["haproxy", "restic"]);
+});
+
+test("hosts get what IPVS needs, also when they are added without the flag", (t) => {
+  const added = planSetup([leader, withoutIpvs, c], cluster("A", IPVS), OPTIONS);
+  for (const plan of [planSetup([a], undefined, { ...OPTIONS, ...IPVS }), added]) {
+    t.deepEqual(plan.problems, []);
+    t.deepEqual(plan.hosts.at(-1)!.programs, [...ALL, "iptables"]);
+    t.regex(planText(plan, OPTIONS, "a"), /^- Use the load balancer ipvs\.$/m);
+  }
+  t.regex(added.warnings.map(({ host, text }) => `${host}: ${text}`).join("\n"), /^b: .* ip_vs.* uses the other one$/);
 });
 
 test("setup warns of a new host with little memory, or without a memory cgroup", (t) => {

@@ -1,0 +1,44 @@
+/** Decides which load balancer the hosts of setup get, and says which of them cannot run it. Pure. */
+import type { DriverChoice } from "../../model/load-balancing.js";
+import type { Problem } from "../hosts/problems.js";
+import { packageOf } from "./host-checks.js";
+import type { HostFacts } from "./observe.js";
+
+const MODULES = { ipvs: "ip_vs", nftables: "nf_tables" } as const;
+
+export interface LoadBalancerPlan {
+  readonly driver: DriverChoice;
+  readonly problems: readonly Problem[];
+  readonly warnings: readonly Problem[];
+}
+
+/**
+ * A node that cannot run the cluster's driver uses the other one, so such a host is refused only with the flag.
+ * @param current the choice of the cluster, if there is a cluster
+ * @param asked the value of --load-balancer
+ */
+export function planLoadBalancer(
+  hosts: readonly HostFacts[],
+  current: DriverChoice | undefined,
+  asked: DriverChoice | undefined,
+): LoadBalancerPlan {
+  const driver = current ?? asked ?? "auto";
+  if (asked !== undefined && asked !== driver) {
+    const remedy = `omit the flag, or first run "tsctl update --load-balancer ${asked}", which resets connections`;
+    const text = `this cluster is set to ${driver}, and setup does not change that: ${remedy}`;
+    return { driver, problems: [{ host: "--load-balancer", text }], warnings: [] };
+  }
+  const otherwise = asked ? "omit --load-balancer" : "the node uses the other one";
+  const found = hosts.flatMap((host) => {
+    const lack = lackOf(host, driver);
+    return lack ? [{ host: host.label, text: `the load balancer ${driver} needs ${lack}, or ${otherwise}` }] : [];
+  });
+  return { driver, problems: asked ? found : [], warnings: asked ? [] : found };
+}
+
+function lackOf(host: HostFacts, driver: DriverChoice): string | undefined {
+  if (driver === "auto") return undefined;
+  if (!host.loadBalancers.includes(driver)) return `the kernel module ${MODULES[driver]}: install or load it`;
+  const getsIptables = host.programs.includes("iptables") || packageOf(host, "iptables") !== undefined;
+  return driver === "ipvs" && !getsIptables ? "iptables: install it" : undefined;
+}
