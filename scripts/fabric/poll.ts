@@ -56,6 +56,7 @@ type Condition = () => boolean | Promise<boolean>;
 
 const SOON_MS = 1000;
 const MAX_PAUSE_MS = 100;
+const MAX_COSTLY_PAUSE_MS = 400;
 
 /**
  * Resolves when it is time for the next poll. What has not happened within a second is polled less often, since each poll may be a call to a busy
@@ -95,12 +96,13 @@ export async function untilSeen<T>(
 }
 
 async function poll(what: string, holds: Condition, options: PollOptions = {}): Promise<void> {
-  const { limitMs = LIMIT_MS, intervalMs, meanwhile, tolerates, explain } = options;
+  const { limitMs = LIMIT_MS, intervalMs = POLL_INTERVAL_MS, meanwhile, tolerates, explain } = options;
   const deadline = new LoadAwareDeadline(limitMs);
   const begunMs = performance.now();
   let lastError = "";
   for (;;) {
     meanwhile?.();
+    const askedMs = performance.now();
     try {
       if (await holds()) return;
     } catch (error) {
@@ -111,6 +113,9 @@ async function poll(what: string, holds: Condition, options: PollOptions = {}): 
       const lines = [`${what}: not within ${limitMs / 1000} s`, await explain?.(), lastError];
       throw new Error(lines.filter(Boolean).join("\n"));
     }
-    await nextPoll(begunMs, intervalMs);
+    // Polls that run a command would keep a core busy. They may take a fifth of the time, unless the wait is young.
+    const now = performance.now();
+    const restMs = meanwhile ? 0 : Math.min(4 * (now - askedMs), (now - begunMs) / 4, MAX_COSTLY_PAUSE_MS);
+    await nextPoll(begunMs, Math.max(intervalMs, restMs));
   }
 }
