@@ -21,6 +21,11 @@ const REASON = /^(?:task: non-zero exit \(\d+\)|\S+): (.+)$/;
 /** The reason of a task that was given up while it waited for its engine. */
 const NO_ENGINE = /^the Docker Engine at \S+ does not (?:run|answer): /;
 
+/** The reason of a task whose process has ended unseen by its engine. It begins as {@link NO_ENGINE} requires. */
+export function unknownExitText(socketPath: string): string {
+  return `the Docker Engine at ${socketPath} does not answer: the process has ended, and its exit status is unknown`;
+}
+
 /** Whether the task ended because of something that happened to its container, its engine or its host. */
 export function endedFromOutside({ status }: Task): boolean {
   if (status?.state !== TaskState.FAILED && status?.state !== TaskState.REJECTED) return false;

@@ -17,7 +17,8 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { ContainerSpec } from "../../api/generated/docker/swarmkit/v1/specs.js";
-import { unlessMissing } from "../../host/missing-file.js";
+import { readIfExists, unlessMissing } from "../../host/missing-file.js";
+import { jsonOf } from "../../model/text/decode.js";
 import { cleanPath } from "../../model/volume-directories.js";
 import type { PayloadFile, TaskSandbox } from "../runtime/contract.js";
 import { type ContainerMount, HOST_ROOT, type RootIds } from "./engine-types.js";
@@ -40,6 +41,15 @@ const STARTED = "started";
 const VARIABLES = "variables";
 /** The file in the task's folder with the engine's warning at the container's creation, which the engine does not repeat for a later agent. */
 const WARNING = "warning";
+/** The file in the task's folder with its {@link ProcessRecord}. */
+const PROCESS = "process";
+
+/** The first process of a container. Its start time tells it from a later process with the same id. */
+export interface ProcessRecord {
+  readonly containerId: string;
+  readonly pid: number;
+  readonly startTicks: number;
+}
 
 export function sandboxesFolder(runDir: string): string {
   return join(runDir, SANDBOXES);
@@ -82,6 +92,15 @@ export class ContainerFiles {
   setStarted(isStarted: boolean): void {
     if (isStarted) writeFileSync(join(this.#folder, STARTED), "");
     else rmSync(join(this.#folder, STARTED), { force: true });
+  }
+
+  keepProcess(record: ProcessRecord): void {
+    // Without the folder or without space, the next agent has to ask the engine.
+    unlessMissing(() => writeFileSync(join(this.#folder, PROCESS), JSON.stringify(record)), "ENOSPC");
+  }
+
+  process(): ProcessRecord | undefined {
+    return jsonOf(readIfExists(join(this.#folder, PROCESS)) ?? "") as ProcessRecord | undefined;
   }
 
   keepWarning(text: string): void {

@@ -100,6 +100,7 @@ export class EngineContainers {
    */
   async until(id: string, condition: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails> {
     let hasChanged = false;
+    let hasAnswered = true;
     let wake = () => {};
     const change = () => {
       hasChanged = true;
@@ -110,9 +111,11 @@ export class EngineContainers {
     try {
       for (;;) {
         signal.throwIfAborted();
-        if (this.#watch.isStopped) throw new EngineError("the engine is no longer being watched", NO_ANSWER);
+        this.throwIfStopped();
         hasChanged = false;
         const found = await this.#inspectIfPossible(id);
+        if (hasAnswered && !found) this.#watch.checkNow();
+        hasAnswered = found !== undefined;
         const answer = found ? condition(found) : RETRY_DELAY_MS;
         if (found && answer === true) return found;
         const changed = new Promise<void>((resolve) => {
@@ -139,6 +142,26 @@ export class EngineContainers {
   get mayForgetChecks(): boolean {
     const { state, keepsContainers } = this.#watch;
     return keepsContainers && state.kind === "available" && Number.parseInt(state.info.ServerVersion, 10) < 23;
+  }
+
+  /** Whether the engine is known to be down or to hang. */
+  get isEngineAway(): boolean {
+    return this.#watch.wasAsked && this.#watch.state.kind === "away";
+  }
+
+  /** See {@link EngineWatch.hasEndedAll}. */
+  get hasEngineEndedAll(): boolean {
+    return this.#watch.hasEndedAll;
+  }
+
+  /** See {@link EngineWatch.checked}. While the engine is well, that is once a minute. */
+  engineChecked(signal: AbortSignal): Promise<void> {
+    return this.#watch.checked(signal);
+  }
+
+  /** Ends a wait that has outlived its agent. @throws EngineError */
+  throwIfStopped(): void {
+    if (this.#watch.isStopped) throw new EngineError("the engine is no longer being watched", NO_ANSWER);
   }
 
   async whoEnded(container: ContainerDetails): Promise<TerminationCause> {

@@ -6,6 +6,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { Log } from "../../log/log.js";
+import { says } from "../../model/sentences.js";
 import { backOffMs, type Clock } from "../clock.js";
 import type { EngineClient } from "./engine-client.js";
 import { EngineAbsentError, EngineError, NO_ANSWER } from "./engine-error.js";
@@ -67,7 +68,9 @@ export class EngineWatch {
   #isCurrent = false;
   #reconnectedAtMs = 0;
   #loop: Promise<void> | undefined;
-  #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
+  /** Ends the pause before the containers are listed again. */
+  #pollPause = new AbortController();
 
   constructor(options: EngineWatchOptions) {
     this.#options = options;
@@ -87,6 +90,12 @@ export class EngineWatch {
     return this.#keepsContainers;
   }
 
+  /** Whether the engine is down, rather than hung, and is known not to keep its containers. */
+  get hasEndedAll(): boolean {
+    const state = this.#state;
+    return state.kind === "away" && !says(state.reason, "engineHangs") && this.#wasConnected && !this.#keepsContainers;
+  }
+
   /** When the engine last came back, in milliseconds since 1970; 0 when it has not been down. */
   get backMs(): number {
     return this.#reconnectedAtMs;
@@ -102,15 +111,34 @@ export class EngineWatch {
 
   async stop(): Promise<void> {
     this.#stop.abort();
+    this.checkNow();
     this.#wakeWaiting();
     for (const id of [...this.#listeners.keys()]) this.#changed(id);
     await this.#loop;
   }
 
+  /** Asks the engine at once whether it answers. One that is stopping sends events until its last container ends. */
+  checkNow(): void {
+    this.#pollPause.abort();
+  }
+
+  /** Resolves when the state is next changed or confirmed, the watch stops, or the signal is aborted. */
+  checked(signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        this.#waiting.delete(wake);
+        signal?.removeEventListener("abort", wake);
+        resolve();
+      };
+      this.#waiting.add(wake);
+      signal?.addEventListener("abort", wake);
+    });
+  }
+
   /** Resolves once the engine answers, or the watch has stopped. */
   async available(): Promise<void> {
     while (this.#state.kind === "away" && !this.#stop.signal.aborted) {
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      await this.checked();
     }
   }
 
@@ -120,7 +148,7 @@ export class EngineWatch {
    */
   async following(): Promise<void> {
     while (!this.#isFollowing && !this.#stop.signal.aborted) {
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      await this.checked();
     }
   }
 
@@ -159,6 +187,7 @@ export class EngineWatch {
           this.#isFollowing = false;
           this.#isCurrent = false;
           events.destroy();
+          this.#pollPause.abort();
         }
       } catch (error) {
         if (signal.aborted) return;
@@ -206,13 +235,16 @@ export class EngineWatch {
 
   async #pollContainers(events: IncomingMessage): Promise<never> {
     const { clock, engineTimeoutMs } = this.#options;
-    for (let polls = 1; ; polls++) {
+    for (let polls = 1; !events.destroyed; polls++) {
+      this.#pollPause = new AbortController();
+      const { signal } = this.#pollPause;
       // A hung engine keeps its connections open, so listing the containers also shows whether it still answers.
       await this.#listContainers();
-      await clock.pause(engineTimeoutMs, this.#stop.signal);
+      await clock.pause(engineTimeoutMs, signal);
       if (events.destroyed || this.#stop.signal.aborted) throw CLOSED;
       if (polls % POLLS_PER_REFRESH === 0) await this.#refresh();
     }
+    throw CLOSED;
   }
 
   /**
@@ -258,10 +290,8 @@ export class EngineWatch {
   #setState(state: EngineState): void {
     const before = this.#state;
     this.#state = state;
-    if (state.kind === "available") {
-      this.#keepsContainers = state.info.LiveRestoreEnabled ?? false;
-      this.#wakeWaiting();
-    }
+    if (state.kind === "available") this.#keepsContainers = state.info.LiveRestoreEnabled ?? false;
+    this.#wakeWaiting();
     if (sameState(before, state)) return;
     const { log, onChange } = this.#options;
     if (state.kind === "away") {
@@ -271,7 +301,7 @@ export class EngineWatch {
   }
 
   #wakeWaiting(): void {
-    for (const wake of this.#waiting.splice(0)) wake();
+    for (const wake of [...this.#waiting]) wake();
   }
 }
 

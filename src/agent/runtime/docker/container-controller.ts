@@ -53,8 +53,9 @@ import { execInContainer } from "./container-exec.js";
 import { containerExit, startFailure } from "./container-exit.js";
 import { ContainerHealthMonitor } from "./container-health.js";
 import { inheritable, mountProblem, withInherited } from "./container-mounts.js";
+import { ContainerProcess } from "./container-process.js";
 import { killStrays } from "./container-strays.js";
-import type { ContainerTask } from "./container-task.js";
+import { type ContainerTask, runsOnce } from "./container-task.js";
 import { type EngineStats, usageOf } from "./container-usage.js";
 import { creationWarning } from "./creation-warnings.js";
 import { containerRoot, hasSelinux, labelledMounts } from "./engine-confinement.js";
@@ -64,6 +65,7 @@ import type { LogLimits } from "./log-limit.js";
 import { earlierBuilds } from "./recorded-images.js";
 import { killEarlierCommands, listedCommand } from "./running-commands.js";
 import { type NodeSockets, withSocket } from "./socket-mounts.js";
+import { type ExitSource, HOST_RESTARTED, unreportedExit } from "./unreported-exit.js";
 
 export interface ContainerDependencies {
   readonly client: EngineClient;
@@ -88,6 +90,8 @@ export interface ContainerDependencies {
 
 /** The first release of Docker that writes no /etc/hostname for a container with `NetworkDisabled`. */
 const FIRST_WITHOUT_HOSTNAME_FILE = 28;
+/** A single shared error, because creating one for each task is costly. */
+const WAIT_OVER = new Error("the container's end is no longer awaited");
 
 export class ContainerController implements TaskController {
   wasKilled = false;
@@ -95,6 +99,7 @@ export class ContainerController implements TaskController {
   readonly #files: ContainerFiles;
   readonly #deps: ContainerDependencies;
   readonly #payloads: Payloads;
+  readonly #process: ContainerProcess;
   readonly #detached = new AbortController();
   #id: string | undefined;
   /** True while the container is as this controller created it: its state need not be read from the engine. */
@@ -106,7 +111,7 @@ export class ContainerController implements TaskController {
   #isStopping = false;
   /** True once a request to start the container has got no answer: the engine may perform it at any later time. */
   #mayStartLate = false;
-  /** True once the engine has said that the container has exited, which stays true if the engine stops next. */
+  /** True once the container is known to have exited, which stays true if the engine stops next. */
   #hasExited = false;
   /** What cannot change once the container has started; undefined until {@link start} has seen that. */
   #settings: { readonly stopSignal: string | undefined; readonly hasHealthCheck: boolean } | undefined;
@@ -117,6 +122,8 @@ export class ContainerController implements TaskController {
     this.#files = files;
     this.#deps = dependencies;
     this.#payloads = payloads;
+    this.#process = new ContainerProcess(files, task.task.status?.state);
+    this.#id = this.#process.containerId;
   }
 
   async prepare(signal: AbortSignal, progress: (text: string) => void): Promise<void> {
@@ -185,6 +192,7 @@ export class ContainerController implements TaskController {
   }
 
   async isRunning(): Promise<boolean> {
+    if (this.#isOverWithoutEngine()) return false;
     return (await this.#details())?.State.Running ?? false;
   }
 
@@ -194,6 +202,7 @@ export class ContainerController implements TaskController {
 
   async shutdown(): Promise<void> {
     const { containers, clock } = this.#deps;
+    if (this.#isOverWithoutEngine()) return;
     // The image may define a stop signal of its own.
     let stopSignal = this.#settings?.stopSignal;
     if (!this.#isAwaited) {
@@ -217,15 +226,21 @@ export class ContainerController implements TaskController {
 
   async ensureEnded(): Promise<void> {
     if (!this.#hasExited) await this.shutdown();
-    const id = await this.#find();
+    const isOver = this.#isOverWithoutEngine();
+    const id = isOver ? this.#id : await this.#find();
     if (id === undefined) return;
     await killStrays(id, this.#task.label);
-    await this.#releaseNetworks();
+    if (!isOver) await this.#releaseNetworks();
     // An engine also starts a container that has exited. In a sandbox the OCI runtime refuses that, so such a container keeps its logs.
     if (this.#mayStartLate && this.#task.network !== "sandbox") await this.#deps.containers.remove(id);
   }
 
   async terminate(): Promise<void> {
+    if (this.#deps.containers.isEngineAway && this.#id !== undefined) {
+      this.#isStopping = true;
+      await killStrays(this.#id, this.#task.label);
+    }
+    if (this.#isOverWithoutEngine()) return;
     const id = await this.#find();
     if (id === undefined) return;
     this.#isStopping = true;
@@ -295,6 +310,11 @@ export class ContainerController implements TaskController {
   /** Whether the container has started, and {@link wait} has yet to see its end. */
   get #isAwaited(): boolean {
     return this.#settings !== undefined && !this.#hasExited;
+  }
+
+  /** Whether the engine cannot be asked, and need not be, because the container has no process. */
+  #isOverWithoutEngine(): boolean {
+    return this.#deps.containers.isEngineAway && this.#process.isAbsent();
   }
 
   async #whileRunning<Result>(work: (id: string, firstPid: number) => Promise<Result>): Promise<Result> {
@@ -428,16 +448,20 @@ export class ContainerController implements TaskController {
 
   async #details(): Promise<ContainerDetails | undefined> {
     const id = await this.#find();
-    return id === undefined ? undefined : this.#deps.containers.inspect(id).catch(ignoreGone);
+    const found = id === undefined ? undefined : await this.#deps.containers.inspect(id).catch(ignoreGone);
+    if (found) this.#process.observe(found);
+    return found;
   }
 
   async #awaitEnd(): Promise<TaskExit> {
     const { containers } = this.#deps;
+    if (this.#isOverWithoutEngine() && !this.#files.areThere()) return HOST_RESTARTED;
     void killEarlierCommands(this.#files.commandsFolder).catch(() => {});
     const hasEnded = ({ State: { Running: isRunning, Status: status } }: ContainerDetails) =>
       !isRunning && status !== "created";
-    const found = await this.#until(hasEnded, this.#detached.signal);
+    const found = await this.#untilEnd(hasEnded, this.#detached.signal);
     this.#hasExited = true;
+    if ("code" in found) return found;
     void this.#releaseNetworks();
     const by = this.#isStopping ? "itself" : await containers.whoEnded(found);
     const cause = by === "somebody" && isHostShuttingDown() ? "host" : by;
@@ -449,13 +473,29 @@ export class ContainerController implements TaskController {
   async #ended(signal: AbortSignal): Promise<boolean> {
     try {
       if (this.#isAwaited) await abortable(this.wait(), signal);
-      else await this.#until(({ State: { Running: isRunning } }) => !isRunning, signal);
+      else await this.#untilEnd(({ State: { Running: isRunning } }) => !isRunning, signal);
       return true;
     } catch (error) {
       if (signal.aborted) return false;
       // A container that somebody removes while it is being stopped has ended.
       if (error instanceof TaskError) return true;
       throw error;
+    }
+  }
+
+  /** Waits for the engine to report the container's end. @returns its report, or the exit if none has come */
+  async #untilEnd(hasEnded: ContainerCondition, signal: AbortSignal): Promise<ContainerDetails | TaskExit> {
+    const over = new AbortController();
+    const either = AbortSignal.any([signal, over.signal]);
+    const source: ExitSource = {
+      ...this.#deps,
+      isProcessAbsent: () => this.#process.containerId !== undefined && this.#process.isAbsent(),
+      needsStatus: () => runsOnce(this.#task.task) && !this.#isStopping,
+    };
+    try {
+      return await Promise.race([this.#until(hasEnded, either), unreportedExit(source, either)]);
+    } finally {
+      over.abort(WAIT_OVER);
     }
   }
 

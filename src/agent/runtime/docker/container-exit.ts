@@ -9,7 +9,7 @@ import type { TaskExit } from "../contract.js";
 import { signalOfStatus } from "../exit-status.js";
 
 /** The exit status of a process that was told to stop from outside: 128 + SIGTERM. */
-const TERMINATED = 143;
+export const TERMINATED = 143;
 const FROM_OUTSIDE: Readonly<Record<Exclude<TerminationCause, "itself">, string>> = {
   somebody: OUTSIDE_ENDS.containerStopped,
   engine: OUTSIDE_ENDS.engineStopped,

@@ -2,6 +2,7 @@
 
 import type { Task } from "../../../api/generated/docker/swarmkit/v1/objects.js";
 import type { ContainerSpec } from "../../../api/generated/docker/swarmkit/v1/specs.js";
+import { RestartPolicy_RestartCondition as Restart } from "../../../api/generated/docker/swarmkit/v1/types.js";
 import { readHostPrivileges } from "../../../model/host-privileges.js";
 import { parseImage } from "../../../model/image-reference.js";
 import { NODE_LABEL, PULL_LABEL, TASK_LABEL, TASK_NAME_LABEL } from "../../../model/labels/spec-labels.js";
@@ -77,6 +78,11 @@ export function readContainerTask(task: Task, nodeId: string): ContainerTask {
     stopGraceMs: Math.max(0, stopGraceMs(task.spec)),
     memoryLimitBytes: resourceLimits(task.spec).memoryBytes,
   };
+}
+
+/** Whether the task's exit status is its result: it belongs to a job, or is never restarted. */
+export function runsOnce({ jobIteration, spec }: Task): boolean {
+  return jobIteration !== undefined || spec?.restart?.condition === Restart.NONE;
 }
 
 /** Names a use of networks that only Docker's nodes support, and that Docker's scheduler sends here all the same. */

@@ -1,13 +1,20 @@
 /** Tests what happens to containers when their engine fails. */
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
+import { until as poll } from "../../../../scripts/fabric/poll.js";
+import { systemClock } from "../../../../src/agent/clock.js";
+import { ContainerFiles } from "../../../../src/agent/engine/container-files.js";
 import { runtimePath } from "../../../../src/agent/engine/oci-runtime.js";
 import { type TaskController, TaskError } from "../../../../src/agent/runtime/contract.js";
 import type { DockerExecutor } from "../../../../src/agent/runtime/docker/docker-executor.js";
+import type { Task } from "../../../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../../../src/api/generated/docker/swarmkit/v1/types.js";
+import { EXCLUSIVE_LABEL } from "../../../../src/model/labels/task-label.js";
+import { endedFromOutside } from "../../../../src/model/outside-ends.js";
 import { slowTest } from "../../../slow-test.js";
 import { EngineBed, untilTrapped } from "../engine-bed.js";
+import { runs } from "../task-bed.js";
 import { ContainerWorker } from "./container-worker.js";
 import { EngineProxy } from "./engine-proxy.js";
 
@@ -22,6 +29,7 @@ const never = new AbortController().signal;
 /** A command that exits with 0 on SIGTERM, and with 3 once the file /end exists. */
 const OBEDIENT = ["sh", "-c", "trap 'exit 0' TERM; until [ -e /end ]; do sleep 0.1; done; exit 3"];
 const LIVE_RESTORE = /its setting live-restore keeps them$/;
+const UNKNOWN = /its exit status is unknown$/;
 
 slowTest(
   "an engine that stops or is killed ends its tasks: they have failed, however well their programs ended",
@@ -31,6 +39,7 @@ slowTest(
       const controller = await begin(t, bed.agent());
       const ended = controller.wait();
       await bed.engine[end]();
+      if (end === "stop") await ended;
       await bed.engine.restart();
       const { code, message } = await ended;
       // The engine may send SIGKILL to a container that has not exited yet.
@@ -109,16 +118,88 @@ slowTest("while the engine is down, starts and stops wait and report the reason"
   t.is(bed.docker("ps", "--all", "--quiet"), "");
 });
 
-slowTest("a hung engine is reported, and its tasks stay running", async (t) => {
+slowTest("without an engine, a task ends with its process, also for the next agent", async (t) => {
+  await setLiveRestore(true);
+  const beginWorker = () => ContainerWorker.start(bed, bed.agent(), (line) => t.log(line));
+  let worker = await beginWorker();
+  t.teardown(() => worker.stop());
+  const annotations = { labels: { [EXCLUSIVE_LABEL]: "true" } };
+  const make = (desiredState = TaskState.RUNNING) => bed.task({}, { desiredState, annotations });
+  const started = [make(), make(), make(), make()] as const;
+  const [killed, reused, rebooted, alive] = started;
+  const waiting = make(TaskState.READY);
+  const unchecked = { healthcheck: { test: ["CMD", "true"], interval: { seconds: 3600 } } };
+  const starting = bed.task(unchecked, { desiredState: TaskState.RUNNING, annotations });
+  const folderOf = ({ id }: Task) => join(bed.folder, "run/containers", id);
+  const recordOf = (one: Task) => new ContainerFiles(join(bed.folder, "run"), one.id).process();
+  const kill = (one: Task) => process.kill(recordOf(one)!.pid, "SIGKILL");
+  const fails = async (one: Task, reason: RegExp) => {
+    const status = await worker.reached(one, TaskState.FAILED);
+    t.regex(status.err, reason);
+    t.true(endedFromOutside({ ...one, status }));
+  };
+  worker.assign(...started, starting, waiting);
+  for (const one of [...started, waiting]) await worker.reached(one, one.desiredState);
+  await poll("the last task has a process", () => recordOf(starting) !== undefined);
+
+  await bed.engine.kill();
+  worker.assign(...started, starting, { ...waiting, desiredState: TaskState.SHUTDOWN });
+  for (const one of [killed, starting]) kill(one);
+  for (const one of [killed, starting]) await fails(one, UNKNOWN);
+  await worker.reached(waiting, TaskState.SHUTDOWN);
+
+  await worker.stop();
+  for (const one of [reused, rebooted]) kill(one);
+  writeFileSync(join(folderOf(reused), "process"), JSON.stringify({ ...recordOf(reused), pid: process.pid }));
+  rmSync(folderOf(rebooted), { recursive: true });
+  worker = await beginWorker();
+  await fails(reused, UNKNOWN);
+  await fails(rebooted, /its host was restarted$/);
+  t.deepEqual(worker.states(alive), ["RUNNING"]);
+  t.true(runs(recordOf(alive)!.pid));
+
+  await bed.engine.restart();
+  kill(alive);
+  t.is((await worker.reached(alive, TaskState.FAILED)).err, "task: non-zero exit (137)");
+  worker.assign();
+  await poll("the containers are removed", () => bed.docker("ps", "--all", "--quiet") === "");
+});
+
+slowTest("with live-restore, a job waits two minutes for its exit status, and a kill needs no engine", async (t) => {
+  await setLiveRestore(true);
+  const job = () => ({ ...task(), jobIteration: { index: 0 } });
+  const executor = bed.agent();
+  const clock = { ...systemClock, steady: () => systemClock.steady() * 40 };
+  const patient = await begin(t, executor, job());
+  const late = await begin(t, bed.agent(undefined, { clock }), job());
+  const killed = await begin(t, executor);
+  const result = patient.wait();
+  await bed.engine.stop();
+  for (const { pid } of [patient, late]) process.kill(pid, "SIGTERM");
+  const { code, message } = await late.wait();
+  t.is(code, 255);
+  t.regex(message!, UNKNOWN);
+  await killed.terminate();
+  t.false(runs(killed.pid));
+  await bed.engine.restart();
+  t.deepEqual(await result, { code: 0 });
+  for (const controller of [patient, late, killed]) await controller.remove();
+});
+
+slowTest("a hung engine is reported, and its tasks run as long as their processes", async (t) => {
   const executor = bed.agent((line) => t.log(line), { engineTimeoutMs: 2000 });
   const controller = await begin(t, executor);
   const ended = controller.wait();
+  const dead = await begin(t, executor);
   process.kill(bed.engine.pid, "SIGSTOP");
   try {
+    process.kill(dead.pid, "SIGTERM");
     await until(executor, () => /has not responded for 2 seconds/.test(executor.describe().problem ?? ""));
+    t.regex((await dead.wait()).message!, UNKNOWN);
   } finally {
     process.kill(bed.engine.pid, "SIGCONT");
   }
+  await dead.remove();
   await until(executor, () => executor.describe().problem === undefined);
   await endByItself(controller);
   t.deepEqual(await ended, { code: 3 });
@@ -167,13 +248,17 @@ function task() {
   return bed.task({ args: OBEDIENT }, { desiredState: TaskState.RUNNING });
 }
 
-async function begin(t: ExecutionContext, executor: DockerExecutor): Promise<TaskController> {
-  const controller = executor.controller(task());
+async function begin(
+  t: ExecutionContext,
+  executor: DockerExecutor,
+  one: Task = task(),
+): Promise<TaskController & { readonly pid: number }> {
+  const controller = executor.controller(one);
   await controller.prepare(never, () => {});
   const { pid } = await controller.start(bed.sandbox);
   t.true(pid > 0);
   await untilTrapped(pid);
-  return controller;
+  return Object.assign(controller, { pid });
 }
 
 async function endByItself(controller: TaskController): Promise<void> {
