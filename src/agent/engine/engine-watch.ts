@@ -176,7 +176,7 @@ export class EngineWatch {
       try {
         const events = await client.stream({ path: "/events", query: { filters: FILTERS }, signal, timeoutMs });
         try {
-          if (this.#wasConnected) this.#reconnectedAtMs = clock.now();
+          if (this.wasAsked) this.#reconnectedAtMs = clock.now();
           this.#isFollowing = true;
           this.#wakeWaiting();
           await this.#refresh();
