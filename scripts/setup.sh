@@ -227,7 +227,7 @@ esac
 
 if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   install "$packages_of_promises"
-  bash scripts/setup/fetch-miniflux.sh 9>&-
+  bash scripts/setup/fetch-miniflux.sh trixie 9>&-
   bash scripts/setup/fetch-debian-image.sh examples/postgres-ha 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
@@ -245,6 +245,7 @@ if [ "$mode" = soak ]; then
   bash scripts/setup/fetch-package.sh rclone usr/bin/rclone 9>&-
   bash scripts/setup/fetch-debian-image.sh test/cluster/replication/redis 9>&-
   bash scripts/setup/fetch-debian-image.sh examples/galera 9>&-
+  bash scripts/setup/fetch-miniflux.sh forky 9>&-
   bash scripts/setup/fetch-needrestart.sh 9>&-
   # It has the containerd image store.
   bash scripts/setup/fetch-engine.sh forky 9>&-

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# Extracts two versions of Miniflux, the application of examples/reader, to build/miniflux/RELEASE. Debian 12 has none.
+# Extracts Miniflux, the application of examples/reader, to build/miniflux/RELEASE. Debian 12 has none.
+#
+# usage: fetch-miniflux.sh RELEASE...
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 mkdir -p build/miniflux
 work="$(mktemp -d "$PWD/build/miniflux-XXXXXX")"
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work"
-for release in trixie forky; do
+for release in "$@"; do
   [ ! -x "build/miniflux/$release" ] || continue
   echo "setup: downloading Miniflux from Debian $release"
   mkdir "$work/$release"

@@ -24,6 +24,12 @@ export async function hasDockerClient(): Promise<boolean> {
   return exitCode === 0;
 }
 
+/** Tells whether the client has version 28 or later, and so knows all keys of Compose files of version 3.13. */
+export async function hasRecentClient(): Promise<boolean> {
+  const { stdout } = await execa("docker", ["--version"], { reject: false });
+  return Number(/version (\d+)/.exec(stdout)?.[1]) >= 28;
+}
+
 /** Deploys the files. @returns what the client has sent @throws when the client refuses the files, with its message */
 export async function deployByDocker(
   name: string,

@@ -3,15 +3,17 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test from "ava";
 import { loadStack } from "../../src/stacks/compose/load.js";
+import { skipWithout } from "../skip-without.js";
 import { PROJECT } from "../sources.js";
 import { networkObject, payloadObject, serviceObject, withoutDefaults } from "./api-object.js";
-import { deployByDocker, hasDockerClient, type JsonObject } from "./docker-client.js";
+import { deployByDocker, hasDockerClient, hasRecentClient, type JsonObject } from "./docker-client.js";
 
 const FOLDER = join(PROJECT, "test/stacks/files/docker");
 const ENV = { TAG: "1.27", EMPTY: "", DOMAIN: "example.org", REPLICAS: "3", DB_PASSWORD: "pa$$word", HOME: "/home/me" };
 
 const hasClient = await hasDockerClient();
-const compare = hasClient ? test : test.skip;
+const withClient = hasClient ? test : test.skip;
+const withRecentClient = (await hasRecentClient()) ? test : skipWithout("the client of Docker 28");
 
 /** Files of one name and several numbers, such as `shop.1.yml` and `shop.2.yml`, are merged. */
 const groups = new Map<string, string[]>();
@@ -20,7 +22,8 @@ for (const file of readdirSync(FOLDER).sort()) {
   if (file.endsWith(".yml")) groups.set(name, [...(groups.get(name) ?? []), file]);
 }
 
-for (const files of groups.values()) {
+for (const [name, files] of groups) {
+  const compare = name === "recent" ? withRecentClient : withClient;
   compare(`${files.join(" and ")}: the same objects as docker stack deploy`, async (t) => {
     t.timeout(120_000);
     const paths = files.map((file) => join(FOLDER, file));

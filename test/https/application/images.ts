@@ -2,6 +2,7 @@
  * Stand-ins for the images of examples/reader, since tests reach no registry. They have the same names, users and interfaces, and Debian's builds of the
  * programs: PostgreSQL 15, and the Miniflux of Debian 13 and of its successor.
  */
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { librariesOf, makeImage } from "../../../scripts/fabric/image.js";
@@ -61,12 +62,22 @@ export function postgresImage(tag: string): Buffer {
   return makeImage({ tags: [tag], files, config });
 }
 
-/** @param release the release of Debian whose build it contains */
-export function minifluxImage(tag: string, release: "trixie" | "forky"): Buffer {
+/**
+ * @param release the release of Debian whose build it contains
+ * @param isRenumbered makes the program report another version than its own, with the major number 9
+ */
+export function minifluxImage(tag: string, release: "trixie" | "forky", isRenumbered = false): Buffer {
   const source = join(BUILD, "miniflux", release);
-  if (!existsSync(source)) throw new Error(`${source} is missing: "scripts/setup.sh promises" downloads it`);
+  if (!existsSync(source))
+    throw new Error(`${source} is missing: "scripts/setup/fetch-miniflux.sh ${release}" downloads it`);
   const config = { Cmd: ["/usr/bin/miniflux"], Env: ["PATH=/usr/bin:/bin", "LISTEN_ADDR=0.0.0.0:8080"], User: "65534" };
-  return makeImage({ tags: [tag], files: program("/usr/bin/miniflux", source), config });
+  const files = program("/usr/bin/miniflux", source);
+  if (isRenumbered) {
+    const code = files["/usr/bin/miniflux"] as Buffer;
+    const version = execFileSync(source, ["-version"], { encoding: "utf8" }).trim();
+    code.write("9", code.indexOf(version));
+  }
+  return makeImage({ tags: [tag], files, config });
 }
 
 /** Returns a program with its libraries. */

@@ -1,6 +1,7 @@
 /** The application of examples/reader in a bed whose hosts have engines: its images, its folder, and its rows as a user of its API sees them. */
 import { copyFileSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { IS_SOAK } from "../../soak.js";
 import { PROJECT, sourceText } from "../../sources.js";
 import type { HttpsBed } from "../bed.js";
 import { minifluxImage, postgresImage } from "./images.js";
@@ -32,9 +33,9 @@ export class Reader {
     await engines.load(postgresImage(tagOf(/image: (postgres:\S+)/, file)));
     if (hasMiniflux) {
       await engines.load(minifluxImage(tagOf(/image: (miniflux\S+)/, file), "trixie"));
-      await engines.load(
-        minifluxImage(`miniflux/${tagOf(/sed -i s\/[^/]+\/([^/]+)\//, sourceText(READER_PAGE))}`, "forky"),
-      );
+      const next = `miniflux/${tagOf(/sed -i s\/[^/]+\/([^/]+)\//, sourceText(READER_PAGE))}`;
+      // Only Debian's testing release has a later version, and its packages change daily.
+      await engines.load(IS_SOAK ? minifluxImage(next, "forky") : minifluxImage(next, "trixie", true));
     }
     await bed.point(READER_NAME);
     if (mkdirSync(folder, { recursive: true })) copyFileSync(join(PROJECT, COMPOSE_FILE), join(folder, "compose.yaml"));

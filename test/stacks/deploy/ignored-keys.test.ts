@@ -12,7 +12,7 @@ import { mergedFile } from "../../../src/stacks/merged-file.js";
 import { execute } from "../../cli/run.js";
 import { TestCluster } from "../../manager/test-cluster.js";
 import { temporaryDirectory } from "../../temporary-directory.js";
-import { deployByDocker, hasDockerClient } from "../docker-client.js";
+import { deployByDocker, hasDockerClient, hasRecentClient } from "../docker-client.js";
 import { deployed, EMPTY, shop } from "./shop.js";
 
 const withDocker = (await hasDockerClient()) ? test : test.skip;
@@ -191,7 +191,9 @@ withDocker("docker drops the listed keys, and tswarm does not", async (t) => {
     const services = Object.values(SAMPLES).map((sample, at) => `s${at}: { image: a, ${sample[side] ?? ""} }`);
     return `services: { ${services.join(", ")} }\nvolumes: { data: {} }`;
   });
-  const [sent, plain] = await Promise.all(texts.map((text) => deployByDocker("shop", [written(t, text)])));
+  // Earlier clients refuse a file with this key.
+  const accepted = (await hasRecentClient()) ? texts : texts.map((text) => text.replace("oom_score_adj: 5", ""));
+  const [sent, plain] = await Promise.all(accepted.map((text) => deployByDocker("shop", [written(t, text)])));
   t.deepEqual(Object.fromEntries(sent!.services), Object.fromEntries(plain!.services));
   const [ours, without] = texts.map((text) => shop(text).services.map(({ spec, dependsOn }) => ({ spec, dependsOn })));
   for (const [at, key] of listed.entries()) t.notDeepEqual(ours![at], without![at], key);

@@ -1,5 +1,5 @@
 # Everything that says how a container is set up.
-version: "3.13"
+version: "3.12"
 services:
   All:
     image: docker.io/library/debian:12

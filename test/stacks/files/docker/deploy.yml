@@ -1,5 +1,5 @@
 # Everything that deploy: knows.
-version: "3.13"
+version: "3.12"
 services:
   all:
     image: nginx

@@ -1,5 +1,5 @@
 # All that can be mounted.
-version: "3.13"
+version: "3.12"
 services:
   mounts:
     image: nginx
@@ -22,7 +22,6 @@ services:
       - /trailing/:/trailing/
       - {type: volume, source: data, target: /long, read_only: true, volume: {nocopy: true}}
       - {type: volume, target: /long-anonymous}
-      - {type: volume, source: data, target: /part, volume: {subpath: a/b}}
       - {type: bind, source: ./relative, target: /long-bind, consistency: cached}
       - {type: bind, source: /absolute, target: /shared, bind: {propagation: rshared}}
       - {type: tmpfs, target: /tmpfs}

@@ -1,11 +1,11 @@
 # Networks of every kind.
-version: "3.13"
+version: "3.12"
 services:
   many:
     image: nginx
     networks:
       zeta:
-      alpha: {aliases: [one, two], driver_opts: {com.example: "1"}}
+      alpha: {aliases: [one, two]}
       outside:
       old:
   host:

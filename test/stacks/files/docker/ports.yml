@@ -1,5 +1,5 @@
 # Ports in every form.
-version: "3.13"
+version: "3.12"
 services:
   ports:
     image: nginx

@@ -1,5 +1,5 @@
 # Secrets in every form.
-version: "3.13"
+version: "3.12"
 services:
   app:
     image: nginx
