@@ -5,9 +5,22 @@ import { WrappingCommand } from "../host/wrapping-command.js";
 export class LeafCommand extends WrappingCommand {
   /** Whether its --format may also be a template. */
   takesTemplates = false;
+  /** A flag that no subcommand has. With it, a sole argument is a file, also if a subcommand has that name. */
+  fileFlag: string | undefined;
 
   override parseOptions(args: string[]): ReturnType<Command["parseOptions"]> {
-    return super.parseOptions([...this.#withPlainSwitches(args)]);
+    return super.parseOptions([...this.#withPlainSwitches(this.#withFileAsPath(args))]);
+  }
+
+  /** Rewrites `--key-file k files` to `--key-file k ./files`, so that a new subcommand breaks no such command line. */
+  #withFileAsPath(args: readonly string[]): readonly string[] {
+    if (!args.some((arg) => arg.split("=", 1)[0] === this.fileFlag)) return args;
+    const [at, ...others] = [...args.keys()].filter(
+      (index) => !args[index]!.startsWith("-") && !this.#option(args[index - 1] ?? "")?.required,
+    );
+    if (at === undefined || others.length > 0) return args;
+    const names = ["help", ...this.commands.flatMap((command) => [command.name(), ...command.aliases()])];
+    return names.includes(args[at]!) ? args.with(at, `./${args[at]}`) : args;
   }
 
   /** Rewrites `--init=false` to `--no-init`; where no such flag exists, the flag is dropped. */

@@ -1,5 +1,7 @@
 /** Tests what `tsctl backup WORD` says to a word that was not meant as a file. */
 import { bareWordWarnings } from "../../src/cli/backup/bare-word.js";
+import { BACKUP_ENTRY } from "../../src/cli/backup/commands.js";
+import { buildCommandTree, loadCommands } from "../../src/cli/command-tree.js";
 import { overview, status } from "../client/diagnosis/sample-backups.js";
 import { tsctl } from "./run.js";
 import { test } from "./shop.js";
@@ -19,4 +21,27 @@ test("other bare words get a warning, and paths get none", (t) => {
   const meant = { status: "ls", lsit: "ls", verfy: "verify", restroe: "restore", now: "create", "swarm.bak": "" };
   for (const [word, command] of Object.entries(meant)) t.deepEqual(guess(word), [command], word);
   for (const path of ["./status", "/backup/shop_data", "backups/state"]) t.deepEqual(guess(path), []);
+});
+
+test("with --key-file, the name of a subcommand is a file, as it was before the subcommand existed", async (t) => {
+  const parsed = async (line: string): Promise<string> => {
+    const words = line.split(" ");
+    let found = "";
+    const program = buildCommandTree(
+      async (command) => {
+        found = [command.name(), ...command.args, command.opts().keyFile].join(" ").trim();
+      },
+      await loadCommands(words),
+    );
+    await program.parseAsync(words, { from: "user" });
+    return found;
+  };
+  const names = BACKUP_ENTRY.subcommands!.map((entry) => ("usage" in entry ? entry.usage.split(" ")[0] : entry.name));
+  for (const name of [...names, "list", "help"]) {
+    for (const rest of [`--key-file k ${name}`, `${name} --key-file=k`, `--format json --key-file k -- ${name}`])
+      t.is(await parsed(`backup ${rest}`), `backup ./${name} k`);
+  }
+  t.is(await parsed("backup --key-file ls files"), "backup ./files ls");
+  t.is(await parsed("backup files data"), "files data");
+  t.like(await tsctl(t.context.peer, "backup", "--key-file", "k", "restore", "data"), { status: 2 });
 });

@@ -13,6 +13,7 @@ import { exposedKeyWarnings } from "../exposed-key.js";
 import { CommandError, UsageError } from "../failure.js";
 import { FlagReader, nonEmpty } from "../flag-reader.js";
 import type { Action } from "../invocation.js";
+import { LeafCommand } from "../leaf-command.js";
 import { printJson } from "../render/list.js";
 import { printWarnings } from "../render/warnings.js";
 import { formatSize } from "../values/amount.js";
@@ -76,6 +77,7 @@ const backUp: Action = async (invocation) => {
 /** Defines `tsctl backup` and its flags. */
 export const BACKUP_COMMAND: CommandDefinition = {
   configure(command) {
+    if (command instanceof LeafCommand) command.fileFlag = "--key-file";
     command
       .option("--key-file <path>", "File with the encryption key, created if missing (default: print a new key)")
       .option("--target <backup-target>", "Back up to a backup target instead of a file");
