@@ -1,14 +1,25 @@
-/** Lets the package export the released modules and no others: `tswarm/build/*` leads to build/released, which forwards to exactly those. */
+/** Lets the package export only the released names: `tswarm/build/*` leads to build/released, which forwards them. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { readMovedExports } from "./moved-exports.js";
 
-/** Returns each released module, followed by its exported values. */
-export function readReleasedExports(project: string): readonly (readonly [module: string, ...values: string[]])[] {
+export interface ReleasedModule {
+  readonly module: string;
+  /** Each exported value, with its methods if it is a class. */
+  readonly values: readonly (readonly [name: string, ...methods: string[]])[];
+  readonly types: readonly string[];
+}
+
+export function readReleasedExports(project: string): readonly ReleasedModule[] {
   return readFileSync(join(project, "src/compat/released-exports.txt"), "utf8")
     .split("\n")
     .filter((line) => /^\w/.test(line))
-    .map((line) => line.split(" ") as [string, ...string[]]);
+    .map((line) => {
+      const [head = "", types] = line.split(" | ");
+      const [module = "", ...entries] = head.split(" ");
+      const values = entries.map((entry) => entry.split(/[:,]/) as [string, ...string[]]);
+      return { module, values, types: types?.split(" ") ?? [] };
+    });
 }
 
 /** The manager's functions and classes that now take its features as the argument at this position, by today's names. */
@@ -47,29 +58,34 @@ const AS_MEMBER: Readonly<Record<string, number>> = {
   RunningMember: 0,
   Scheduler: 2,
 };
+/** The classes that get members when the adapter of the features is loaded, and the one that creates them. */
+const WITH_MEMBERS = ["LeaderTerm", "ServedMember", "Manager"];
 
-/**
- * The features are added here and not in the built module, as other adapters are, because the core must load without them. An export that a module
- * declares takes precedence over the one of its `export *`.
- */
+/** The features are added here, and not in the built module like other adapters: the core must load without them. */
 export function writePackageExports(project: string): void {
   const moved = readMovedExports(project);
-  for (const [module, ...values] of readReleasedExports(project)) {
+  for (const { module, values, types } of readReleasedExports(project)) {
     const forwarder = join(project, "build/released", module);
     const from = (target: string): string =>
       `"${relative(dirname(forwarder), join(project, "build", `${target}.js`))}"`;
-    const adapted = (module.startsWith("src/manager/") ? values : []).flatMap((value) => {
-      const released = value.split(":")[0]!;
+    // Without names it still loads the module, which may be a program.
+    const forward = (names: readonly string[]): string => `export { ${names.join(", ")} } from ${from(module)};\n`;
+    const names = values.map(([name]) => name);
+    const adapted = new Map<string, string>();
+    for (const released of module.startsWith("src/manager/") ? names : []) {
       const name = moved[module]?.[released]?.split("#")[1] ?? released;
       const at = AS_ARGUMENT[name] ?? AS_MEMBER[name];
-      return at === undefined
-        ? []
-        : [`export const ${released} = withFeatures(today.${released}, ${at}, ${name in AS_MEMBER});\n`];
-    });
+      if (at === undefined) continue;
+      adapted.set(
+        released,
+        `export const ${released} = withFeatures(today.${released}, ${at}, ${name in AS_MEMBER});\n`,
+      );
+    }
     const imports = `import { withFeatures } from ${from("src/compat/calls/features")};\nimport * as today from ${from(module)};\n`;
-    const all = `export * from ${from(module)};\n`;
+    const plain = forward(names.filter((name) => !adapted.has(name)));
+    const needsFeatures = adapted.size > 0 || names.some((name) => WITH_MEMBERS.includes(name));
     mkdirSync(dirname(forwarder), { recursive: true });
-    writeFileSync(`${forwarder}.d.ts`, all);
-    writeFileSync(`${forwarder}.js`, adapted.length > 0 ? imports + all + adapted.join("") : all);
+    writeFileSync(`${forwarder}.d.ts`, forward([...names, ...types.map((name) => `type ${name}`)]));
+    writeFileSync(`${forwarder}.js`, needsFeatures ? imports + plain + [...adapted.values()].join("") : plain);
   }
 }

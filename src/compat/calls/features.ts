@@ -1,5 +1,12 @@
 /** Released parts of the manager that are now given its features. The package's exports add them; see `scripts/compat/package-exports.ts`. */
+
+import { ServiceImagesService } from "../../api/generated/tswarm/v1/service_images.js";
 import { FEATURES } from "../../manager/features.js";
+import { IMAGES } from "../../manager/images/feature.js";
+import { INGRESS } from "../../manager/ingress/feature.js";
+import type { LeaderIngress } from "../../manager/ingress/leader-ingress.js";
+import { LeaderTerm } from "../../manager/leadership/leader-term.js";
+import { ServedMember } from "../../manager/serving/served-member.js";
 import { withArguments, withDefaults } from "./arguments.js";
 
 /** Adds the features as the argument at a position, or as a member of the options there. */
@@ -9,3 +16,15 @@ export function withFeatures<T extends (...args: unknown[]) => unknown>(current:
     return args as never;
   });
 }
+
+function ingressStatus(this: LeaderTerm | ServedMember): ReturnType<LeaderIngress["status"]> | undefined {
+  return (this.partOf(INGRESS) as LeaderIngress | undefined)?.status();
+}
+
+// In 0.2.0 these classes knew two of the features.
+for (const { prototype } of [LeaderTerm, ServedMember]) Object.assign(prototype, { ingressStatus });
+Object.defineProperty(ServedMember.prototype, "serviceImages", {
+  get(this: ServedMember) {
+    return this.leading && this.handlersOf(IMAGES.rpcs!.find(({ definition }) => definition === ServiceImagesService)!);
+  },
+});

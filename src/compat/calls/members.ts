@@ -41,3 +41,23 @@ export function adaptConnectionError(Current: typeof Error): typeof Error {
   Object.defineProperty(Current.prototype, "exitCode", { value: 1, writable: true });
   return Current;
 }
+
+interface ClusterNode {
+  readonly agent: { readonly knowsPeers: boolean; connectManager(): unknown } | undefined;
+}
+
+export function adaptClusterNode<Class extends { readonly prototype: ClusterNode }>(Current: Class): Class {
+  Object.defineProperties(Current.prototype, {
+    connectManager: {
+      value(this: ClusterNode) {
+        return this.agent?.connectManager();
+      },
+    },
+    knowsPeers: {
+      get(this: ClusterNode) {
+        return this.agent?.knowsPeers ?? false;
+      },
+    },
+  });
+  return Current;
+}

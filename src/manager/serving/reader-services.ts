@@ -55,6 +55,6 @@ function mapResponse<Response>(handler: unknown, show: (response: Response) => o
   return wrapped as unknown as UntypedServiceImplementation[string];
 }
 
-function withoutTokens(cluster: Cluster): Cluster {
+export function withoutTokens(cluster: Cluster): Cluster {
   return { ...cluster, rootCa: cluster.rootCa && { ...cluster.rootCa, joinTokens: undefined } };
 }

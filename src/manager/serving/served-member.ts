@@ -10,7 +10,7 @@ import { VERSION_KEY } from "../control/context.js";
 import type { Dispatcher } from "../dispatcher/dispatcher.js";
 import { nodeSessionService } from "../dispatcher/node-session-service.js";
 import { swarmKitDispatcher } from "../dispatcher/swarmkit-dispatcher.js";
-import type { Features, Rpc } from "../feature.js";
+import type { Features, LeaderPart, Rpc } from "../feature.js";
 import type { LeaderServices } from "../leadership/core-rpcs.js";
 import type { LeaderRoute } from "../leadership/leader-route.js";
 import type { LeaderTerm } from "../leadership/leader-term.js";
@@ -99,9 +99,13 @@ export class ServedMember implements LeaderRetryHooks {
     return { ...this.#options.ownHandlers?.get(rpc), ...this.#terms.current?.handlersOf(rpc) };
   }
 
+  /** Returns what a feature runs on the leader; undefined while this manager does not lead. */
+  partOf(feature: unknown): LeaderPart | undefined {
+    return this.#terms.current?.partOf(feature);
+  }
+
   addFeatureMetrics(page: Exposition): void {
-    for (const one of this.#options.features?.all ?? [])
-      one.metrics?.(page, this.store, this.#terms.current?.partOf(one));
+    for (const one of this.#options.features?.all ?? []) one.metrics?.(page, this.store, this.partOf(one));
   }
 
   get target(): ProxyTarget | undefined {
