@@ -230,6 +230,7 @@ if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   bash scripts/setup/fetch-miniflux.sh trixie 9>&-
   bash scripts/setup/fetch-debian-image.sh examples/postgres-ha 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
+  bash scripts/setup/fetch-package.sh libfaketime usr/lib 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
 fi
 if [ "$mode" = promises ] || [ "$mode" = soak ] || [ "$mode" = systems ]; then

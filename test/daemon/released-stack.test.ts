@@ -1,111 +1,36 @@
-/**
- * Opens what the release 87e7ad40 has stored of a stack with a route, a pre-start step, a pinned volume and a scheduled job: its state directory, and its
- * backups of the volume and of the cluster's state. The archive also has what that release's tsctl printed.
- */
-import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, renameSync, rmdirSync } from "node:fs";
+/** Opens what each release since 0.2.0 has stored of a stack: its state directory, and its backups. */
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { Cluster } from "../../scripts/fabric/cluster.js";
-import { makeImage } from "../../scripts/fabric/image.js";
-import { DAEMON } from "../../scripts/fabric/programs.js";
+import { untilSeen } from "../../scripts/fabric/poll.js";
 import { running } from "../cluster/with-cluster.js";
-import { release } from "../deployments/registry-bed.js";
-import { PROJECT } from "../sources.js";
-import { temporaryDirectory } from "../temporary-directory.js";
+import type { Row } from "./released-archive.js";
+import { DASHBOARD_PORT, HOST, ReleasedHost } from "./released-host.js";
 
-type Row = Readonly<Record<string, unknown>>;
+/** The keys of `ingress ls` that count requests. */
+const TRAFFIC = ["requests", "serverErrors"];
 
-const ARCHIVE = join(PROJECT, "../shared/released/87e7ad40/state.tgz");
-const HOST = "h1";
-/** The folder of the backup target. */
-const TARGET = "/run/backup";
-const DASHBOARD_PORT = 9443;
-const TOKEN_EXPIRES = Date.parse("2027-03-27T09:04:58Z");
-
-/** The host of the release, with an empty engine that has the stack's image, and with a copy of the target. Its daemon has not started yet. */
-class ReleasedHost {
-  private constructor(
-    readonly cluster: Cluster,
-    readonly archive: string,
-  ) {}
-
-  static async prepare(t: ExecutionContext, tag: string): Promise<ReleasedHost> {
-    t.timeout(600_000);
-    const archive = temporaryDirectory(t);
-    execFileSync("tar", ["-xzf", ARCHIVE, "-C", archive]);
-    // The machine only lends the mount point: the host has mounts of its own.
-    if (mkdirSync(TARGET, { recursive: true })) t.teardown(() => rmdirSync(TARGET));
-    const cluster = Cluster.prepare({
-      tag: `${tag}${process.pid % 10_000}`,
-      hosts: [HOST],
-      subnet: "10.77.0",
-      engines: {},
-      timeoutMs: 120_000,
-      daemonArguments: ["--dashboard-addr", `127.0.0.1:${DASHBOARD_PORT}`],
-    });
-    t.teardown(async () => {
-      if (!t.passed) t.log(cluster.logs());
-      await cluster.remove();
-    });
-    await cluster.engines.start(cluster.hosts);
-    await cluster.engines.separate(cluster.hosts);
-    await cluster.engines.load(makeImage({ tags: ["bb:1"], ...release("shop") }));
-    cluster.run(HOST, ["mount", "--bind", join(archive, "backup"), TARGET]);
-    return new ReleasedHost(cluster, archive);
-  }
-
-  get stateDir(): string {
-    return join(this.cluster.directory, HOST);
-  }
-
-  text(file: string): string {
-    return readFileSync(join(this.archive, file), "utf8");
-  }
-
-  /** Returns what the release printed. @param without keys to leave out, at any depth */
-  recorded(name: string, without: readonly string[] = []): readonly Row[] {
-    return JSON.parse(this.text(`${name}.json`), (key, value) => (without.includes(key) ? undefined : value)) as Row[];
-  }
-
-  shown(...args: readonly string[]): readonly Row[] {
-    return JSON.parse(this.cluster.control([...args, "--format", "json"])) as Row[];
-  }
-
-  /** Runs curl on the host. @returns the body of the answer, also after a failure */
-  curl(...args: readonly string[]): string {
-    const curl = 'curl --disable --noproxy "*" --silent --max-time 5 "$@" || true';
-    return this.cluster.run(HOST, ["sh", "-c", curl, "-", ...args]);
-  }
-
-  inTask(service: string, ...command: readonly string[]): string {
-    return this.cluster.control(["exec", running(this.cluster, service)[0]!.id, "--", ...command]);
-  }
-}
-
-/** Starts the daemon, and checks the objects, the route and the port, and that the database gets its rows back from the backup. */
+/** Checks the objects, the route and the port of 87e7ad40, and that the database gets its rows back from the backup. */
 async function bringBack(t: ExecutionContext, host: ReleasedHost, isRestored = false): Promise<void> {
-  const { cluster } = host;
-  await cluster.startDaemon(HOST);
-  await cluster.untilReady();
-  for (const kind of ["network", "secret"]) t.like(host.shown(kind, "ls"), host.recorded(`${kind}-ls`), kind);
-  t.like(host.shown("service", "inspect", "shop_web"), host.recorded("shop_web"));
-  t.like(host.shown("service", "history", "shop_web"), host.recorded("shop_web-history"));
+  const { cluster, archive } = host;
+  for (const kind of ["network", "secret"]) t.like(host.shown(kind, "ls"), archive.recorded(`${kind}-ls`), kind);
+  t.like(host.shown("service", "inspect", "shop_web"), archive.recorded("shop_web"));
+  t.like(host.shown("service", "history", "shop_web"), archive.recorded("shop_web-history"));
   if (isRestored) {
     t.like(host.shown("job", "ls"), [{ paused: true }]);
     cluster.control(["job", "resume", "--restored"]);
   }
-  // Times pass, and the schedules catch up with them.
-  t.like(host.shown("job", "ls"), host.recorded("job-ls", ["next", "active", "last", "lastSuccess", "problem"]));
-  t.like(host.shown("backup-target", "ls"), host.recorded("backup-target-ls", ["clusterBackup"]));
+  t.like(host.shown("job", "ls"), archive.recorded("job-ls", ["next", "active", "last", "lastSuccess", "problem"]));
+  t.like(host.shown("backup-target", "ls"), archive.recorded("backup-target-ls", ["clusterBackup"]));
 
-  const root = join(host.archive, "ingress-ca.pem");
-  const route = ["--cacert", root, "--connect-to", `::${cluster.host(HOST).address}:`, "https://shop.internal/"];
-  await cluster.until("the route answers with a certificate of the private CA", () => host.curl(...route) === "shop\n");
+  await cluster.until(
+    "the route answers with a certificate of the private CA",
+    () => host.https("https://shop.internal/") === "shop\n",
+  );
   await cluster.until("the port answers on 127.0.0.1", () => host.curl("http://127.0.0.1:8080/") === "shop\n");
   t.is(host.curl(`http://${cluster.host(HOST).address}:8080/`), "");
   await cluster.until("the web service runs", () => running(cluster, "shop_web").length === 1);
-  t.is(host.inTask("shop_web", "cat", "/run/secrets/password"), host.text("password.txt"));
+  t.is(host.inTask("shop_web", "cat", "/run/secrets/password"), archive.text("password.txt"));
 
   // The archive lacks the engine's data.
   await cluster.until("the database misses its volume", () =>
@@ -121,41 +46,146 @@ async function bringBack(t: ExecutionContext, host: ReleasedHost, isRestored = f
 test.serial(
   "a state directory of 87e7ad40 opens with all its objects, and its volume's backup is restored",
   async (t) => {
-    const host = await ReleasedHost.prepare(t, "rs");
-    const { cluster } = host;
-    renameSync(join(host.archive, HOST, "state"), host.stateDir);
+    const host = await ReleasedHost.start(t, "87e7ad40");
+    const { cluster, archive } = host;
     await bringBack(t, host);
 
-    t.like(host.shown("service", "ls"), host.recorded("service-ls", ["running", "desired", "completed"]));
+    t.like(host.shown("service", "ls"), archive.recorded("service-ls", ["running", "desired", "completed"]));
     const ofCopy = ["mountpoint", "created", "labels", "users", "size", "changed"];
     const ofSchedule = ["last", "next", "problem", "state"];
-    t.like(host.shown("volume", "ls"), host.recorded("volume-ls", [...ofCopy, ...ofSchedule]));
+    t.like(host.shown("volume", "ls"), archive.recorded("volume-ls", [...ofCopy, ...ofSchedule]));
     t.like(host.shown("volume", "ls"), [{ state: "pinned" }]);
-    // The certificate is renewed once it is old enough.
-    const current = ["requests", "serverErrors", "notBefore", "notAfter", "nextAttempt"];
-    t.like(host.shown("ingress", "ls"), host.recorded("ingress-ls", current));
-    t.like(host.shown("job", "runs", "shop_purge").at(-1), host.recorded("job-ls")[0]!.last as Row);
+    t.like(host.shown("ingress", "ls"), archive.recorded("ingress-ls", TRAFFIC));
+    t.like(host.shown("job", "runs", "shop_purge").at(-1), archive.recorded("job-ls")[0]!.last as Row);
 
     const lines = (text: string) => text.trim().split("\n");
     const events = (text: string) => lines(text).map((line) => JSON.parse(line) as Row);
-    const recorded = events(host.text("events.json"));
+    const recorded = events(archive.text("events.json"));
     const history = events(cluster.control(["events", "--until", "0s", "--format", "json"]));
     t.like(history.slice(0, recorded.length), recorded);
 
-    const token = JSON.stringify({ token: host.text("viewer.token").trim() });
+    const token = JSON.stringify({ token: archive.text("viewer.token").trim() });
     const dashboard = [
       "--cacert",
-      join(host.stateDir, "dashboard.pem"),
+      join(cluster.stateDir(HOST), "dashboard.pem"),
       `https://localhost:${DASHBOARD_PORT}/api/login`,
     ];
     const answer = host.curl("--json", token, ...dashboard);
-    t.is(answer.includes('"role":"viewer"'), Date.now() < TOKEN_EXPIRES, answer);
+    t.regex(answer, /"role":"viewer"/);
   },
 );
 
 test.serial("a cluster comes back from the backups that 87e7ad40 made of its state and its volume", async (t) => {
-  const host = await ReleasedHost.prepare(t, "rb");
-  const key = join(host.archive, "recovery.key");
-  host.cluster.run(HOST, [DAEMON, "restore", "-d", host.stateDir, "--repository", TARGET, "--key-file", key]);
+  const host = await ReleasedHost.start(t, "87e7ad40", { isRestored: true });
   await bringBack(t, host, true);
 });
+
+/** Checks the objects that both 2b5ef5b7 and 9a3bfbf0 have recorded. */
+function hasObjects(t: ExecutionContext, host: ReleasedHost): void {
+  const changing = {
+    network: [],
+    secret: [],
+    service: ["running", "desired", "completed", "portProblems"],
+    notify: ["status", "reason", "waiting"],
+    "backup-target": ["clusterBackup"],
+  };
+  for (const [kind, keys] of Object.entries(changing))
+    t.like(host.shown(kind, "ls"), host.archive.recorded(`${kind}-ls`, keys), kind);
+  t.like(host.shown("image", "ls", "--cluster"), host.archive.recorded("image-ls", ["holderIds", "problem"]));
+  t.like(host.shown("service", "inspect", "shop_web"), host.archive.recorded("shop_web"));
+}
+
+async function untilPrints({ cluster }: ReleasedHost, service: string, script: string, wanted: RegExp): Promise<void> {
+  const run = () => cluster.outcome(["exec", service, "--", "sh", "-c", script]);
+  const options = { ...cluster.polling, intervalMs: 1000 };
+  await untilSeen(`${script} prints ${wanted} in ${service}`, run, ({ stdout }) => wanted.test(stdout), options);
+}
+
+/** The archives lack the volumes' data. */
+async function restoreDatabase(host: ReleasedHost, volume: string): Promise<void> {
+  const errors = () =>
+    host
+      .shown("service", "ps", "shop_db")
+      .map(({ error }) => error)
+      .join("\n");
+  await untilSeen(
+    "the database misses its data",
+    errors,
+    (text) => /shop_data|shop-db/.test(text),
+    host.cluster.polling,
+  );
+  host.cluster.control(["backup", "restore", "--force", volume]);
+}
+
+test.serial(
+  "a state directory of 2b5ef5b7 runs its image behind a password, and its bind mount is restored",
+  async (t) => {
+    const host = await ReleasedHost.start(t, "2b5ef5b7");
+    const { cluster, archive } = host;
+    await untilPrints(host, "shop_web", "echo $PASSWORD", new RegExp(`^${archive.text("password.txt").trim()}\n$`));
+    hasObjects(t, host);
+    t.like(host.shown("job", "ls"), archive.recorded("job-ls"));
+    t.like(host.shown("ingress", "policy", "ls"), archive.recorded("policy-ls"));
+
+    const asAnn = (name = "shop") => host.https(`https://${name}.internal/`, "--include", "--user", "ann:wonderland");
+    const answer = await untilSeen("the route answers", asAnn, (text) => text.endsWith("hello\n"), cluster.polling);
+    t.regex(answer, /^x-shop: open/im);
+    t.regex(answer, /^strict-transport-security: max-age=31536000/im);
+    t.regex(asAnn("old"), /^location: https:\/\/shop\.internal/im);
+    t.regex(host.https("https://shop.internal/", "--include"), /^HTTP\S+ 401/);
+    const limited = ["-s", cluster.remoteAddress(HOST), "--certificate", archive.path("ci.pem")];
+    t.regex(host.tsctl(...limited, "service", "ls"), /shop_web/);
+
+    await restoreDatabase(host, "hostdir--srv--shop-db");
+    // Each start adds a row.
+    await untilPrints(host, "shop_db", "cat /data/rows", /^(row\n){2,}$/);
+  },
+);
+
+test.serial(
+  "a state directory of 9a3bfbf0 runs its stack, loads its dump, and returns to its first release",
+  async (t) => {
+    const host = await ReleasedHost.start(t, "9a3bfbf0");
+    const { cluster, archive } = host;
+    await untilPrints(host, "shop_side", "wget -qO- 127.0.0.1", /^hello\n$/);
+    hasObjects(t, host);
+    for (const name of ["shop_db", "shop_pair", "shop_side"])
+      t.like(host.shown("service", "inspect", name), archive.recorded(name));
+    t.like(host.shown("stack", "history", "shop"), archive.recorded("stack-history"));
+    t.like(
+      JSON.parse(host.tsctl("-s", cluster.socket, "silence", "ls", "--format", "json")),
+      archive.recorded("silence-ls"),
+    );
+
+    // The hook writes the slot's number, and only slot 2 passes the primary check.
+    const slot = () => host.https("https://shop.internal/slot");
+    await untilSeen("the primary answers", slot, (text) => text === "2\n", cluster.polling);
+    t.regex(host.https("https://shop.internal/administrator", "--include"), /^HTTP\S+ 403/);
+
+    await restoreDatabase(host, "shop_data");
+    await untilPrints(host, "shop_db", "cat /data/rows", /^row\n$/);
+    t.regex(
+      cluster.control(["backup", "fetch", "--target", "archive", "hostdir--srv--shop-db", "rows", "-"]),
+      /^row\n/,
+    );
+
+    t.is(host.inTask("shop_web", "cat", "/run/secrets/password"), "second");
+    cluster.control(["stack", "rollback", "--yes", "--detach", "shop"]);
+    await untilPrints(host, "shop_web", "cat /run/secrets/password", /^first$/);
+  },
+);
+
+// The tests above show that these objects run, so no engine is started.
+for (const commit of ["2b5ef5b7", "9a3bfbf0"]) {
+  test.serial(`a cluster comes back from the backup that ${commit} made of its state`, async (t) => {
+    const host = await ReleasedHost.start(t, commit, { isRestored: true, hasEngine: false });
+    hasObjects(t, host);
+    // Backups of 2b5ef5b7 have no images.
+    if (commit === "2b5ef5b7") return;
+    const layers = (stateDir: string) =>
+      readdirSync(join(stateDir, "image-blobs"))
+        .filter((name) => name.endsWith(".gz"))
+        .sort();
+    t.deepEqual(layers(host.cluster.stateDir(HOST)), layers(host.archive.path(`${HOST}/state`)));
+  });
+}

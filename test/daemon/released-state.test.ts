@@ -1,33 +1,25 @@
 /** Starts a daemon on the state directory that each release wrote. The archives also have what that release's tsctl printed. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { renameSync } from "node:fs";
 import test, { type ExecutionContext } from "ava";
 import { inNamespaceCommand } from "../../scripts/fabric/host-fabric.js";
 import { until } from "../../scripts/fabric/poll.js";
-import { DAEMON } from "../../scripts/fabric/programs.js";
+import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
 import { tsctlNow } from "../../scripts/fabric/tsctl.js";
-import { PROJECT } from "../sources.js";
 import { type DaemonHost, DaemonHosts } from "./daemon-host.js";
+import { ReleasedArchive, type Row } from "./released-archive.js";
 
-type Row = Readonly<Record<string, unknown>>;
-
-/** The keys of `node ls` that follow the running daemon and its engine. The certificate is renewed once it is old enough. */
-const CURRENT_NODE_KEYS = ["version", "engine", "engineProblem", "certificateExpires"];
+/** The keys of `node ls` that follow the running daemon and its engine. */
+const CURRENT_NODE_KEYS = ["version", "engine", "engineProblem"];
 
 /** Starts the daemon, without an engine, and waits until both replicas of a process service run and its published port answers. */
 async function open(t: ExecutionContext, release: string, service: string, port: number) {
   t.timeout(300_000);
-  const { hosts, directory } = new DaemonHosts(t, `r${release[0]}`, 2, "nobody", DAEMON, "10.77.0");
+  const archive = ReleasedArchive.unpack(t, release);
+  const { hosts } = new DaemonHosts(t, `r${release[0]}`, 2, "nobody", DAEMON, "10.77.0");
   const [node, client] = hosts as readonly [DaemonHost, DaemonHost];
-  const unpacked = join(directory, "released");
-  mkdirSync(unpacked);
-  execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", release, "state.tgz"), "-C", unpacked]);
-  renameSync(join(unpacked, "h1/state"), node.stateDir);
-  const recorded = (name: string, without: readonly string[] = []) =>
-    (JSON.parse(readFileSync(join(unpacked, `${name}.json`), "utf8")) as Row[]).map((row) =>
-      Object.fromEntries(Object.entries(row).filter(([key]) => !without.includes(key))),
-    );
+  renameSync(archive.path("h1/state"), node.stateDir);
+  const recorded = archive.recorded.bind(archive);
   const tsctl = (...args: readonly string[]) => tsctlNow({ args: ["-s", node.control, ...args], env: {} }).stdout;
   const shown = (...args: readonly string[]) => JSON.parse(tsctl(...args, "--format", "json")) as Row[];
 
@@ -39,7 +31,9 @@ async function open(t: ExecutionContext, release: string, service: string, port:
     shown("service", "ls").some(({ name, running }) => name === service && running === 2),
   );
   t.like(shown("service", "inspect", service), recorded(service));
-  t.like(shown("node", "ls"), recorded("node-ls", CURRENT_NODE_KEYS));
+  // tsctl judges the certificate by its own clock, which is the daemon's only when it runs as a program.
+  const nodes = execFileSync("node", [`${BUILD}/src/cli/main.js`, "-s", node.control, "node", "ls", "--format=json"]);
+  t.like(JSON.parse(nodes.toString()), recorded("node-ls", CURRENT_NODE_KEYS));
   return { recorded, tsctl, shown };
 }
 

@@ -1,0 +1,47 @@
+/** What a release has stored, and what its tsctl printed. It has private keys, so it is kept beside the repository. */
+import { execFileSync } from "node:child_process";
+import { lstatSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ExecutionContext } from "ava";
+import { writeShiftedPrograms } from "../../scripts/fabric/shifted-clock.js";
+import { PROJECT } from "../sources.js";
+import { temporaryDirectory } from "../temporary-directory.js";
+
+export type Row = Readonly<Record<string, unknown>>;
+
+export class ReleasedArchive {
+  private constructor(private readonly folder: string) {}
+
+  /**
+   * Unpacks an archive for a serial test. Its certificates, tokens, silences and events expire, so for the daemons
+   * that the test starts, and for `node` and `curl`, it is a minute after the archive's last file was written.
+   */
+  static unpack(t: ExecutionContext, commit: string): ReleasedArchive {
+    const folder = temporaryDirectory(t);
+    execFileSync("tar", ["-xzf", join(PROJECT, "../shared/released", commit, "state.tgz"), "-C", folder]);
+    const files = readdirSync(folder, { recursive: true, encoding: "utf8" })
+      .map((name) => lstatSync(join(folder, name)))
+      .filter((file) => file.isFile());
+    const programs = temporaryDirectory(t);
+    writeShiftedPrograms(programs, Math.max(...files.map(({ mtimeMs }) => mtimeMs)) + 60_000);
+    const { PATH } = process.env;
+    process.env.PATH = `${programs}:${PATH}`;
+    t.teardown(() => {
+      process.env.PATH = PATH;
+    });
+    return new ReleasedArchive(folder);
+  }
+
+  path(file: string): string {
+    return join(this.folder, file);
+  }
+
+  text(file: string): string {
+    return readFileSync(this.path(file), "utf8");
+  }
+
+  /** Returns what the release printed. @param without keys to leave out, at any depth */
+  recorded(name: string, without: readonly string[] = []): readonly Row[] {
+    return JSON.parse(this.text(`${name}.json`), (key, value) => (without.includes(key) ? undefined : value)) as Row[];
+  }
+}

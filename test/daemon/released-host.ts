@@ -1,0 +1,91 @@
+/** The host on which a release ran its stack, with copies of its backup targets. */
+import { existsSync, mkdirSync, renameSync, rmdirSync } from "node:fs";
+import { join } from "node:path";
+import type { ExecutionContext } from "ava";
+import { Cluster } from "../../scripts/fabric/cluster.js";
+import { makeImage } from "../../scripts/fabric/image.js";
+import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
+import { running } from "../cluster/with-cluster.js";
+import { release } from "../deployments/registry-bed.js";
+import { ReleasedArchive, type Row } from "./released-archive.js";
+
+export const HOST = "h1";
+export const DASHBOARD_PORT = 9443;
+
+interface Start {
+  /** Whether the state comes from the release's backup of it, and not from its state directory. */
+  readonly isRestored?: boolean;
+  /** The engine is empty but for the image `bb:1`. */
+  readonly hasEngine?: boolean;
+}
+
+export class ReleasedHost {
+  private constructor(
+    readonly cluster: Cluster,
+    readonly archive: ReleasedArchive,
+  ) {}
+
+  /** Resolves when the node is ready. */
+  static async start(
+    t: ExecutionContext,
+    commit: string,
+    { isRestored, hasEngine = true }: Start = {},
+  ): Promise<ReleasedHost> {
+    t.timeout(600_000);
+    const archive = ReleasedArchive.unpack(t, commit);
+    const targets = ["backup", "archive"].filter((name) => existsSync(archive.path(name)));
+    // The machine only lends the mount points: the host has mounts of its own.
+    for (const path of ["/srv", ...targets.map((name) => `/run/${name}`)])
+      if (mkdirSync(path, { recursive: true })) t.teardown(() => rmdirSync(path));
+    const cluster = Cluster.prepare({
+      tag: `${isRestored ? "b" : "s"}${commit[0]}${process.pid % 10_000}`,
+      hosts: [HOST],
+      subnet: "10.77.0",
+      engines: hasEngine ? {} : undefined,
+      timeoutMs: 120_000,
+      daemonArguments: ["--dashboard-addr", `127.0.0.1:${DASHBOARD_PORT}`],
+    });
+    t.teardown(async () => {
+      if (!t.passed) t.log(cluster.logs());
+      await cluster.remove();
+    });
+    await cluster.engines.start(cluster.hosts);
+    await cluster.engines.separate(cluster.hosts);
+    await cluster.engines.load(makeImage({ tags: ["bb:1"], ...release("shop") }));
+    for (const name of targets) cluster.run(HOST, ["mount", "--bind", archive.path(name), `/run/${name}`]);
+    // The stack of 2b5ef5b7 has a bind mount there.
+    cluster.run(HOST, ["mount", "-t", "tmpfs", "-o", "mode=755", "srv", "/srv"]);
+    const stateDir = join(cluster.directory, HOST);
+    const backup = ["--repository", "/run/backup", "--key-file", archive.path("recovery.key")];
+    if (isRestored) cluster.run(HOST, [DAEMON, "restore", "-d", stateDir, ...backup]);
+    else renameSync(archive.path(`${HOST}/state`), stateDir);
+    await cluster.startDaemon(HOST);
+    await cluster.untilReady();
+    return new ReleasedHost(cluster, archive);
+  }
+
+  /** Runs tsctl as a program, which has the daemon's clock. */
+  tsctl(...args: readonly string[]): string {
+    return this.cluster.run(HOST, ["node", join(BUILD, "src/cli/main.js"), ...args]);
+  }
+
+  /** Sends a request to the proxy, and trusts only the release's private CA. */
+  https(url: string, ...flags: readonly string[]): string {
+    const root = this.archive.path("ingress-ca.pem");
+    return this.curl("--cacert", root, "--connect-to", `::${this.cluster.host(HOST).address}:`, ...flags, url);
+  }
+
+  shown(...args: readonly string[]): readonly Row[] {
+    return JSON.parse(this.cluster.control([...args, "--format", "json"])) as Row[];
+  }
+
+  /** Runs curl on the host. @returns the body of the answer, also after a failure */
+  curl(...args: readonly string[]): string {
+    const curl = 'curl --disable --noproxy "*" --silent --max-time 5 "$@" || true';
+    return this.cluster.run(HOST, ["sh", "-c", curl, "-", ...args]);
+  }
+
+  inTask(service: string, ...command: readonly string[]): string {
+    return this.cluster.control(["exec", running(this.cluster, service)[0]!.id, "--", ...command]);
+  }
+}
