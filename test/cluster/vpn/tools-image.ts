@@ -3,10 +3,13 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { librariesOf, makeImage } from "../../../scripts/fabric/image.js";
 
-const PROGRAMS = "bash dnsmasq ip keepalived nft readlink stat wg wg-quick wireguard-go";
+const PROGRAMS = "bash ip nft readlink stat wg wg-quick wireguard-go";
 
-export function toolsImage(): Buffer {
-  const paths = execFileSync("which", PROGRAMS.split(" "), { encoding: "utf8" }).trim().split("\n");
+/** @param servers the programs beside those of WireGuard */
+export function toolsImage(servers: readonly string[] = ["dnsmasq", "keepalived"]): Buffer {
+  const paths = execFileSync("which", [...PROGRAMS.split(" "), ...servers], { encoding: "utf8" })
+    .trim()
+    .split("\n");
   const libraries = paths.flatMap(librariesOf).map((path) => [path, readFileSync(path)]);
   const programs = paths.map((path) => [path.replace(/.*\//, "/usr/bin/"), readFileSync(path)]);
   return makeImage({

@@ -2,22 +2,18 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import test from "ava";
-import { Cluster } from "../../scripts/fabric/cluster.js";
-import { makeImage } from "../../scripts/fabric/image.js";
-import { STEADY_LEADER } from "./with-cluster.js";
+import { makeImage } from "../../../scripts/fabric/image.js";
+import { rounds } from "../../soak.js";
+import { cluster, eventually, HOSTS, part, tsctl } from "./shared-cluster.js";
 
-const HOSTS = ["host1", "host2"];
-const TSCTL = resolve(import.meta.dirname, "../../src/cli/tsctl.cjs");
+const TSCTL = resolve(import.meta.dirname, "../../../src/cli/tsctl.cjs");
 const ENTRYPOINT = '#!/bin/sh\nexport ENTERED=yes\nexec "$@"\n';
 const SERVE = "echo kept >/data/note; mkdir /www; echo web >/www/index.html; exec httpd -f -h /www";
 const READ_ONLY = 'tsctl: /data (volume shop_data) is read-only: use "tsctl exec" to write to it\n';
 /** The services that most tests run on. */
 const RUNTIMES = ["shop_broken", "script"];
 
-let cluster: Cluster;
 const words = (line: string, more: readonly string[]) => [TSCTL, "-s", cluster.socket, ...line.split(" "), ...more];
-const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more]);
 
 function run(line: string, script?: string, input: string | Buffer = "") {
   const args = words(`run ${line}`, script === undefined ? [] : ["--", "sh", "-c", script]);
@@ -51,14 +47,10 @@ function untilRemoved(): Promise<void> {
   );
 }
 
-test.before(async (t) => {
-  t.timeout(600_000);
-  const setting = { hosts: HOSTS, engines: {}, ownMounts: true, daemonArguments: STEADY_LEADER, timeoutMs: 60_000 };
-  cluster = await Cluster.start({ ...setting, tag: `oo${process.pid % 10000}` });
+const { test, soakTest } = part("run", async () => {
   await cluster.engines.load(
     makeImage({ tags: ["web:1"], files: { "/enter": ENTRYPOINT }, config: { Entrypoint: ["/enter"] } }),
   );
-  await cluster.engines.load(makeImage({ tags: ["plain:1"] }));
   const deploy = { placement: { constraints: ["node.hostname==host2"] } };
   const web = {
     image: "web:1",
@@ -93,22 +85,21 @@ test.before(async (t) => {
   writeFileSync(file, JSON.stringify({ services: { web, broken, idle, noInit }, ...objects }));
   tsctl("stack deploy --detach --resolve-image never shop -c", file);
   tsctl(
-    "service create --name script --replicas 0 --network shop_default -e COLOUR=blue --constraint node.hostname==host2 -- false",
+    "service create --detach --name script --replicas 0 --network shop_default -e COLOUR=blue --constraint node.hostname==host2 -- false",
   );
-  await cluster.until("web runs", () => cluster.runningTasks("shop_web") === 1);
+  await eventually("web runs", () => cluster.runningTasks("shop_web") === 1);
 });
-test.afterEach.always((t) => {
-  if (!t.passed) t.log(cluster.logs());
-});
-test.after.always(() => cluster?.remove());
 
-test.serial("a container has the service's settings and entrypoint, and cannot write to its volume", (t) => {
+test("a container has the service's settings and entrypoint, and cannot write to its volume", (t) => {
   const script = 'echo $ENTERED $COLOUR $TOKEN $(cat /run/secrets/token /motd /data/note) "{{x"; touch /data/new';
   t.deepEqual(run("shop_web", script), {
     status: 1,
     stdout: "yes red s3cret s3crethikept {{x\n",
     stderr: `${READ_ONLY}touch: /data/new: Read-only file system\n`,
   });
+});
+
+soakTest("flags replace the service's settings, and a volume without data is empty", (t) => {
   const flags = "--entrypoint= -e TOKEN=other -e COLOUR=green -u nobody -w /tmp shop_web";
   t.is(run(flags, "echo $ENTERED $TOKEN $COLOUR $(id -un) $PWD").stdout, "other green nobody /tmp\n");
   t.like(run("shop_idle", "touch /data/new"), {
@@ -117,7 +108,7 @@ test.serial("a container has the service's settings and entrypoint, and cannot w
   });
 });
 
-test.serial("it reaches the service, and gets none of its requests", (t) => {
+soakTest("it reaches the service, and gets none of its requests", (t) => {
   const script = `mkdir /www; echo run >/www/index.html; httpd -h /www
     for i in $(seq 20); do wget -qO- web; sleep 0.1; done | uniq; nslookup -type=a tasks.web | grep -c '^Name'`;
   t.like(run("shop_web", script), { status: 0, stdout: "web\n1\n" });
@@ -125,10 +116,14 @@ test.serial("it reaches the service, and gets none of its requests", (t) => {
 });
 
 for (const service of RUNTIMES) {
-  test.serial(`${service}: input, outputs and the exit status pass unchanged`, async (t) => {
-    const input = "0123456789abcde\n".repeat(200_000);
+  test(`${service}: input, outputs and the exit status pass unchanged`, async (t) => {
+    const input = "0123456789abcde\n".repeat(rounds(20_000, 200_000));
     const { status, stdout, stderr } = run(service, "cat; echo done >&2; exit 3", input);
     t.deepEqual([status, stdout === input, stderr], [3, true, "done\n"]);
+    await untilRemoved();
+  });
+
+  soakTest(`${service}: a command that cannot start, or is killed, has the status that a shell gives it`, async (t) => {
     const statuses = [run(`${service} nosuch`), run(`${service} /etc/passwd`), run(service, "kill -TERM $$")];
     t.deepEqual(
       statuses.map(({ status }) => status),
@@ -137,7 +132,7 @@ for (const service of RUNTIMES) {
     await untilRemoved();
   });
 
-  test.serial(`${service}: it has a terminal, in which Ctrl-C ends any command`, async (t) => {
+  soakTest(`${service}: it has a terminal, in which Ctrl-C ends any command`, async (t) => {
     const line = [process.execPath, ...words(`run ${service} -- sh -c`, [`'read x; stty size; ${SLEEP}'`])].join(" ");
     const child = spawn("script", ["-qec", `stty rows 31 columns 99; exec ${line}`, "/dev/null"]);
     let output = "";
@@ -150,7 +145,7 @@ for (const service of RUNTIMES) {
     t.regex(output, /31 99/);
   });
 
-  test.serial(`${service}: it is removed when tsctl is killed, and when the agent is`, async (t) => {
+  soakTest(`${service}: it is removed when tsctl is killed, and when the agent is`, async (t) => {
     (await beginSleep(service)).child.kill("SIGKILL");
     await untilRemoved();
     const { ended, output } = await beginSleep(service);
@@ -162,7 +157,7 @@ for (const service of RUNTIMES) {
   });
 }
 
-test.serial("a reader that pauses loses no output of a container that has ended meanwhile", async (t) => {
+soakTest("a reader that pauses loses no output of a container that has ended meanwhile", async (t) => {
   // The command ends once every buffer on the way is full, and leaves the number of bytes that it has written in its exit status.
   const script = `dd if=/dev/zero bs=4096 & written() { grep wchar /proc/$!/io; }
     while before=$(written); sleep 2; [ "$before" != "$(written)" ]; do :; done
@@ -179,14 +174,14 @@ test.serial("a reader that pauses loses no output of a container that has ended 
   t.is((bytes / 4096) % 100, status as number);
 });
 
-test.serial("without an init, a command that cannot start has the same statuses", (t) => {
+soakTest("without an init, a command that cannot start has the same statuses", (t) => {
   const missing = run("shop_noInit nosuch");
   const plain = run("shop_noInit /etc/passwd");
   t.deepEqual([missing.status, plain.status], [127, 126]);
   t.regex(missing.stderr, /^tsctl: .*"nosuch": executable file not found.*\n$/);
 });
 
-test.serial("it is removed when tsctl falls silent, and when the leader ends", async (t) => {
+soakTest("it is removed when tsctl falls silent, and when the leader ends", async (t) => {
   const silent = await beginSleep("script");
   t.teardown(() => void silent.child.kill("SIGKILL"));
   silent.child.kill("SIGSTOP");
@@ -198,16 +193,17 @@ test.serial("it is removed when tsctl falls silent, and when the leader ends", a
   await untilRemoved();
 });
 
-test.serial("the history names the run, and nothing keeps its arguments or blames the service", (t) => {
+test("the history names the run, and nothing keeps its arguments or blames the service", (t) => {
   const events = tsctl("events --since 1h --until 0s --format json");
   t.regex(events, /command run in the one-off task shop_web\.run on host2/);
-  t.notRegex(events + cluster.logs(), /987654/);
+  t.notRegex(events + cluster.logs(), /987654|ENTERED/);
   t.like(cluster.outcome(["why", "shop_web"]), { status: 0 });
 });
 
-test.serial("a drain stops it, and says so", async (t) => {
+soakTest("a drain stops it, and says so", async (t) => {
   const { ended, output } = await beginSleep("script");
   tsctl("node update --availability drain host2");
+  t.teardown(() => void tsctl("node update --availability active host2"));
   t.is(await ended, 137);
   t.regex(output(), /^up\ntsctl: the task was stopped: .*drain.*\n$/);
   const { status, stderr } = run("script true");

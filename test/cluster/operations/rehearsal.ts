@@ -3,33 +3,29 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { ExecutionContext } from "ava";
-import { taskProcess } from "../../scripts/demo/task-process.js";
-import type { Cluster } from "../../scripts/fabric/cluster.js";
-import { BUILD, DAEMON } from "../../scripts/fabric/programs.js";
-import { formatUnlockKey, makeKek } from "../../src/security/at-rest/unlock-key.js";
-import { kernelTest } from "../kernel/kernel-test.js";
-import { STEADY_LEADER, type TaskRow, withCluster } from "./with-cluster.js";
+import { taskProcess } from "../../../scripts/demo/task-process.js";
+import { BUILD, DAEMON } from "../../../scripts/fabric/programs.js";
+import { formatUnlockKey, makeKek } from "../../../src/security/at-rest/unlock-key.js";
+import { IS_SOAK } from "../../soak.js";
+import type { TaskRow } from "../with-cluster.js";
+import { cluster, eventually, HOSTS, part } from "./shared-cluster.js";
 
-const SOURCE = resolve(import.meta.dirname, "../../../test/cluster");
+const SOURCE = resolve(import.meta.dirname, "../../../../test/cluster");
 const SERVER = [process.execPath, `${SOURCE}/six-server.mjs`];
 const PROBE = [process.execPath, `${SOURCE}/six-probe.mjs`];
 const CONTROL = join(BUILD, "src/cli/main.js");
-const NEEDS = ["ipv6", "vxlan", "load-balancer", "packet-filter", "native-speed"] as const;
-const PRODUCTION = ["host1", "host2"];
-const COPIES = ["copy1", "copy2"];
-const WATCHERS = [...PRODUCTION, "outside"];
+const COPIES = IS_SOAK ? ["copy1", "copy2"] : ["copy1"];
+const WATCHERS = [...HOSTS, "outside"];
 const SIX: Readonly<Record<string, string>> = { copy1: "2001:db8::1", copy2: "2001:db8::2", outside: "2001:db8::ff" };
 const REFUSED = "error ECONNREFUSED";
 
 class Rehearsal {
-  constructor(readonly cluster: Cluster) {}
-
   file(name: string): string {
-    return join(this.cluster.directory, name);
+    return join(cluster.directory, name);
   }
 
   tsctl(...args: readonly string[]): string {
-    return this.cluster.control(args, "copy1");
+    return cluster.control(args, "copy1");
   }
 
   tasks(service: string): readonly TaskRow[] {
@@ -49,14 +45,14 @@ class Rehearsal {
   /** Returns how many packets of the rehearsal's hosts have arrived at each of the others. */
   packets(): readonly number[] {
     return WATCHERS.map((host) => {
-      const counter = this.cluster.run(host, ["nft", "list", "counter", "inet", "watch", "copies"]);
+      const counter = cluster.run(host, ["nft", "list", "counter", "inet", "watch", "copies"]);
       return Number(/packets (\d+)/.exec(counter)![1]);
     });
   }
 }
 
 /** The server outside is also the router and the name server of all hosts. */
-function setUpHosts({ cluster }: Rehearsal): void {
+function setUpHosts(): void {
   const outside = cluster.host("outside").address;
   for (const [host, address] of Object.entries(SIX)) {
     cluster.run(host, ["ip", "address", "add", `${address}/64`, "dev", "eth0", "nodad"]);
@@ -84,7 +80,6 @@ function setUpHosts({ cluster }: Rehearsal): void {
 
 /** Gives production all that reaches outside, and backs it up. */
 function setUpProduction(rehearsal: Rehearsal): void {
-  const { cluster } = rehearsal;
   const tsctl = (...args: readonly string[]) => cluster.control(args);
   const outside = cluster.host("outside").address;
   const create = (name: string, ...more: readonly string[]) =>
@@ -121,16 +116,17 @@ function setUpProduction(rehearsal: Rehearsal): void {
 }
 
 async function restore(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
-  const { cluster } = rehearsal;
   const from = ["--repository", rehearsal.file("share"), "--key-file", rehearsal.file("recovery.key")];
   const command = [DAEMON, "restore", "-d", rehearsal.file("copy1"), ...from, "--rehearsal"];
   const run = (...more: readonly string[]) => cluster.run("copy1", [...command, ...more]);
   writeFileSync(rehearsal.file("wrong.key"), formatUnlockKey(makeKek()));
-  t.throws(() => run(), { message: /the backup is locked.*add --unlock-key-file/ });
-  t.throws(() => run("--unlock-key-file", rehearsal.file("wrong.key")), {
-    message: /not the unlock key that was valid/,
-  });
-  t.false(existsSync(rehearsal.file("copy1/manager")));
+  if (IS_SOAK) {
+    t.throws(() => run(), { message: /the backup is locked.*add --unlock-key-file/ });
+    t.throws(() => run("--unlock-key-file", rehearsal.file("wrong.key")), {
+      message: /not the unlock key that was valid/,
+    });
+    t.false(existsSync(rehearsal.file("copy1/manager")));
+  }
   t.regex(run("--unlock-key-file", rehearsal.file("unlock.key")), /This is a rehearsal.*tsctl unlock/s);
 
   await cluster.startWaiting("copy1");
@@ -138,11 +134,9 @@ async function restore(t: ExecutionContext, rehearsal: Rehearsal): Promise<void>
   const input = readFileSync(rehearsal.file("unlock.key"));
   execFileSync(process.execPath, [CONTROL, "-s", cluster.socketOf("copy1"), "unlock"], { input });
   await cluster.until("it has a leader", () => cluster.outcome(["node", "ls"], "copy1").stdout.includes("Leader"));
-  await cluster.startWaiting("copy2");
 }
 
 function checkIdentity(t: ExecutionContext, rehearsal: Rehearsal): void {
-  const { cluster } = rehearsal;
   const both = (...args: readonly string[]) => [cluster.control(args).trim(), rehearsal.tsctl(...args).trim()] as const;
   const ids = both("info", "--format", "{{.Swarm.Cluster.ID}}");
   t.not(...ids);
@@ -156,11 +150,6 @@ function checkIdentity(t: ExecutionContext, rehearsal: Rehearsal): void {
   t.deepEqual(rehearsal.tsctl("node", "ls", "--format", "{{.Hostname}}"), "copy1\n");
   t.false(cluster.control(["node", "ls", "--quiet"]).includes(rehearsal.tsctl("node", "ls", "--quiet").trim()));
 
-  const [theirs, own] = both("join-token", "--quiet", "worker");
-  const join = (token: string) => cluster.outcome(["join", "--token", token, cluster.remoteAddress("copy1")], "copy2");
-  t.not(join(theirs).status, 0);
-  t.is(join(own).status, 0);
-
   const refusal = (host: string, ...args: readonly string[]) => cluster.outcome(args, host).stderr;
   const allow = (id: string) => ["service", "update", "--label-add", `tswarm.rehearsal.allow=${id}`, "web"];
   t.regex(refusal("host1", ...allow(ids[1])), /this cluster is not a rehearsal/);
@@ -168,10 +157,18 @@ function checkIdentity(t: ExecutionContext, rehearsal: Rehearsal): void {
   t.regex(refusal("copy1", "notify", "test", "beat"), /is a rehearsal, which sends no notifications/);
 }
 
+async function joinSecond(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
+  await cluster.startWaiting("copy2");
+  const ask = ["join-token", "--quiet", "worker"];
+  const join = (token: string) =>
+    cluster.outcome(["join", "--token", token.trim(), cluster.remoteAddress("copy1")], "copy2");
+  t.not(join(cluster.control(ask)).status, 0);
+  t.is(join(rehearsal.tsctl(...ask)).status, 0);
+}
+
 async function checkConfinement(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
-  const { cluster } = rehearsal;
   const address = (host: string) => cluster.host(host).address;
-  await cluster.until("web runs on both nodes", () => rehearsal.running("web").length === 2);
+  await eventually("web runs on all nodes", () => rehearsal.running("web").length === COPIES.length);
   // This runs the pre-start step and a job, which call the outside.
   rehearsal.tsctl("service", "update", "--force", "--env-add", "VERSION=2", "web");
   t.is(rehearsal.tasks("once").length, 1, "a job that had completed does not run again");
@@ -189,7 +186,7 @@ async function checkConfinement(t: ExecutionContext, rehearsal: Rehearsal): Prom
     t.deepEqual(answers, [...Array(5).fill(REFUSED), "error ENOTFOUND", "error ENOTFOUND"], task.node);
     t.regex(String(rehearsal.ask(task, ["udp", SIX.outside!])), /^error/);
     t.regex(String(rehearsal.ask(task, ["get", "web", 4])), /^web /, "tasks reach each other");
-    t.regex(cluster.run("operator", ["curl", "-sS", `http://${address(task.node)}:8080/`]), /^web /);
+    t.regex(cluster.run("internet", ["curl", "-sS", `http://${address(task.node)}:8080/`]), /^web /);
   }
   const waits = rehearsal.tasks("beacon").find(({ desiredState }) => desiredState === "running")!;
   t.regex(waits.error, /a rehearsal does not allow the capability NET_ADMIN, unless the service has the label/);
@@ -201,7 +198,6 @@ async function checkConfinement(t: ExecutionContext, rehearsal: Rehearsal): Prom
 }
 
 async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promise<void> {
-  const { cluster } = rehearsal;
   const label = `tswarm.rehearsal.allow=${rehearsal.tsctl("info", "--format", "{{.Swarm.Cluster.ID}}").trim()}`;
   const questions = [
     ["get", cluster.host("outside").address, 4],
@@ -209,6 +205,7 @@ async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promis
   ];
   rehearsal.tsctl("service", "update", "--label-add", label, "web");
   for (const answer of rehearsal.ask(rehearsal.running("web")[0]!, ...questions)) t.regex(String(answer), /^outside /);
+  if (!IS_SOAK) return;
   rehearsal.tsctl("service", "update", "--label-rm", "tswarm.rehearsal.allow", "web");
   t.deepEqual(rehearsal.ask(rehearsal.running("web")[0]!, ...questions), [REFUSED, REFUSED]);
   const before = rehearsal.packets().at(-1)!;
@@ -219,36 +216,39 @@ async function checkAllowance(t: ExecutionContext, rehearsal: Rehearsal): Promis
   );
 }
 
-kernelTest(
-  "a rehearsal reaches neither production nor the outside, until a service is allowed to",
-  { needs: NEEDS },
-  async (t) => {
-    const daemonArguments = ["--engine-socket", "off", ...STEADY_LEADER];
-    const clients = [...COPIES, "outside", "operator"];
-    const setting = { hosts: PRODUCTION, managers: PRODUCTION, clients, ownMounts: true, daemonArguments };
-    await withCluster(t, "rh", setting, async (cluster) => {
-      const rehearsal = new Rehearsal(cluster);
-      setUpHosts(rehearsal);
-      setUpProduction(rehearsal);
-      const listed = () => cluster.control(["service", "ls"]);
-      await cluster.until(
-        "production runs",
-        () => /web .*2\/2/.test(listed()) && /once .*1\/1 completed/.test(listed()),
-      );
-      cluster.control(["backup", "create", "--cluster"]);
-      const before = cluster.control(["service", "ps", "--quiet", "web"]);
+const { test } = part("rehearsal");
 
-      await restore(t, rehearsal);
-      checkIdentity(t, rehearsal);
-      await checkConfinement(t, rehearsal);
-      await cluster.stopDaemon("copy2");
-      await cluster.startWaiting("copy2");
-      for (const task of rehearsal.running("web"))
-        t.deepEqual(rehearsal.ask(task, ["A", "example.net"]), ["error ENOTFOUND"]);
-      t.deepEqual(rehearsal.packets(), [0, 0, 0], WATCHERS.join());
-      await checkAllowance(t, rehearsal);
-      t.deepEqual(rehearsal.packets().slice(0, 2), [0, 0]);
-      t.is(cluster.control(["service", "ps", "--quiet", "web"]), before);
-    });
-  },
-);
+test("it reaches neither production nor the outside, until a service is allowed to", async (t) => {
+  const rehearsal = new Rehearsal();
+  setUpHosts();
+  setUpProduction(rehearsal);
+  const listed = () => cluster.control(["service", "ls"]);
+  await eventually(
+    "production runs",
+    () => /web .* ([1-9])\/\1/.test(listed()) && /once .*1\/1 completed/.test(listed()),
+  );
+  cluster.control(["backup", "create", "--cluster"]);
+  const before = cluster.control(["service", "ps", "--quiet", "web"]);
+
+  await restore(t, rehearsal);
+  checkIdentity(t, rehearsal);
+  if (IS_SOAK) await joinSecond(t, rehearsal);
+  await checkConfinement(t, rehearsal);
+  if (IS_SOAK) {
+    await cluster.stopDaemon("copy2");
+    await cluster.startWaiting("copy2");
+    for (const task of rehearsal.running("web"))
+      t.deepEqual(rehearsal.ask(task, ["A", "example.net"]), ["error ENOTFOUND"]);
+  }
+  t.deepEqual(
+    rehearsal.packets(),
+    WATCHERS.map(() => 0),
+    WATCHERS.join(),
+  );
+  await checkAllowance(t, rehearsal);
+  t.deepEqual(
+    rehearsal.packets().slice(0, -1),
+    HOSTS.map(() => 0),
+  );
+  t.is(cluster.control(["service", "ps", "--quiet", "web"]), before);
+});

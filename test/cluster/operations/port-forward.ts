@@ -1,19 +1,17 @@
-/** Tests `tsctl port-forward` with real daemons and engines, through a manager that neither leads nor runs the task. */
+/** Tests `tsctl port-forward` with real daemons and engines. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
-import test, { type ExecutionContext } from "ava";
-import { portOf } from "../../netns/sockets.js";
-import { Cluster } from "../../scripts/fabric/cluster.js";
-import { makeImage } from "../../scripts/fabric/image.js";
-import { seededContent } from "../chance.js";
-import { running } from "./with-cluster.js";
+import type { ExecutionContext } from "ava";
+import { portOf } from "../../../netns/sockets.js";
+import { seededContent } from "../../chance.js";
+import { rounds } from "../../soak.js";
+import { running } from "../with-cluster.js";
+import { cluster, entry, ON_HOST2, PLAIN, part, tsctl } from "./shared-cluster.js";
 
-const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
-const HOSTS = ["host1", "host2", "host3"];
-const ON_HOST3 = "--constraint node.hostname==host3";
+const CONTROL = resolve(import.meta.dirname, "../../../src/cli/main.js");
 /** Port 1 answers after the client's end, 2 ends first and goes on reading, 3 resets, 4 sends without an end, and 5 tells what 2 and 4 have counted. */
 const SERVER = `const serve = (port, host, accept) =>
   require("net").createServer({ allowHalfOpen: true }, (one) => accept(one.on("error", () => {}))).listen(port, host);
@@ -27,13 +25,11 @@ serve(7003, "0.0.0.0", (one) => one.on("data", () => one.resetAndDestroy()));
 serve(7004, "0.0.0.0", (one) => { const more = () => one.write(Buffer.alloc(65536), (error) => error || more()); more(); count = () => one.bytesWritten; });
 serve(7005, "0.0.0.0", (one) => one.end(String(count())).resume());`;
 
-let cluster: Cluster;
-const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more], "host2");
 const open = (port: number, host = "127.0.0.1") => connect({ host, port, allowHalfOpen: true });
 const ask = async (port: number, text = "", host?: string) => (await buffer(open(port, host).end(text))).toString();
 
 async function forward(t: ExecutionContext, target: string, ...remotes: readonly number[]) {
-  const args = ["-s", cluster.socketOf("host2"), "port-forward", target, ...remotes.map((port) => `:${port}`)];
+  const args = ["-s", cluster.socketOf(entry), "port-forward", target, ...remotes.map((port) => `:${port}`)];
   const child = spawn(process.execPath, [CONTROL, ...args]);
   t.teardown(() => void child.kill());
   let text = "";
@@ -45,32 +41,24 @@ async function forward(t: ExecutionContext, target: string, ...remotes: readonly
   return { child, ports, prints };
 }
 
-test.before(async (t) => {
-  t.timeout(600_000);
-  cluster = await Cluster.start({ tag: `pf${process.pid % 10000}`, hosts: HOSTS, managers: HOSTS, engines: {} });
-  await cluster.engines.load(makeImage({ tags: ["web:1"], files: { "/www/index.html": "hello" } }));
-  const create = `service create --name db --user nobody ${ON_HOST3} --env TASK={{.Task.ID}} --`;
+const { test, soakTest } = part("port-forward", async () => {
+  const create = `service create --verify 0s --name db --user nobody ${ON_HOST2} --env TASK={{.Task.ID}} --`;
   tsctl(create, process.execPath, "-e", SERVER);
   await cluster.until("it listens", () => cluster.outcome(["exec", "db", "ss", "-ltn"]).stdout.includes(":7005"));
 });
-test.beforeEach((t) => t.timeout(300_000));
-test.afterEach.always((t) => {
-  if (!t.passed) t.log(cluster.logs());
-});
-test.after.always(() => cluster?.remove());
 
-test.serial("data, ends and resets pass in both directions, to servers on the task's loopback", async (t) => {
+test("data, ends and resets pass in both directions, to servers on the task's loopback", async (t) => {
   const { ports, prints, child } = await forward(t, "db", 7001, 7002, 7003, 7004, 7005, 7006);
   const [echo = 0, early = 0, reset = 0, endless = 0, count = 0, closed = 0] = ports;
   const { id } = running(cluster, "db")[0]!;
   t.is(await ask(echo, "!", "::1"), `${id}!`);
-  const data = seededContent()(20_000_000);
+  const data = seededContent()(rounds(1_000_000, 20_000_000));
   t.true((await buffer(open(echo).end(data))).subarray(id.length).equals(data));
 
   const late = open(early).resume();
   await once(late, "end");
   late.end(data);
-  await cluster.until("all has arrived after the server's end", async () => (await ask(count)) === "20000000");
+  await cluster.until("all has arrived after the server's end", async () => (await ask(count)) === String(data.length));
 
   await t.throwsAsync(ask(reset, "x"), { code: "ECONNRESET" });
   await prints(/db\.1 has reset the connection/);
@@ -97,7 +85,7 @@ test.serial("data, ends and resets pass in both directions, to servers on the ta
   t.is(tsctl("events --since 1h --until 0s").match(/port forward opened to task db\.1/g)?.length, 1);
 });
 
-test.serial("a local port that is in use at either loopback address is refused", async (t) => {
+test("a local port that is in use at either loopback address is refused", async (t) => {
   for (const host of ["127.0.0.1", "::1"]) {
     const server = createServer().listen(0, host);
     await once(server, "listening");
@@ -108,17 +96,20 @@ test.serial("a local port that is in use at either loopback address is refused",
   }
 });
 
-test.serial("containers are reached without a network, and on that of the host or of the engine", async (t) => {
-  for (const network of ["", "host", "bridge"]) {
-    const flags = `--name web${network} ${ON_HOST3}${network && ` --network ${network}`}`;
-    tsctl(`service create ${flags} --stop-grace-period 0s --image web:1 -- httpd -f -p 127.0.0.1:80 -h /www`);
-    const { ports } = await forward(t, `web${network}`, 80);
-    t.regex(await ask(ports[0]!, "GET / HTTP/1.0\r\n\r\n"), /hello$/);
-    tsctl(`service rm web${network}`);
-  }
-});
+for (const network of ["", "host", "bridge"]) {
+  (network ? soakTest : test)(
+    `a container is reached ${network ? `on the network ${network}` : "without a network"}`,
+    async (t) => {
+      const flags = `--name web${network} ${ON_HOST2}${network && ` --network ${network}`}`;
+      tsctl(`service create ${flags} ${PLAIN} -- httpd -f -p 127.0.0.1:80 -h /www`);
+      const { ports } = await forward(t, `web${network}`, 80);
+      t.regex(await ask(ports[0]!, "GET / HTTP/1.0\r\n\r\n"), /hello$/);
+      tsctl(`service rm web${network}`);
+    },
+  );
+}
 
-test.serial("new connections follow a replaced task, and outlast the leader", async (t) => {
+soakTest("new connections follow a replaced task, and outlast the leader", async (t) => {
   const { id: before } = running(cluster, "db")[0]!;
   const forwards = [await forward(t, "db", 7001), await forward(t, before, 7001)];
   tsctl("service update --force db");

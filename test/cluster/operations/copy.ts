@@ -12,19 +12,16 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import test, { type ExecutionContext } from "ava";
-import { Cluster } from "../../scripts/fabric/cluster.js";
-import { makeImage } from "../../scripts/fabric/image.js";
-import { seededContent } from "../chance.js";
-import { STEADY_LEADER } from "./with-cluster.js";
+import type { ExecutionContext } from "ava";
+import { seededContent } from "../../chance.js";
+import { rounds } from "../../soak.js";
+import { cluster, entry, ON_HOST2, PLAIN, part, tsctl } from "./shared-cluster.js";
 
-const HOSTS = ["host1", "host2"];
+const CREATE = `service create --verify 0s ${ON_HOST2} --mount`;
 const LONG = `${"ü".repeat(70)} \\n.txt`;
 
-let cluster: Cluster;
-const tsctl = (line: string, ...more: readonly string[]) => cluster.control([...line.split(" "), ...more], "host2");
 const sh = (task: string, script: string) => tsctl(`exec ${task} sh -ec`, script);
-const cp = (source: string, destination: string) => cluster.outcome(["cp", source, destination], "host2");
+const cp = (source: string, destination: string) => cluster.outcome(["cp", source, destination], entry);
 const listing = (folder: string) =>
   execFileSync("sh", ["-c", "find . -printf '%p %y %m %l %Ts\\n' | sort; find . -type f -exec md5sum {} + | sort"], {
     cwd: folder,
@@ -43,29 +40,21 @@ function refused(t: ExecutionContext, source: string, destination: string, reaso
   t.regex(stderr, /^( {2}copying.*\n)*tsctl: .*\n$/);
 }
 
-test.before(async (t) => {
-  t.timeout(600_000);
-  const setting = { hosts: HOSTS, managers: HOSTS, engines: {}, daemonArguments: STEADY_LEADER };
-  cluster = await Cluster.start({ ...setting, tag: `cp${process.pid % 10000}` });
-  await cluster.engines.load(makeImage({ tags: ["web:1"], files: { "/work/.keep": "" } }));
-  const create = "service create --stop-grace-period 0s --constraint node.hostname==host1 --mount";
-  tsctl(`${create} type=tmpfs,target=/cache --name container --image web:1 -- sleep 9999`);
-  tsctl(`${create} type=tmpfs,target=/mnt,tmpfs-mode=1777 --name process --user nobody -- sleep 9999`);
-  tsctl(`${create} type=tmpfs,target=/cache --name fixed --read-only --image web:1 -- sleep 9999`);
+const { test, soakTest } = part("cp", () => {
+  tsctl(`${CREATE} type=tmpfs,target=/cache --name container ${PLAIN} -- sleep 9999`);
+  tsctl(`${CREATE} type=tmpfs,target=/mnt,tmpfs-mode=1777 --name process --user nobody -- sleep 9999`);
   sh("container", "rm /bin/tar");
 });
-test.beforeEach((t) => t.timeout(300_000));
-test.after.always(() => cluster?.remove());
 
 for (const [task, work] of [
   ["container", "/work"],
   ["process", "/mnt"],
 ] as const) {
-  test.serial(`${task}: a folder makes the way there and back`, (t) => {
+  test(`${task}: a folder makes the way there and back`, (t) => {
     const local = scratch(t);
     const site = join(local, "site");
     mkdirSync(join(site, "empty"), { recursive: true });
-    writeFileSync(join(site, "large"), seededContent()(20_000_001));
+    writeFileSync(join(site, "large"), seededContent()(rounds(1_000_001, 20_000_001)));
     writeFileSync(join(site, LONG), "long", { mode: 0o750 });
     writeFileSync(Buffer.from(`${site}/-\xff`, "latin1"), "");
     symlinkSync(`/${LONG}`, join(site, "link"));
@@ -93,7 +82,7 @@ for (const [task, work] of [
     refused(t, `${task}:${work}/named`, join(local, "no/file"), /no such folder/);
   });
 
-  test.serial(`${task}: links in the destination lead no copy out of it`, (t) => {
+  test(`${task}: links in the destination lead no copy out of it`, (t) => {
     const local = scratch(t);
     for (const folder of ["outside", "in/sub", "trap"]) mkdirSync(join(local, folder), { recursive: true });
     writeFileSync(join(local, "in/sub/file"), "new");
@@ -107,7 +96,8 @@ for (const [task, work] of [
   });
 }
 
-test.serial("a process has its own user's rights, and what Docker cannot write is refused", (t) => {
+soakTest("a process has its own user's rights, and what Docker cannot write is refused", (t) => {
+  tsctl(`${CREATE} type=tmpfs,target=/cache --name fixed --read-only ${PLAIN} -- sleep 9999`);
   const local = scratch(t);
   const file = join(local, "file");
   writeFileSync(file, Buffer.alloc(50_000_000), { mode: 0o600 });
