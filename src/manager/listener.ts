@@ -4,12 +4,11 @@ import { connect, createServer } from "node:net";
 import { dirname } from "node:path";
 import type { Server, ServerCredentials } from "@grpc/grpc-js";
 import { acceptAnyAuthority } from "../rpc/any-authority.js";
+import { bindPrivately } from "../rpc/private-socket.js";
 import { ManagerStartError } from "./manager-error.js";
 
 /** Only the owner and the group may connect, because access to the socket gives control of the cluster. */
 const SOCKET_MODE = 0o660;
-/** It applies to the whole process, so it must leave the folders usable that are created meanwhile. */
-const PRIVATE_UMASK = 0o077;
 
 /**
  * Binds a gRPC server to a unix socket, replacing a stale socket file.
@@ -23,17 +22,13 @@ export async function listenUnix(server: Server, path: string, credentials: Serv
     if (error instanceof ManagerStartError) throw error;
     throw new ManagerStartError(`cannot create the control socket ${path}: ${(error as Error).message}`);
   }
-  // Only the owner may connect until the socket has its final mode.
-  const umask = process.umask(PRIVATE_UMASK);
   try {
-    await bind(server, `unix:${path}`, credentials);
+    await bindPrivately(server, path, credentials);
     acceptAnyAuthority(server);
     chmodSync(path, SOCKET_MODE);
   } catch (error) {
     const reason = await probe({ path });
     throw new ManagerStartError(`cannot listen on the control socket ${path}: ${reason ?? (error as Error).message}`);
-  } finally {
-    process.umask(umask);
   }
 }
 
@@ -57,12 +52,6 @@ export async function listenTcp(server: TcpServer, address: string): Promise<num
     const reason = await probe({ host, port: Number(address.slice(colon + 1)) });
     throw new ManagerStartError(`cannot listen for nodes on ${address}: ${reason ?? (error as Error).message}`);
   }
-}
-
-function bind(server: Server, address: string, credentials: ServerCredentials): Promise<number> {
-  return new Promise((resolve, reject) => {
-    server.bindAsync(address, credentials, (error, port) => (error ? reject(error) : resolve(port)));
-  });
 }
 
 /** Finds out why listening failed, by trying it again, because gRPC does not report the reason. @returns undefined when it works */

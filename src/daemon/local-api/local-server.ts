@@ -7,6 +7,7 @@ import { Server, type ServiceDefinition, type UntypedServiceImplementation } fro
 import type { Log } from "../../log/log.js";
 import { localAdmission } from "../../rpc/admission.js";
 import { partialService } from "../../rpc/partial-service.js";
+import { bindPrivately } from "../../rpc/private-socket.js";
 import { SERVER_OPTIONS } from "../../rpc/transport-options.js";
 import { selfSignedCertificate } from "../../security/pki/self-signed.js";
 import { serverCredentials } from "../../security/transport.js";
@@ -77,7 +78,7 @@ async function serve(
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
     await removeStale(path);
-    await bind(server, path, serverCredentials(selfSignedCertificate(subject, Date.now())));
+    await bindPrivately(server, path, serverCredentials(selfSignedCertificate(subject, Date.now())), PRIVATE_UMASK);
     open();
   } catch (error) {
     server.forceShutdown();
@@ -85,17 +86,6 @@ async function serve(
     throw new LocalServerError(`cannot listen on the socket ${path}: ${(error as Error).message}`);
   }
   return { close: () => close(server) };
-}
-
-async function bind(server: Server, path: string, credentials: ReturnType<typeof serverCredentials>): Promise<void> {
-  const umask = process.umask(PRIVATE_UMASK);
-  try {
-    await new Promise<void>((resolve, reject) => {
-      server.bindAsync(`unix:${path}`, credentials, (error) => (error ? reject(error) : resolve()));
-    });
-  } finally {
-    process.umask(umask);
-  }
 }
 
 /** Removes a socket on which nobody listens. @throws LocalServerError */
