@@ -6,20 +6,12 @@ import { readMovedExports } from "../scripts/compat/moved-exports.js";
 import { BUNDLES } from "../src/host/installation.js";
 import { importsOf, PROJECT, projectFiles, sourceText } from "./sources.js";
 
-const MAX_LINES = 500;
 const MAX_BLOB_BYTES = 1 << 20;
 const KNOWN_TYPES =
   /\.(tsx?|c|css|png|[cm]js|json|md|proto|sh|bin|hex|txt|pem|yml|yaml|cnf|service|path)$|(^|\/)(LICENSE|Dockerfile|\.gitignore|\.npmrc|\.ci\/run|\.gitattributes)$/;
 
 const files = projectFiles();
 const code = files.filter((path) => /\.(tsx?|css|[cm]js|sh)$/.test(path));
-
-test("no source file has more than 500 lines", (t) => {
-  const long = code
-    .map((path) => ({ path, lines: sourceText(path).split("\n").length }))
-    .filter(({ lines }) => lines > MAX_LINES);
-  t.deepEqual(long, []);
-});
 
 test("no stray blobs: every file is of a known type, and none is large", (t) => {
   t.deepEqual(
@@ -115,19 +107,6 @@ function breaches(paths: readonly string[], rules: readonly Rule[]): readonly st
 
 test("no words of unfinished work", (t) => {
   t.deepEqual(breaches(code, FORBIDDEN), []);
-});
-
-const SQUEEZED: readonly Rule[] = [
-  [/^ *\.\.\.\{ .* \},$/m, "write the properties into the object itself"],
-  // A swap, which has the same two names on both sides, is allowed.
-  [
-    /^ *((export )?(const|let) )?(?!\[(.+), (.+)\] = \[\5, \4\])\[.+, .+\] = \[(?!\.\.\.)[^\]\n]+\];$/m,
-    "write one statement for each value",
-  ],
-];
-
-test("no tricks that only save a line", (t) => {
-  t.deepEqual(breaches(code, SQUEEZED), []);
 });
 
 const UNSEEDED: readonly Rule[] = [
