@@ -1,6 +1,6 @@
-// scripts/series/list.ts says which file runs where. TEST_SERIES names one of its series, or "unit" or "any"; the default is that of `npm test`.
+// scripts/series/list.ts says which file runs where. TEST_SERIES names one of its series, or "any"; the default is that
+// of `npm test`. TEST_FILES names compiled files to run instead of the whole series.
 import { randomInt } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { packagedNodePath } from "./build/scripts/fabric/packaged-node.js";
 import { FIRST } from "./build/scripts/series/list.js";
 import { isSeries, nameOf, pathOf, select, testNames } from "./build/scripts/series/select.js";
@@ -10,15 +10,11 @@ const series = process.env.TEST_SERIES || "test";
 const seed = process.env.TEST_SEED || String(randomInt(2 ** 31));
 if (!process.env.TEST_SEED) console.error(`TEST_SEED=${seed} repeats the random choices of this run`);
 
-/** In `npm test` and `npm run test:unit`, most files share a process with others: see scripts/joined/join-tests.ts. */
-const joinedFiles = () => JSON.parse(readFileSync(new URL("build/test/joined/files.json", import.meta.url), "utf8"));
-
 function files() {
-  if (series === "unit") return joinedFiles().unit;
+  if (process.env.TEST_FILES) return process.env.TEST_FILES.split(/\s+/);
   // `npm run engines` names its files.
   if (series === "any") return testNames().map(pathOf);
   if (!isSeries(series)) throw new Error(`TEST_SERIES: no series "${series}"; see scripts/series/list.ts`);
-  if (series === "test" && process.env.TSWARM_TEST_RUN) return joinedFiles().all;
   return select(series).names.map(pathOf);
 }
 
@@ -40,6 +36,8 @@ export default {
   workerThreads: false,
   environmentVariables: {
     TEST_SEED: seed,
+    // Some tests start AVA themselves.
+    TEST_FILES: "",
     // For the daemons. The tests themselves stay on the machine's Node, as tsctl does on a laptop.
     ...((series === "promises" || series === "timed") && { PATH: packagedNodePath() }),
   },

@@ -3,5 +3,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bash scripts/setup.sh build </dev/null
-node build/scripts/joined/join-tests.js
-TEST_SERIES=unit exec node_modules/.bin/ava --timeout=5m "$@"
+files="$(node build/scripts/joined/join-tests.js unit)"
+TEST_FILES="$files" exec node_modules/.bin/ava --timeout=5m "$@"

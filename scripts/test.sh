@@ -4,19 +4,23 @@
 #   test.sh           npm test: its suites on this host's kernel, and the kernel suites on User-Mode Linux too. It also checks that some kernel ran
 #                     each test, and that the sources are tidy
 #   test.sh promises  npm run test:promises
+#   test.sh FILE…     only these test files, without the set-up and the checks: see test-files.ts
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # npm puts node_modules/.bin first on PATH, where other packages' programs hide the system's: there is an `nft` among them.
 PATH="$(printf %s "$PATH" | tr ':' '\n' | grep -v '/node_modules/' | paste -sd: -):/usr/local/sbin:/usr/sbin:/sbin"
 export PATH
 mode="${1:-test}"
-case $mode in test | promises) ;; *)
-  echo "test: unknown argument \"$mode\"; to run one file, see docs/testing.md" >&2
+case $mode in
+test | promises) bash scripts/setup.sh "$mode" </dev/null ;;
+-*)
+  echo "test: name a file before $mode, such as test/raft/core/log.test.ts" >&2
   exit 2
   ;;
+*) [ -e build/scripts/test-files.js ] || bash scripts/setup.sh build </dev/null ;;
 esac
-bash scripts/setup.sh "$mode" </dev/null
 PATH="$PWD/build/docker-cli/usr/bin:$PATH"
+case "$*" in "" | test | promises) ;; *) exec node build/scripts/test-files.js "$@" ;; esac
 
 # Marks every process that the tests start; the leak check looks for it.
 TSWARM_TEST_RUN="run-$$-$(date +%s)"
@@ -73,9 +77,11 @@ run_series() { # a series of scripts/series/list.ts, flags of AVA…
 run_test() {
   export TSWARM_KERNEL_RECORDS="$work/records"
   mkdir "$TSWARM_KERNEL_RECORDS"
-  node build/scripts/joined/join-tests.js
+  local files
+  files="$(node build/scripts/joined/join-tests.js)"
+  rm -f build/test-times.tsv
   # AVA gives up, and names the tests that still run, after this long without any result. The longest pause of a healthy run is under a minute.
-  run_series test --timeout=5m
+  TEST_FILES="$files" TEST_TIMES="$PWD/build/test-times.tsv" run_series test --timeout=5m --concurrency=4
   check "every kernel test ran on some kernel" node build/test/kernel/final-check.js "$TSWARM_KERNEL_RECORDS"
   check "the sources are linted" node_modules/.bin/biome check --diagnostic-level=error .
 }

@@ -1,4 +1,4 @@
-/** Sizes tests for `npm test`, which has 25 minutes, or for `npm run soak`. Files that use this module are listed in scripts/series/list.ts. */
+/** Sizes tests for `npm test` or for `npm run soak`. Files that use this module are listed in scripts/series/list.ts. */
 
 /** Whether the tests run by `npm run soak`. */
 export const IS_SOAK: boolean = process.env.TEST_SERIES === "soak";

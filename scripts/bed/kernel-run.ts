@@ -81,9 +81,9 @@ export async function runKernelSuites(options: KernelRunOptions): Promise<Kernel
         `export TEST_SEED=${SEED}`,
         options.added ? `export TSWARM_KERNEL_ADDS=${options.added.join(",")}` : "",
         long ? "export TSWARM_KERNEL_LONG=1" : "",
-        // This tells ava.config.mjs to run the bundled files.
-        options.joined ? `export TSWARM_TEST_RUN=1 NODE_OPTIONS="${THRIFTY_NODE}"` : "",
-        `${quote(process.execPath)} node_modules/ava/entrypoints/cli.mjs --tap --concurrency 1 --timeout ${SILENCE} ${files.map(quote).join(" ")} >/run/share/tap`,
+        `export TEST_FILES=${quote(files.join(" "))}`,
+        options.joined ? `export NODE_OPTIONS="${THRIFTY_NODE}"` : "",
+        `${quote(process.execPath)} node_modules/ava/entrypoints/cli.mjs --tap --concurrency 1 --timeout ${SILENCE} >/run/share/tap`,
       ].join("\n"),
       share,
       project,

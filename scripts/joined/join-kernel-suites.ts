@@ -5,6 +5,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type BuildOptions, build } from "esbuild";
+import { nameOf } from "../series/select.js";
 import { entryText, JOINED } from "./entry-file.js";
 
 /**
@@ -39,12 +40,8 @@ export async function joinKernelSuites(suites: readonly string[], name: string):
     .filter((group) => group.length > 0)
     .map((group, index) => {
       const own = `${name}-${index + 1}`;
-      const files = group.map((suite) => {
-        const path = suite.replace("build/test/", "");
-        return { path, place: path.replace(/\.test\.js$/, "").replaceAll("/", " › "), takesTurns: true };
-      });
       const entry = join(JOINED, `${own}.test.ts`);
-      writeFileSync(entry, entryText(own, files, "../../../test"));
+      writeFileSync(entry, entryText(group.map(nameOf), "../../../test"));
       return entry;
     });
   const { metafile } = await build({ ...OPTIONS, entryPoints, metafile: true });

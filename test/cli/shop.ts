@@ -1,6 +1,5 @@
 /** A fake cluster with two services, and helpers that run tsctl against it. */
-import type { ExecutionContext } from "ava";
-import anyTest, { type TestFn } from "ava";
+import anyTest, { type ExecutionContext, type TestFn } from "ava";
 import { Config, Secret } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { TaskState } from "../../src/api/generated/docker/swarmkit/v1/types.js";
 import { NodeVolume } from "../../src/api/generated/tswarm/v1/volumes.js";
@@ -11,9 +10,17 @@ import { Peer } from "./peer.js";
 export interface Context {
   peer: Peer;
 }
-export const test = anyTest as TestFn<Context>;
 
-test.beforeEach(async (t) => {
+/** Declares a test that has a cluster of its own in its context. */
+export function test(title: string, run: (t: ExecutionContext<Context>) => unknown): void {
+  (anyTest as TestFn<Context>)(title, async (t) => {
+    t.context = { peer: await startShop() };
+    t.teardown(() => t.context.peer.stop());
+    await run(t);
+  });
+}
+
+async function startShop(): Promise<Peer> {
   const peer = await Peer.start();
   const web = processService("web");
   peer.nodes = [HOST2, HOST1];
@@ -30,8 +37,7 @@ test.beforeEach(async (t) => {
     taskOf(web, 2),
     taskOf(web, 1),
   ];
-  t.context = { peer };
-});
-test.afterEach.always((t) => t.context.peer?.stop());
+  return peer;
+}
 
 export const json = async (t: ExecutionContext<Context>, ...args: string[]) => JSON.parse(await output(t, ...args));
