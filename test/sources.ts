@@ -40,8 +40,14 @@ function sourceOf(module: string): string {
   return existsSync(join(PROJECT, component)) ? component : module.replace(/\.js$/, ".ts");
 }
 
+const knownImports = new Map<string, readonly Import[]>();
+
 /** Every static, dynamic and worker import of a TypeScript source. */
-export function importsOf(path: string, text = sourceText(path)): Import[] {
+export function importsOf(path: string, text?: string): readonly Import[] {
+  if (text === undefined) {
+    if (!knownImports.has(path)) knownImports.set(path, importsOf(path, sourceText(path)));
+    return knownImports.get(path)!;
+  }
   return [...text.matchAll(IMPORT)].map((match) => {
     const specifier = (match[2] ?? match[3] ?? match[4] ?? match[5])!;
     const target = specifier.startsWith(".") ? sourceOf(normalize(join(dirname(path), specifier))) : specifier;

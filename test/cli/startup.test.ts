@@ -11,6 +11,17 @@ import { buildPart } from "../../src/compat/cli-commands.js";
 const ROOT = new URL("../../", import.meta.url);
 const CLI = new URL("src/cli/", ROOT);
 
+const IMPORT = /^(?:import|export)\s(?:[^;"']*?\sfrom\s+)?["']([^"']+)["'];?$/gm;
+const known = new Map<string, readonly string[]>();
+
+function specifiersOf(module: URL): readonly string[] {
+  const found =
+    known.get(module.href) ??
+    [...withoutAliases(readFileSync(module, "utf8")).matchAll(IMPORT)].map((match) => match[1]!);
+  known.set(module.href, found);
+  return found;
+}
+
 /** Every file and package that importing a compiled module loads, dynamic imports left out. */
 function loadedBy(entry: URL): Set<string> {
   const loaded = new Set<string>();
@@ -19,8 +30,7 @@ function loadedBy(entry: URL): Set<string> {
     const name = fileURLToPath(at).slice(fileURLToPath(ROOT).length);
     if (loaded.has(name)) continue;
     loaded.add(name);
-    const text = withoutAliases(readFileSync(at, "utf8"));
-    for (const [, specifier = ""] of text.matchAll(/^(?:import|export)\s(?:[^;"']*?\sfrom\s+)?["']([^"']+)["'];?$/gm)) {
+    for (const specifier of specifiersOf(at)) {
       if (specifier.startsWith(".")) waiting.push(new URL(specifier, at));
       else loaded.add(specifier);
     }

@@ -1,4 +1,5 @@
 /** Tests the most important commands and guarantees on three hosts with real daemons. */
+
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { join, resolve } from "node:path";
@@ -7,36 +8,26 @@ import type { ExecutionContext } from "ava";
 import test from "ava";
 import { type RequestResult, readAnswers } from "../../scripts/demo/answers.js";
 import { namespacesOfNetwork, sandboxOfTask, taskProcess } from "../../scripts/demo/task-process.js";
-import { Cluster } from "../../scripts/fabric/cluster.js";
+import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { showsDrift } from "../../scripts/fabric/drift.js";
 import { passed } from "../../scripts/fabric/poll.js";
+import { sharedCluster } from "./shared-cluster.js";
 import { running, tasks } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
 const THREE_HOSTS = { hosts: ["host1", "host2", "host3"], clients: ["client"] };
 const SERVER = [process.execPath, join(DEMO, "web-server.mjs")];
 
-/** The cluster that all tests share in sequence, because starting and removing one takes longer than most of them. */
-let shared: Cluster;
-
-test.before(async () => {
-  shared = await Cluster.start({ ...THREE_HOSTS, tag: `c${process.pid % 10000}` });
-});
-test.after.always(() => shared?.remove());
+const withShared = sharedCluster("c", THREE_HOSTS);
 
 /** Runs a test on the shared cluster, and removes its services afterwards. */
-async function withCluster(t: ExecutionContext, work: (cluster: Cluster) => Promise<void>): Promise<void> {
-  // This timeout is generous because every wait has its own.
-  t.timeout(1_200_000);
-  try {
-    await work(shared);
-  } catch (error) {
-    t.log(shared.logs());
-    throw error;
-  } finally {
-    const services = shared.control(["service", "ls", "-q"]).split("\n").filter(Boolean);
-    if (services.length > 0) shared.control(["service", "rm", ...services]);
-  }
+function withCluster(t: ExecutionContext, work: (cluster: Cluster) => Promise<void>): Promise<void> {
+  return withShared(t, (cluster) =>
+    work(cluster).finally(() => {
+      const services = cluster.control(["service", "ls", "-q"]).split("\n").filter(Boolean);
+      if (services.length > 0) cluster.control(["service", "rm", ...services]);
+    }),
+  );
 }
 
 function request(cluster: Cluster, host: string, port: number, count: number): readonly RequestResult[] {

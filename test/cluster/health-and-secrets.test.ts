@@ -7,13 +7,15 @@ import test from "ava";
 import { readAnswers } from "../../scripts/demo/answers.js";
 import type { Cluster } from "../../scripts/fabric/cluster.js";
 import { contentsOf, everythingIn } from "../security/secrets-search.js";
-import { running, type TaskRow, tasks, withCluster } from "./with-cluster.js";
+import { sharedCluster } from "./shared-cluster.js";
+import { running, type TaskRow, tasks } from "./with-cluster.js";
 
 const DEMO = resolve(import.meta.dirname, "../../../scripts/demo");
 const CONTROL = resolve(import.meta.dirname, "../../src/cli/main.js");
 const SERVER = [process.execPath, join(DEMO, "web-server.mjs")];
 const CLUSTER_TIMEOUT_MS = 120_000;
 const TWO_HOSTS = { hosts: ["host1", "host2"], clients: ["client"], timeoutMs: CLUSTER_TIMEOUT_MS };
+const withCluster = sharedCluster("h", TWO_HOSTS);
 
 const json = (cluster: Cluster, ...args: string[]) => JSON.parse(cluster.control([...args, "--format", "json"]));
 const updateState = (cluster: Cluster): string => {
@@ -34,7 +36,7 @@ const HEALTH = [
 test.serial(
   "an update whose tasks never become healthy is rolled back; they get no traffic, and report why they failed",
   async (t) => {
-    await withCluster(t, "h", TWO_HOSTS, async (cluster) => {
+    await withCluster(t, async (cluster) => {
       cluster.control([
         ...["service", "create", "--name", "web", "--replicas", "2", "--publish", "8080:80", "--env", "TASK_NAME=good"],
         ...[...HEALTH, "--restart-delay", "500ms", "--", ...SERVER],
@@ -73,6 +75,7 @@ test.serial(
       t.is(running(cluster, "web").length, 2);
       const page = cluster.control(["service", "inspect", "web"]);
       t.regex(page, /Health check: +echo "this is \$TASK_NAME".*every 300ms, timeout 20s, 2 retries/);
+      cluster.control(["service", "rm", "web"]);
     });
   },
 );
@@ -80,7 +83,7 @@ test.serial(
 const PASSWORD = "correct-horse-battery-staple-4711";
 
 test.serial("a secret is where a live task needs it, in memory, and gone with the task", async (t) => {
-  await withCluster(t, "s", TWO_HOSTS, async (cluster) => {
+  await withCluster(t, async (cluster) => {
     const made = spawnSync(process.execPath, [CONTROL, "-s", cluster.socket, "secret", "create", "password", "-"], {
       input: PASSWORD,
       encoding: "utf8",

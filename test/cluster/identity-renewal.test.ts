@@ -31,7 +31,8 @@ const RENEWAL_POINT = 0.5;
 const ROUNDS = 3;
 const STEP_MS = MINUTE_MS;
 const TIMEOUT_MS = 60_000;
-const THINK_MS = 20;
+/** With shorter pauses, the handshakes of the clients leave this process no time for the renewals. */
+const THINK_MS = 150;
 
 /** A node: its agent's identity and session, and its manager where it has one. */
 class NodePlace {

@@ -15,6 +15,7 @@ import { NOBODY } from "../../src/raft/core/member-id.js";
 import { makeCsr } from "../../src/security/pki/csr.js";
 import { admit, sign } from "./admitted-nodes.js";
 import { ManagerGroup, type ManagerHost, WITHOUT_HEARTBEATS } from "./manager-group.js";
+import { START_MS } from "./manual-clock.js";
 import { nodeId, processService } from "./test-cluster.js";
 
 const create = async (host: ManagerHost, name: string, replicas = 0) =>
@@ -316,7 +317,7 @@ test("a manager that was down while a worker was promoted accepts it as the lead
   const leader = await group.leader();
   const [away] = await group.followers();
   const promoted = group.add();
-  await certifiedWorker(leader, promoted.nodeId, 400 * DAY_MS);
+  await certifiedWorker(leader, promoted.nodeId, Date.now() - START_MS + DAY_MS);
   await group.until("the worker is known", () => away!.node(promoted.nodeId)?.certificate?.role === NodeRole.WORKER);
   await create(away!, "before");
   await away!.stop();

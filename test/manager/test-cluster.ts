@@ -1,9 +1,11 @@
 /** A manager in this process, with a clock that the test moves, a client, and fake agents. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Client, ServiceError } from "@grpc/grpc-js";
 import type { ExecutionContext } from "ava";
+import { Semaphore } from "../../src/agent/concurrency.js";
 import { ControlService } from "../../src/api/generated/docker/swarmkit/v1/control.js";
 import type { Network, Service, Task } from "../../src/api/generated/docker/swarmkit/v1/objects.js";
 import { NetworkSpec, ServiceSpec } from "../../src/api/generated/docker/swarmkit/v1/specs.js";
@@ -22,6 +24,8 @@ import { ManualClock, seededBytes } from "./manual-clock.js";
 export const nodeId = (number: number) => `node${number}`.padEnd(25, "0");
 const PATIENCE_MS = 60_000;
 const BEAT_MS = 5000;
+/** AVA begins all tests of a file together: dozens of handshakes at once would time out on a busy machine. */
+const starts = new Semaphore(4);
 
 export type PartialServiceSpec = Parameters<typeof ServiceSpec.fromPartial>[0];
 
@@ -68,12 +72,14 @@ export class TestCluster {
   static async start(t: ExecutionContext, nodes: number, options: Partial<ManagerOptions> = {}): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     t.teardown(() => cluster.stop());
-    await cluster.manager.start();
-    // On a busy machine the start stops waiting for the first term, which creates the cluster.
-    await cluster.until("the manager leads", () => cluster.manager.isLeading);
-    for (let i = 1; i <= nodes; i++) await cluster.join(i);
-    // The first writes of the reconcilers change the versions of the cluster and its nodes.
-    await cluster.manager.idle();
+    await starts.run(async () => {
+      await cluster.manager.start();
+      // On a busy machine the start stops waiting for the first term, which creates the cluster.
+      await cluster.until("the manager leads", () => cluster.manager.isLeading);
+      for (let i = 1; i <= nodes; i++) await cluster.join(i);
+      // The first writes of the reconcilers change the versions of the cluster and its nodes.
+      await cluster.manager.idle();
+    });
     return cluster;
   }
 

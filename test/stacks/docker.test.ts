@@ -23,7 +23,7 @@ for (const file of readdirSync(FOLDER).sort()) {
 }
 
 for (const [name, files] of groups) {
-  const compare = name === "recent" ? withRecentClient : withClient;
+  const compare: ReturnType<typeof skipWithout> = name === "recent" ? withRecentClient : withClient;
   compare(`${files.join(" and ")}: the same objects as docker stack deploy`, async (t) => {
     t.timeout(120_000);
     const paths = files.map((file) => join(FOLDER, file));

@@ -29,17 +29,14 @@ test("signals have names with and without SIG, and numbers", (t) => {
 });
 
 test("quoting keeps any text one word for the shell", (t) => {
-  forAll(
-    t,
-    [fc.array(fc.string({ unit: "binary" }).filter((text) => !text.includes("\0")))],
-    { numRuns: 50 },
-    (words) => {
-      const printed = execFileSync("sh", ["-c", `printf '%s\\0' x ${words.map(quote).join(" ")}`], {
-        encoding: "utf8",
-      });
-      t.deepEqual(printed.split("\0").slice(1, -1), words);
-    },
-  );
+  const codePoint = fc.oneof(fc.integer({ min: 1, max: 127 }), fc.integer({ min: 128, max: 0x10ffff }));
+  const unit = codePoint.filter((code) => code < 0xd800 || code > 0xdfff).map((code) => String.fromCodePoint(code));
+  forAll(t, [fc.array(fc.string({ unit }))], { numRuns: 50 }, (words) => {
+    const printed = execFileSync("sh", ["-c", `printf '%s\\0' x ${words.map(quote).join(" ")}`], {
+      encoding: "utf8",
+    });
+    t.deepEqual(printed.split("\0").slice(1, -1), words);
+  });
 });
 
 test("accounts: lines that are no entries are passed over", (t) => {

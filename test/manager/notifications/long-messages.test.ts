@@ -39,6 +39,8 @@ function play(stretches: readonly Stretch[], errorsOnly = false, alerts: readonl
   let second = 0;
   for (const [minutes, objects] of stretches) {
     for (const end = second + 60 * minutes; second < end; second += STEP_S) {
+      // Where nothing changes for days, only the first hour of each day has every look.
+      if (minutes > DAY && (second / 60) % DAY > 60 && second % 600 !== 0) continue;
       const timeMs = NOW_MS + second * 1000;
       const snapshot = snapshotOf({
         nodes: [node("h1")],

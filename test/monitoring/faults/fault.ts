@@ -1,14 +1,16 @@
 /** Causes faults on a real cluster, one after another, and checks that `tsctl why` names each and that its command helps. */
+
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import test, { type ExecutionContext } from "ava";
-import { Cluster } from "../../../scripts/fabric/cluster.js";
+import type { Cluster } from "../../../scripts/fabric/cluster.js";
 import type { ClusterOptions } from "../../../scripts/fabric/cluster-options.js";
 import { until } from "../../../scripts/fabric/poll.js";
 import { BUILD } from "../../../scripts/fabric/programs.js";
 import type { Problem } from "../../../src/client/diagnosis/problem.js";
 import { quote } from "../../../src/model/text/shell-quote.js";
 import { splitWords } from "../../../src/model/text/split-words.js";
+import { sharedCluster } from "../../cluster/shared-cluster.js";
 
 type Repair = () => unknown;
 
@@ -38,20 +40,16 @@ export function testFaults(
   faults: readonly Fault[],
   prepare?: (cluster: Cluster) => Promise<void>,
 ): void {
-  let started: Promise<Cluster> | undefined;
+  const withCluster = sharedCluster(tag, setting);
   let prepared: Promise<void> | undefined;
-  test.after.always(`the cluster ${tag} is removed`, async () => (await started?.catch(() => undefined))?.remove());
   for (const fault of faults) {
-    test.serial(`why names ${fault.name}`, async (t) => {
-      started ??= Cluster.start({ ...setting, tag: `${tag}${process.pid % 10000}` });
-      const cluster = await started;
-      prepared ??= prepare?.(cluster);
-      await prepared;
-      await playFault(t, cluster, fault).catch((error: unknown) => {
-        t.log(cluster.logs());
-        throw error;
-      });
-    });
+    test.serial(`why names ${fault.name}`, (t) =>
+      withCluster(t, async (cluster) => {
+        prepared ??= prepare?.(cluster);
+        await prepared;
+        await playFault(t, cluster, fault);
+      }),
+    );
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { checkTrafficPaths } from "../../../netns/host-firewall/traffic-paths.js";
 import { inNamespace } from "../../../netns/namespace.js";
-import { openUdpSocket } from "../../../netns/sockets.js";
+import { connectTcp, openUdpSocket } from "../../../netns/sockets.js";
 import { kernelTest } from "../../kernel/kernel-test.js";
 import type { ProbeName } from "../../kernel/probes.js";
 import { nextSourcePort } from "../../kernel/source-port.js";
@@ -174,7 +174,20 @@ for (const [needs, script] of CLOSED) {
         const nodes = [ADDRESS.client, ADDRESS.server];
         for (const command of commands(...nodes)) shell(router, command);
         t.deepEqual(commands(...nodes), []);
-        t.deepEqual([await answers(ADDRESS.client), await answers(ADDRESS.clientSecond)], [3, 0]);
+        // The stranger asks first, so its packets have been judged when the node has its answers.
+        const stranger = { address: ADDRESS.clientSecond, port: nextSourcePort() };
+        const udp = await openUdpSocket(client, stranger);
+        for (const port of [4789, 4788]) await new Promise((sent) => udp.send("stranger", port, ADDRESS.router, sent));
+        udp.close();
+        let isConnected = false;
+        const tcp = connectTcp(client, { address: ADDRESS.router, port: 2377 }, stranger);
+        tcp.on("error", () => tcp.destroy());
+        tcp.on("connect", () => {
+          isConnected = true;
+        });
+        t.is(await answers(ADDRESS.client), 3);
+        tcp.destroy();
+        t.deepEqual([servers.flatMap(({ received }) => received), isConnected], [["?", "?"], false]);
 
         const added = commands(...nodes, ADDRESS.clientSecond);
         t.deepEqual(

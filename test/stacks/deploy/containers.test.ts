@@ -4,7 +4,9 @@ import { join } from "node:path";
 import test from "ava";
 import { makeImage } from "../../../scripts/fabric/image.js";
 import { execute } from "../../cli/run.js";
-import { withCluster } from "../../cluster/with-cluster.js";
+import { sharedCluster } from "../../cluster/shared-cluster.js";
+
+const withCluster = sharedCluster("sc", { hosts: ["host1"], engines: {}, timeoutMs: 120_000 });
 
 const FILE = `
 services:
@@ -29,24 +31,27 @@ secrets: { key: { environment: KEY } }
 configs: { site: { content: "a site\\n" } }
 `;
 
-test("containers start in order, with volumes, secrets and configs, and nothing differs afterwards", async (t) => {
-  await withCluster(t, "sc", { hosts: ["host1"], engines: {}, timeoutMs: 120_000 }, async (cluster) => {
-    await cluster.engines.load(makeImage({ tags: ["stack:1"] }));
-    const file = join(cluster.directory, "compose.yaml");
-    writeFileSync(file, FILE);
-    const stack = (command: string) => {
-      const args = ["-s", cluster.socket, "stack", command, "--resolve-image", "never", "-c", file, "shop"];
-      return execute(args, { KEY: "a key\n" });
-    };
-    const { status, stderr } = await stack("deploy");
-    t.is(status, 0, stderr);
-    t.regex(stderr, /web: waits for db to be healthy/);
-    await cluster.until("web has written", () =>
-      /a key\na site\nready\n[\s\S]*Address/.test(cluster.control(["service", "logs", "--raw", "shop_web"])),
-    );
-    t.regex((await stack("diff")).stderr, /nothing to change/);
-  });
-});
+test.serial(
+  "containers start in order, with volumes, secrets and configs, and nothing differs afterwards",
+  async (t) => {
+    await withCluster(t, async (cluster) => {
+      await cluster.engines.load(makeImage({ tags: ["stack:1"] }));
+      const file = join(cluster.directory, "compose.yaml");
+      writeFileSync(file, FILE);
+      const stack = (command: string) => {
+        const args = ["-s", cluster.socket, "stack", command, "--resolve-image", "never", "-c", file, "shop"];
+        return execute(args, { KEY: "a key\n" });
+      };
+      const { status, stderr } = await stack("deploy");
+      t.is(status, 0, stderr);
+      t.regex(stderr, /web: waits for db to be healthy/);
+      await cluster.until("web has written", () =>
+        /a key\na site\nready\n[\s\S]*Address/.test(cluster.control(["service", "logs", "--raw", "shop_web"])),
+      );
+      t.regex((await stack("diff")).stderr, /nothing to change/);
+    });
+  },
+);
 
 const REPORT =
   "grep -E ' /(dev/shm|mnt) ' /proc/mounts; stat -c %n:%u:%g:%a /dev/shm /mnt; echo links $(ls /sys/class/net); " +
@@ -67,17 +72,17 @@ services:
   none: { <<: *reports, image: stack:1, network_mode: none }
 `;
 
-test("shm_size, the owner of a tmpfs and network modes take effect", async (t) => {
-  await withCluster(t, "sk", { hosts: ["host1"], engines: {}, timeoutMs: 120_000 }, async (cluster) => {
+test.serial("shm_size, the owner of a tmpfs and network modes take effect", async (t) => {
+  await withCluster(t, async (cluster) => {
     await cluster.engines.load(makeImage({ tags: ["stack:1"] }));
     const file = join(cluster.directory, "compose.yaml");
     writeFileSync(file, KEYS);
     const stack = (command: string) =>
-      execute(["-s", cluster.socket, "stack", command, "--resolve-image", "never", "-c", file, "shop"]);
+      execute(["-s", cluster.socket, "stack", command, "--resolve-image", "never", "-c", file, "keys"]);
     const { status, stderr } = await stack("deploy");
     t.is(status, 0, stderr);
     const report = async (name: string): Promise<string> => {
-      const logs = () => cluster.control(["service", "logs", "--raw", `shop_${name}`]);
+      const logs = () => cluster.control(["service", "logs", "--raw", `keys_${name}`]);
       await cluster.until(`${name} has reported`, () => /routes \d/.test(logs()));
       return logs();
     };
