@@ -29,6 +29,8 @@ export interface KernelRunOptions {
   readonly machine?: { readonly name: string; readonly run: (options: MachineOptions) => Promise<MachineResult> };
   /** The test files to run. Default: all kernel suites. */
   readonly suites?: readonly string[];
+  /** The series whose environment the tests get, such as the Node.js of their daemons. */
+  readonly series?: string;
   /** Names of kernel features that the host lacks: only tests that need one of them are run. Default: all tests. */
   readonly added?: readonly string[];
   /** Whether all suites run in one process. This needs the bundled tests that `npm test` builds. */
@@ -79,6 +81,7 @@ export async function runKernelSuites(options: KernelRunOptions): Promise<Kernel
       command: [
         `export TSWARM_KERNEL=${machine.name} TSWARM_KERNEL_RECORDS=/run/share/records CI=true`,
         `export TEST_SEED=${SEED}`,
+        options.series ? `export TEST_SERIES=${options.series}` : "",
         options.added ? `export TSWARM_KERNEL_ADDS=${options.added.join(",")}` : "",
         long ? "export TSWARM_KERNEL_LONG=1" : "",
         `export TEST_FILES=${quote(files.join(" "))}`,

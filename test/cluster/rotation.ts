@@ -33,7 +33,7 @@ export function ask(socket: Socket, timeoutMs = TIMEOUT_MS): Promise<string> {
 
 export class Rotation {
   readonly #cluster: Cluster;
-  readonly #taskIds: ReadonlyMap<string, string>;
+  #taskIds: ReadonlyMap<string, string> = new Map();
   readonly #virtualIp: string;
   readonly #isPublished: boolean;
 
@@ -44,9 +44,14 @@ export class Rotation {
       ...["service", "create", "--name", "web", "--mode", "global", "--network", "shop"],
       ...["--env", "NODE_NAME={{.Node.Hostname}}", ...flags, "--", ...SERVER],
     ]);
-    this.#taskIds = new Map(running(cluster, "web").map(({ node, id }) => [node, id]));
+    this.findTasks();
     this.#virtualIp = virtualIp(cluster, "web");
     this.#isPublished = flags.includes("--publish");
+  }
+
+  /** Asks the manager which tasks run, as is needed after an update. */
+  findTasks(): void {
+    this.#taskIds = new Map(running(this.#cluster, "web").map(({ node, id }) => [node, id]));
   }
 
   kill(host: string): void {

@@ -1,13 +1,13 @@
-/** Runs a test file in User-Mode Linux, for faults that would harm this machine, such as a full table of its kernel. */
+/** Runs a test file in User-Mode Linux, whatever this machine's kernel has. */
 import { relative } from "node:path";
 import test from "ava";
-import { runKernelSuites } from "../../../scripts/bed/kernel-run.js";
-import { PROJECT } from "../../sources.js";
+import { runKernelSuites } from "../../scripts/bed/kernel-run.js";
+import { PROJECT } from "../sources.js";
 
-const SILENCE_MS = 15 * 60_000;
+const SILENCE_MS = 12 * 60_000;
 
 /**
- * Outside of the machine, this declares one test, which runs the file inside. That has one slow processor, IPVS, legacy iptables, and no engine.
+ * Outside of the machine, this declares one test, which runs the file inside. That has one slow processor, IPVS and legacy iptables.
  * @param file the caller's `import.meta.filename`
  * @param declare declares the tests, and is called only inside
  */
@@ -22,12 +22,13 @@ export function inUserModeLinux(file: string, declare: () => void): void {
     const run = await runKernelSuites({
       project: PROJECT,
       suites: [suite],
+      ...(process.env.TEST_SERIES && { series: process.env.TEST_SERIES }),
       records: "",
       silenceMs: SILENCE_MS,
       onProgress: () => {},
     });
     t.log(run.results.map(({ title, outcome, diagnostics }) => `${outcome}: ${title}\n${diagnostics}`).join("\n"));
     t.is(run.status, 0, run.console.slice(-4000));
-    t.true(run.results.length > 0);
+    t.deepEqual([...new Set(run.results.map(({ outcome }) => outcome))], ["passed"]);
   });
 }
