@@ -7,7 +7,7 @@
 #   setup.sh demo     that, and a Docker Engine; where none can be installed it goes on without
 #   setup.sh migrate  what the demo with --migrate needs: a Docker Engine and PostgreSQL
 #   setup.sh test     that, and what the tests and the bench need
-#   setup.sh promises that, the packages' Node, hosts with sshd, the example applications and HAProxy 3.0
+#   setup.sh promises that, the packages' Node, hosts with sshd, the example applications, and Debian 13's engine and HAProxy
 #   setup.sh soak     that, and the servers of the long tests
 #   setup.sh replication  a Docker Engine, and the images of the replicated databases
 #   setup.sh engines  what the tests need, and what prepares other engines and boots Debian's kernel
@@ -227,8 +227,11 @@ esac
 
 if [ "$mode" = promises ] || [ "$mode" = soak ]; then
   install "$packages_of_promises"
+  # It takes one core for as long as all the rest.
+  bash scripts/setup/fetch-debian-image.sh examples/postgres-ha 9>&- &
+  imaging=$!
+  [ "$mode" != promises ] || bash scripts/setup/fetch-engine.sh trixie 9>&-
   bash scripts/setup/fetch-miniflux.sh trixie 9>&-
-  bash scripts/setup/fetch-debian-image.sh examples/postgres-ha 9>&-
   bash scripts/setup/fetch-haproxy.sh 9>&-
   bash scripts/setup/fetch-package.sh libfaketime usr/lib 9>&-
   bash scripts/setup/fetch-node.sh >/dev/null 9>&-
@@ -272,4 +275,6 @@ prepare_user_mode_linux() {
 case $mode in ipvs | test | promises | soak | engines | systems) prepare_user_mode_linux ;; esac
 
 wait "$building"
+[ "$mode" != promises ] || node build/scripts/series/build-releases.js timed promises 9>&-
+[ -z "${imaging:-}" ] || wait "$imaging"
 say "ready"

@@ -27,7 +27,10 @@ export function buildCommit(commit: string, work: string, ...more: readonly stri
   const script = [
     `git -C "$1" archive ${commit} | tar -x -C "$2"`,
     'cd "$2"',
-    "npm ci --include=dev --ignore-scripts --prefer-offline --no-progress --loglevel=error",
+    "npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-progress --loglevel=error",
+    // A release has had its types checked, and none of its tests runs here.
+    `sed -i 's/"compilerOptions": {/& "noCheck": true,/' tsconfig.json`,
+    "find test -name '*.test.ts' -delete",
     "npm run --silent build",
     ...more,
   ].join("\n");
